@@ -11,7 +11,7 @@ const isolated = [
   'bench/test/scratch.test.ts',
   'packages/client/test/{api,clock,instanceof,kinship,known-options,older-copy,web-locks}.test.ts',
   'packages/lockd/test/cli/reservations.test.ts',
-  'packages/lockd/test/{embed,embedded}/*.test.ts',
+  'packages/lockd/test/{embed,embed/thread}/*.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
   'packages/lockd/test/testing/{scheduler-recipes,test-cluster}.test.ts',
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',

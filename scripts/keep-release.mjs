@@ -22,7 +22,7 @@ const checkout = join(folder, 'checkout');
 const kept = join(folder, 'kept');
 const archive = `${commit.slice(0, 7)}.tar.gz`;
 const target = join(root, 'jepsen-style-tests', 'releases', archive);
-const data = join(root, 'packages/lockd/test/levels/data', archive);
+const data = join(root, 'packages/lockd/test/cluster/data', archive);
 try {
   await must('git', ['worktree', 'add', '--detach', checkout, commit]);
   await must('npm', ['run', 'setup'], { cwd: checkout });

@@ -60,7 +60,7 @@ describe('the architecture rules', () => {
         'packages/lockd/src/lock-table/lock-table.ts': `import { type LogIndex } from '@lockd/raft';\nimport { version } from '@lockd/client/protocol';\n`,
         'packages/lockd/src/server.ts': `import '@lockd/raft/node';\nimport './lock-table/lock-table.ts';\nimport 'ws';\n`,
         'packages/lockd/src/cli/main.ts': `import '@lockd/client';\nimport '../server.ts';\n`,
-        'packages/lockd/src/embedded/transport.ts': `import '@lockd/client';\nimport '../server.ts';\n`,
+        'packages/lockd/src/embed/thread/transport.ts': `import '@lockd/client';\nimport '../../server.ts';\n`,
         'packages/lockd/src/testing/streams.ts': `import '@lockd/client';\nimport '@lockd/raft/testing';\n`,
         'packages/lockd/src/support/clock.ts': `export const now = () => Date.now();\n`,
         'packages/lockd/test/server.test.ts': `import 'lockd';\nimport '@lockd/client';\nimport '../src/server.ts';\nsetTimeout(() => {}, 1);\n`,

@@ -43,7 +43,7 @@ test.each(['commands/start', 'commands/verify'])('`%s` loads the Raft driver', (
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
 
-test.each(['index', 'embedded/node-thread'])("`%s`, in the application's thread, loads no Raft", (name) => {
+test.each(['index', 'embed/thread/node-thread'])("`%s`, in the application's thread, loads no Raft", (name) => {
   const path = `packages/lockd/src/${name}.ts`;
   expect(packagesLoadedBy(path).size).toBeGreaterThan(0);
   expect(ofRaft(path)).toEqual([]);

@@ -8,7 +8,10 @@ import { root } from '../lib/root.mjs';
 import { workspace } from './workspace-plugin.mjs';
 
 /** `sources` holds index.html, main.ts and style.css. The field `imports` of the package's package.json names `module`. */
-export const STATUS_PAGE = { sources: 'packages/lockd/src/page/browser', module: 'packages/lockd/dist/page/built.mjs' };
+export const STATUS_PAGE = {
+  sources: 'packages/lockd/src/dashboard/browser',
+  module: 'packages/lockd/dist/dashboard/built.mjs',
+};
 const REPORT_PAGE = {
   sources: 'jepsen-style-tests/src/report/browser',
   module: 'jepsen-style-tests/dist/report/built.mjs',

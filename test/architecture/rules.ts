@@ -18,7 +18,7 @@ export interface CycleException {
 const cycleFilesMax = 3;
 
 /** Folders of the SDK. Each may import those after it. */
-const clientLayers = ['api', 'core', 'requests', 'calls', 'session', 'connection', 'time', 'errors', 'protocol'].map(
+const clientLayers = ['api', 'core', 'locks', 'calls', 'session', 'connection', 'time', 'errors', 'protocol'].map(
   (name) => `packages/client/src/${name}/`,
 );
 
@@ -66,21 +66,22 @@ const areas: readonly Area[] = [
     ],
     external: 'any',
   },
-  {
-    path: 'packages/lockd/src/embedded/',
-    workspace: [
-      '@lockd/raft',
-      '@lockd/raft/system',
-      '@lockd/client',
-      '@lockd/client/fencing',
-      '@lockd/client/protocol',
-      '@lockd/client/redis',
-    ],
-    external: 'any',
-  },
+  ...['client', 'fencing', 'redis'].map((name) => ({
+    path: `packages/lockd/src/${name}.ts`,
+    workspace: [name === 'client' ? '@lockd/client' : `@lockd/client/${name}`],
+    external: [],
+  })),
   {
     path: 'packages/lockd/src/embed/',
-    workspace: ['@lockd/raft', '@lockd/raft/system', '@lockd/client', '@lockd/client/protocol', '@lockd/client/node'],
+    workspace: [
+      '@lockd/raft',
+      '@lockd/raft/clock',
+      '@lockd/raft/node',
+      '@lockd/raft/system',
+      '@lockd/client',
+      '@lockd/client/protocol',
+      '@lockd/client/node',
+    ],
     external: 'any',
   },
   {
@@ -247,9 +248,9 @@ function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonl
   ];
 }
 
-/** The top-level folders of the server form no import cycle, even through types or through different files. */
+/** The top-level folders of the server, and those of `embed`, form no import cycle, even through types or through different files. */
 function checkFolderCycles(files: ReadonlyMap<string, SourceFile>): Violation[] {
-  const folderOf = (path: string): string | undefined => /^packages\/lockd\/src\/[^/]+\//.exec(path)?.[0];
+  const folderOf = (path: string): string | undefined => /^packages\/lockd\/src\/(?:embed\/)?[^/]+\//.exec(path)?.[0];
   const graph = new Map<string, string[]>();
   for (const { path, imports } of files.values()) {
     const folder = folderOf(path);

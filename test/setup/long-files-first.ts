@@ -12,7 +12,7 @@ const LONG: readonly string[] = [
   'jepsen-style-tests/test/sim/planted.slow.test.ts',
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',
-  'packages/lockd/test/embedded/',
+  'packages/lockd/test/embed/thread/',
   'packages/lockd/test/cli/',
   'packages/raft/test/damage/',
   'packages/lockd/test/peers/links.test.ts',

@@ -99,8 +99,8 @@ export async function metricsPage() {
 async function declaredMetrics() {
   const { LockNode } = await built('lockd', 'node/lock-node');
   const { MetricsRegistry } = await built('lockd', 'metrics/registry');
-  const { declareCertificateMetrics } = await built('lockd', 'tls/certificates');
-  const { declareInstanceMetrics } = await built('lockd', 'discovery/instance-metrics');
+  const { declareCertificateMetrics } = await built('lockd', 'security/certificates');
+  const { declareInstanceMetrics } = await built('lockd', 'embed/member/instance-metrics');
   const others = new MetricsRegistry();
   declareCertificateMetrics(others, {}, {});
   declareInstanceMetrics(others, () => ({}));

@@ -25,6 +25,7 @@ export {
   webSocketTransport,
 } from './connection/websocket-transport.ts';
 export { LockdError, LockLost, type LossReason } from './errors/errors.ts';
+export type { HeldMessage, LostMessage, WaitedMessage } from './locks/diagnostics-channels.ts';
 export type {
   CompletionInfo,
   Duration,
@@ -39,7 +40,6 @@ export type {
   Outcome,
   SemaphoreInfo,
 } from './protocol/index.ts';
-export type { HeldMessage, LostMessage, WaitedMessage } from './requests/diagnostics-channels.ts';
 export type { ClientEvents } from './session/events.ts';
 export type { Clock, Instant } from './time/clock.ts';
 export type { Random } from './time/random.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { endError, type RequestSpec } from '../src/locks/request-spec.ts';
 import type { EndReason } from '../src/protocol/index.ts';
-import { endError, type RequestSpec } from '../src/requests/request-spec.ts';
 
 const spec: RequestSpec = {
   name: 'orders/1',

@@ -3,8 +3,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { HeldLock } from '../src/api/held-lock.ts';
-import { ForgottenLocks } from '../src/requests/forgotten-locks.ts';
-import type { Hold } from '../src/requests/hold.ts';
+import { ForgottenLocks } from '../src/locks/forgotten-locks.ts';
+import type { Hold } from '../src/locks/hold.ts';
 import { connected, soon } from './support/setup.ts';
 
 setFlagsFromString('--expose-gc');

@@ -1,6 +1,6 @@
 import { type ClientMessage, LIMITS } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
-import { Discard } from '../src/requests/hold-operations.ts';
+import { Discard } from '../src/locks/hold-operations.ts';
 import { PlainOperation } from '../src/session/operation.ts';
 import { Session } from '../src/session/session.ts';
 

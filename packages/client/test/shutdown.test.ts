@@ -1,6 +1,6 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, test, vi } from 'vitest';
-import { Hold } from '../src/requests/hold.ts';
+import { Hold } from '../src/locks/hold.ts';
 import { connected, outcome, soon } from './support/setup.ts';
 
 /** A body that resolves when the test calls `finish`, and exposes its lock. */

@@ -10,11 +10,11 @@ export { beginCluster, type NewCluster, recoveredCluster } from './backup/new-cl
 export { pauseAfter } from './backup/pause.ts';
 export { type RecoverySource, readDisk, readSource } from './backup/recovery-source.ts';
 export { backupWithoutSecrets } from './backup/secrets.ts';
-export { Controller } from './discovery/controller.ts';
-export { type InitRequest, type InitResult, initCluster } from './discovery/init.ts';
-export { InitError } from './discovery/init-error.ts';
-export type { MemberRecord, MemberStore } from './discovery/member.ts';
-export { SUBPROTOCOL_CONTROL } from './discovery/protocol.ts';
+export { type InitRequest, type InitResult, initCluster } from './embed/discovery/init.ts';
+export { InitError } from './embed/discovery/init-error.ts';
+export { SUBPROTOCOL_CONTROL } from './embed/discovery/protocol.ts';
+export { Controller } from './embed/member/controller.ts';
+export type { MemberRecord, MemberStore } from './embed/member/member.ts';
 export { decodeCommand } from './lock-table/commands/command.ts';
 export { COMMAND, type Command, MODE, OP, OPCODE, OPTION, SESSION_COMMAND } from './lock-table/commands/definitions.ts';
 export { FIRST_LEVEL, LATEST_LEVEL } from './lock-table/commands/levels.ts';

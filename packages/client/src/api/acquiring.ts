@@ -1,10 +1,10 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
 import { closedError, invalid, type LockdError } from '../errors/errors.ts';
+import type { Answers } from '../locks/answers.ts';
+import type { Hold } from '../locks/hold.ts';
+import { firstWireName, type OwnHold, type RequestSpec } from '../locks/request-spec.ts';
 import { type AcquireOptions, LIMITS } from '../protocol/index.ts';
-import type { Answers } from '../requests/answers.ts';
-import type { Hold } from '../requests/hold.ts';
-import { firstWireName, type OwnHold, type RequestSpec } from '../requests/request-spec.ts';
 import { checkDuration, checkIsObject, checkSignal } from './checks.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { askUntilAnswered, ResponseTimeout } from './endless-wait.ts';

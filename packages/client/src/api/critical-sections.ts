@@ -1,6 +1,6 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockLost } from '../errors/errors.ts';
-import type { RequestHost } from '../requests/request-host.ts';
+import type { RequestHost } from '../locks/request-host.ts';
 import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';

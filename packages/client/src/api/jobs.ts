@@ -1,7 +1,7 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, type LockLost } from '../errors/errors.ts';
-import type { Hold } from '../requests/hold.ts';
+import type { Hold } from '../locks/hold.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 

@@ -1,6 +1,6 @@
-import type { Answers, Busy } from '../requests/answers.ts';
-import { forgottenLocks } from '../requests/forgotten-locks.ts';
-import type { Hold } from '../requests/hold.ts';
+import type { Answers, Busy } from '../locks/answers.ts';
+import { forgottenLocks } from '../locks/forgotten-locks.ts';
+import type { Hold } from '../locks/hold.ts';
 import { HeldLock } from './held-lock.ts';
 
 /** The result of `tryAcquire`: the lock, or what blocks it. */

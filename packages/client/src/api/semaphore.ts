@@ -1,7 +1,7 @@
 import { rejection } from '../errors/deferred.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
+import type { Answers } from '../locks/answers.ts';
 import { LIMITS } from '../protocol/index.ts';
-import type { Answers } from '../requests/answers.ts';
 import type { ClientParts } from './acquiring.ts';
 import { type CallOptions, checkCallOptions } from './call-options.ts';
 import { checkIsObject, shown } from './checks.ts';

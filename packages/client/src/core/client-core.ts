@@ -20,14 +20,14 @@ import {
   unauthorizedError,
 } from '../errors/errors.ts';
 import { warnOf } from '../errors/warnings.ts';
+import type { Answers } from '../locks/answers.ts';
+import { Blockers } from '../locks/blockers.ts';
+import { traceWait } from '../locks/diagnostics-channels.ts';
+import type { Hold } from '../locks/hold.ts';
+import { LockRequest } from '../locks/lock-request.ts';
+import type { RequestHost } from '../locks/request-host.ts';
+import { newestFeature, type RequestSpec } from '../locks/request-spec.ts';
 import type { ClientMessage, Outcome } from '../protocol/index.ts';
-import type { Answers } from '../requests/answers.ts';
-import { Blockers } from '../requests/blockers.ts';
-import { traceWait } from '../requests/diagnostics-channels.ts';
-import type { Hold } from '../requests/hold.ts';
-import { LockRequest } from '../requests/lock-request.ts';
-import type { RequestHost } from '../requests/request-host.ts';
-import { newestFeature, type RequestSpec } from '../requests/request-spec.ts';
 import { Emitter } from '../session/events.ts';
 import type { Session } from '../session/session.ts';
 import { SessionManager, type SessionManagerOptions, STALL_MS } from '../session/session-manager.ts';

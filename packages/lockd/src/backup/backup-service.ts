@@ -1,6 +1,6 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { LogStorage, NodeCondition, SnapshotSource } from '@lockd/raft/node';
-import { refused } from '../admin/operation.ts';
+import { refused } from '../cluster/admin-operation.ts';
 import type { Clock } from '../support/clock.ts';
 
 /** Number of backups that may be open on one node at a time. */

@@ -1,8 +1,8 @@
 import { type Duration, type LockClient, LockdError } from '@lockd/client';
 import { DURATION_UNITS, durationMs, LIMITS } from '@lockd/client/protocol';
-import type { InitRequest, InitResult } from '../discovery/init.ts';
 import { type Clock, pause } from '../support/clock.ts';
 import { type Logger, warn } from '../support/log.ts';
+import type { InitRequest, InitResult } from './discovery/init.ts';
 import type { InstanceReference, InstanceStatus, SettledState } from './instance.ts';
 
 const POLL_MS = 50;

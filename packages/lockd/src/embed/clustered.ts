@@ -4,18 +4,15 @@ import { secretTls } from '@lockd/client/node';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../config/addresses.ts';
 import { ConfigurationError } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
-import { ControlConnection, type Dialer } from '../discovery/control-connection.ts';
-import { dialControl } from '../discovery/dial.ts';
-import { readDirectoryId } from '../discovery/directory-id.ts';
-import { type InitRequest, type InitResult, initCluster } from '../discovery/init.ts';
-import type { Registration } from '../discovery/local-processes.ts';
-import { isVoter, type Report } from '../discovery/protocol.ts';
-import { openPort } from '../embedded/local-transport.ts';
-import { isDeniedByPermissionModel } from '../embedded/permission-model.ts';
-import { ServerThread } from '../embedded/server-thread.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, keptAlive, within } from '../support/clock.ts';
 import { instanceWarnings } from '../support/conditions.ts';
+import { ControlConnection, type Dialer } from './discovery/control-connection.ts';
+import { dialControl } from './discovery/dial.ts';
+import { readDirectoryId } from './discovery/directory-id.ts';
+import { type InitRequest, type InitResult, initCluster } from './discovery/init.ts';
+import type { Registration } from './discovery/local-processes.ts';
+import { isVoter, type Report } from './discovery/protocol.ts';
 import { warnAtExit } from './exit-warning.ts';
 import { Handover } from './handover.ts';
 import { HostElection, isDirectoryLocked } from './host-election.ts';
@@ -34,6 +31,9 @@ import {
   resolvePeers,
 } from './locate.ts';
 import type { InstanceSettings } from './options.ts';
+import { openPort } from './thread/local-transport.ts';
+import { isDeniedByPermissionModel } from './thread/permission-model.ts';
+import { ServerThread } from './thread/server-thread.ts';
 
 /** The client's only endpoint is this machine's instance. This placeholder is used until its address is known. */
 const OWN_INSTANCE = 'wss://this-instance.invalid';

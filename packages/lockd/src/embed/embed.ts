@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { type CloseOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { MAY_MOVE } from '@lockd/client/node';
 import { ConfigurationError } from '../config/config.ts';
-import { isDeniedByPermissionModel, permissionModelError } from '../embedded/permission-model.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger, warn } from '../support/log.ts';
@@ -15,6 +14,7 @@ import { OpenConnections } from './open-connections.ts';
 import { type EmbedOptions, type InstanceSettings, parseOptions } from './options.ts';
 import { directoryOfPort } from './port-record.ts';
 import { ThisMachine } from './this-machine.ts';
+import { isDeniedByPermissionModel, permissionModelError } from './thread/permission-model.ts';
 
 export interface EmbeddedCloseOptions extends CloseOptions {
   /**

@@ -1,5 +1,5 @@
-import type { MachinePhase } from '../discovery/local-processes.ts';
 import { type Clock, pause } from '../support/clock.ts';
+import type { MachinePhase } from './discovery/local-processes.ts';
 
 /** Interval at which a waiting call asks the instance whether it has left. */
 const POLL_MS = 20;

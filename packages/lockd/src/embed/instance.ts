@@ -1,6 +1,6 @@
 import type { ConnectOptions, LockClient, NodeStatus, Transport } from '@lockd/client';
 import { ConfigurationError } from '../config/config.ts';
-import type { InitRequest, InitResult } from '../discovery/init.ts';
+import type { InitRequest, InitResult } from './discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
 
 /**

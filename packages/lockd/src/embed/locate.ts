@@ -5,8 +5,8 @@ import { networkInterfaces } from 'node:os';
 import { addressesOf } from '@lockd/client/node';
 import { formatHostPort, type HostPort, isLoopback } from '../config/addresses.ts';
 import { ConfigurationError } from '../config/config.ts';
-import type { Discover } from '../discovery/prober.ts';
 import { shellWord } from '../support/shell-word.ts';
+import type { Discover } from './discovery/prober.ts';
 import { type InstanceSettings, isWildcard } from './options.ts';
 import type { Peers } from './peers.ts';
 
@@ -57,7 +57,7 @@ export async function resolvePeers(peers: ClusterPeers, port: number): Promise<r
   if (peers.type === 'list') return peers.addresses;
   if (peers.type === 'function') return peers.list();
   if (peers.type === 'kubernetes') {
-    const { podAddresses } = await import('../kubernetes/api-client.ts');
+    const { podAddresses } = await import('./kubernetes/api-client.ts');
     return (await podAddresses(peers.selector)).map((host) => ({ host, port }));
   }
   return (await ipAddressesOf(peers.name)).map((host) => ({ host, port }));

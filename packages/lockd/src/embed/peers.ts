@@ -3,7 +3,7 @@ import { hostProblem, isDnsEndpoint, printableJson, withoutSecrets } from '@lock
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
-import { parseSelector } from '../kubernetes/selector.ts';
+import { parseSelector } from './kubernetes/selector.ts';
 
 const MAX_PORT = 65_535 - PEER_PORT_OFFSET;
 /** Not the default of other nodes, so that an application can run beside `lockd cluster`. */

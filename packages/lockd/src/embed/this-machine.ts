@@ -8,8 +8,6 @@ import {
   type Transport,
   webSocketTransport,
 } from '@lockd/client';
-import { InitError } from '../discovery/init-error.ts';
-import type { EmbeddedNode } from '../embedded/embedded-node.ts';
 import { spaceRemedy } from '../node/remedies.ts';
 import { logDirectory } from '../storage/data-directory.ts';
 import { NodeStartError } from '../storage/node-error.ts';
@@ -17,10 +15,12 @@ import { type Clock, within } from '../support/clock.ts';
 import { instanceWarnings } from '../support/conditions.ts';
 import type { NodeAnswer } from '../support/node-connection.ts';
 import { ensureIdentity, type LocalIdentity, readIdentity } from './directory.ts';
+import { InitError } from './discovery/init-error.ts';
 import { HostElection, isDirectoryLocked } from './host-election.ts';
 import type { Instance, InstanceStatus } from './instance.ts';
 import { warnOfContainer, warnOfOtherApplication } from './local-checks.ts';
 import type { InstanceSettings } from './options.ts';
+import type { EmbeddedNode } from './thread/embedded-node.ts';
 
 const HOST = '127.0.0.1';
 const NODE_NAME = 'this-machine';
@@ -192,7 +192,7 @@ export class ThisMachine implements Instance {
     const { dataDir, port, log } = this.#settings;
     const { token, clusterId } = this.#identity;
     // Only the hosting process loads the node.
-    const { startNodeThread } = await import('../embedded/node-thread.ts');
+    const { startNodeThread } = await import('./thread/node-thread.ts');
     const configuration = {
       name: NODE_NAME,
       dataDir,

@@ -3,11 +3,11 @@
  * origin of a connection. `Authenticator` then checks the auth token or the access file, and returns the `Caller` of all requests.
  */
 import type { Member } from '@lockd/client/protocol';
-import type { AccessFile, Proven } from '../access/access-file.ts';
 import { asksForToken, siteOf, type TokenSettings } from '../config/config.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Caller, Responder } from '../requests/responder.ts';
+import type { AccessFile, Proven } from '../security/access-file.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { hostProblem, type KnownOrigins, originProblem } from './browser-origin.ts';

@@ -14,7 +14,6 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, Random, ReadRound, Refusal } from '@lockd/raft';
 import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
-import type { AccessFile } from '../access/access-file.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
@@ -35,6 +34,7 @@ import { entryOf } from '../requests/request-table.ts';
 import { SessionEndings } from '../requests/session-endings.ts';
 import { Sessions } from '../requests/sessions.ts';
 import { Watches } from '../requests/watches.ts';
+import type { AccessFile } from '../security/access-file.ts';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';

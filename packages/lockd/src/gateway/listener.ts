@@ -7,7 +7,7 @@ import type { SecretTls } from '@lockd/client/node';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import type { Pem } from '../tls/certificates.ts';
+import type { Pem } from '../security/certificates.ts';
 import type { SocketRequest } from './authentication.ts';
 
 /** The system probes a connection that has been silent for this long, and closes it if nothing answers. */

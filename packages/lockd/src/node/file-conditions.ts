@@ -1,8 +1,8 @@
 import type { Condition } from '@lockd/client/protocol';
 import type { ClientTokens } from '../gateway/credentials.ts';
+import type { Certificates } from '../security/certificates.ts';
 import type { Clock } from '../support/clock.ts';
 import { condition } from '../support/conditions.ts';
-import type { Certificates } from '../tls/certificates.ts';
 
 /** Requests for the status cause at most one read of the files in this time. */
 const MIN_CHECK_INTERVAL_MS = 1000;

@@ -1,8 +1,7 @@
 import type { Condition, ConditionCode, Member, NodeStatus } from '@lockd/client/protocol';
 import { membersOf, type NodeId, type RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
-import type { AccessFile } from '../access/access-file.ts';
-import type { Autopilot } from '../autopilot/autopilot.ts';
+import type { Autopilot } from '../cluster/autopilot.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
 import { encodeHealthReport } from '../peers/health-report.ts';
@@ -15,6 +14,7 @@ import type { MemoryGuard } from '../requests/memory-guard.ts';
 import type { StatusSource } from '../requests/queries.ts';
 import type { RecordAdmission } from '../requests/record-admission.ts';
 import type { Refusals } from '../requests/refusals.ts';
+import type { AccessFile } from '../security/access-file.ts';
 import { condition as conditionOf } from '../support/conditions.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';

@@ -8,9 +8,9 @@ import { Listener, type ListenerOptions } from '../gateway/listener.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
+import type { Pem } from '../security/certificates.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
-import type { Pem } from '../tls/certificates.ts';
 import type { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 

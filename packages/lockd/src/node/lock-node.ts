@@ -3,17 +3,18 @@ import { readSecrets, type SecretTls, secretTls } from '@lockd/client/node';
 import { type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
-import { AccessFile } from '../access/access-file.ts';
-import { HistoryFiles } from '../activity/history-files.ts';
 import { firstIndexAt } from '../backup/first-index.ts';
+import { upgradedSince } from '../cluster/upgrade-record.ts';
 import { clientUrlProblem, formatHostPort, isLoopback } from '../config/addresses.ts';
 import { asksForToken, ConfigurationError, type TlsFiles } from '../config/config.ts';
 import { checkConfiguration, type NodeConfiguration } from '../config/settings.ts';
+import { HistoryFiles } from '../diagnostics/history-files.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { ListenError, type Listener } from '../gateway/listener.ts';
-import { upgradedSince } from '../levels/upgrade-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { dialPeer } from '../peers/dial.ts';
+import { AccessFile } from '../security/access-file.ts';
+import { Certificates, declareCertificateMetrics } from '../security/certificates.ts';
 import {
   dataDirectoryError,
   isOpenToAll,
@@ -27,7 +28,6 @@ import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
-import { Certificates, declareCertificateMetrics } from '../tls/certificates.ts';
 import { fileConditions } from './file-conditions.ts';
 import { listenForClients, listenForPeers } from './listeners.ts';
 import { NodeService } from './node-service.ts';

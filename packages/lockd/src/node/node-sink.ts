@@ -1,5 +1,5 @@
 import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
-import type { Activity } from '../activity/activity.ts';
+import type { Activity } from '../diagnostics/activity.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';

@@ -9,7 +9,7 @@ export type HistoryPayload =
   | { readonly type: 'history'; readonly id: number; readonly json: string }
   | { readonly type: 'history-answer'; readonly id: number; readonly json: string };
 
-/** Messages to compare the states of nodes. Sent from level 2 on (../levels/state-comparison.ts). */
+/** Messages to compare the states of nodes. Sent from level 2 on (../cluster/state-comparison.ts). */
 export type StatePayload =
   /** Sent to the leader: the hash of this node's state at `index`. */
   | { readonly type: 'state-sum'; readonly index: number; readonly hash: string }
@@ -41,7 +41,7 @@ export type GatewayPayload =
   | { readonly type: 'read-index'; readonly id: number }
   /** Answer to `read-index`. `index` is undefined if the asked node does not lead. Then ask again. */
   | { readonly type: 'read-answer'; readonly id: number; readonly index: number | undefined }
-  /** An operator's request for the leader, and its answer, as JSON text (../admin). */
+  /** An operator's request for the leader, and its answer, as JSON text (../cluster). */
   | { readonly type: 'admin'; readonly id: number; readonly json: string }
   | { readonly type: 'admin-answer'; readonly id: number; readonly json: string };
 

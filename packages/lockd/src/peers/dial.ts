@@ -5,8 +5,8 @@ import type { SecretTls } from '@lockd/client/node';
 import { oneAtATime, tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { hostPortProblem, splitHostPort } from '../config/addresses.ts';
+import type { Pem } from '../security/certificates.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import type { Pem } from '../tls/certificates.ts';
 import { PEER_LIMITS } from './limits.ts';
 
 const systemLookup: LookupFunction = lookup;

@@ -1,7 +1,6 @@
 import { type ClientMessage, LIMITS, OPERATION, originalName, REQUEST, shortened } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus } from '@lockd/raft';
 import type { NodeCondition } from '@lockd/raft/node';
-import type { Credential, PrefixRight } from '../access/credential.ts';
 import {
   COMMAND,
   type Command,
@@ -14,6 +13,7 @@ import {
   SESSION_COMMAND,
 } from '../lock-table/commands/definitions.ts';
 import { BYTES, commandBytes, completionBytes, identityBytes, textsBytes } from '../lock-table/state/footprint.ts';
+import type { Credential, PrefixRight } from '../security/credential.ts';
 import { isOperator } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';

@@ -1,6 +1,6 @@
 import type { LockSearch, LockSearchResult, NameInfo } from '@lockd/client/protocol';
-import type { NameFilter } from '../access/credential.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import type { NameFilter } from '../security/credential.ts';
 
 /** The fields of a `list`, with names in the table's form. */
 export interface ListQuery {

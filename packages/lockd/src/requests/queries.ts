@@ -14,10 +14,10 @@ import {
   type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
-import { type NameFilter, redacted, visibleTo } from '../access/credential.ts';
-import { statusFor } from '../access/visible-status.ts';
-import { type HistoryQuery, MAX_SEARCH_PREFIXES } from '../activity/history-lines.ts';
+import { type HistoryQuery, MAX_SEARCH_PREFIXES } from '../diagnostics/history-lines.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { type NameFilter, redacted, visibleTo } from '../security/credential.ts';
+import { statusFor } from '../security/visible-status.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';

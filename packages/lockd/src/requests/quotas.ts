@@ -1,7 +1,7 @@
 import { LIMITS } from '@lockd/client/protocol';
-import type { Credential } from '../access/credential.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
+import type { Credential } from '../security/credential.ts';
 import { InFlight } from './in-flight.ts';
 
 /**

@@ -5,14 +5,14 @@
 import type { Condition, CredentialUsage } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
-import type { AccessFile } from '../access/access-file.ts';
-import type { Credential } from '../access/credential.ts';
-import { NO_CREDENTIAL, RecordAccounts } from '../access/record-accounts.ts';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../lock-table/commands/definitions.ts';
 import type { LockTable, RecordCounts } from '../lock-table/lock-table.ts';
 import { BYTES, recordsOfJob, recordsOfRequest } from '../lock-table/state/footprint.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { RecordTally } from '../lock-table/state/record-tally.ts';
+import type { AccessFile } from '../security/access-file.ts';
+import type { Credential } from '../security/credential.ts';
+import { NO_CREDENTIAL, RecordAccounts } from '../security/record-accounts.ts';
 import type { Clock } from '../support/clock.ts';
 import { condition } from '../support/conditions.ts';
 import type { Logger } from '../support/log.ts';

@@ -1,10 +1,10 @@
 /** Every request that a client can send, declared once. The dispatcher runs the entries; a message without an entry is a compile error. */
 import { type ClientMessage, OPERATION, ProtocolError, REQUEST, type RequestOf, TYPE } from '@lockd/client/protocol';
-import type { Credential, PrefixRight } from '../access/credential.ts';
 import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { identityFrom } from '../lock-table/state/identity.ts';
+import type { Credential, PrefixRight } from '../security/credential.ts';
 import type { Audit } from './audit.ts';
 import { KEYED_LEVEL, type KeyedMessage, type KeyedRequests } from './keyed-requests.ts';
 import { credentialHolding, type Queries, storedName } from './queries.ts';

@@ -1,5 +1,5 @@
 import type { ErrorCode, ErrorDetail, Hello, Outcome, ServerMessage } from '@lockd/client/protocol';
-import type { Credential } from '../access/credential.ts';
+import type { Credential } from '../security/credential.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 import type { Refusals } from './refusals.ts';

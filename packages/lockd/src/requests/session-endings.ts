@@ -1,7 +1,7 @@
 import { escapeLoneSurrogates, REQUEST, type RequestOf, type SessionInfo, shortened } from '@lockd/client/protocol';
-import { visibleTo } from '../access/credential.ts';
 import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { visibleTo } from '../security/credential.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';

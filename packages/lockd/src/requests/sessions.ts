@@ -1,12 +1,12 @@
 import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import { LIMITS, REQUEST, type RequestOf, SESSION_ENDING } from '@lockd/client/protocol';
-import { visibleTo } from '../access/credential.ts';
 import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes, identityBytes } from '../lock-table/state/footprint.ts';
 import { flatIdentity, IDENTITY_LEVEL, valueIn } from '../lock-table/state/identity.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
+import { visibleTo } from '../security/credential.ts';
 import type { Audit } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';

@@ -8,9 +8,9 @@ import {
   type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
-import { redacted, visibleTo } from '../access/credential.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { ChangeListener } from '../lock-table/state/sink.ts';
+import { redacted, visibleTo } from '../security/credential.ts';
 import type { Clock } from '../support/clock.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import { inspection, refuseRead, STEPS_PER_ROW, storedName } from './queries.ts';

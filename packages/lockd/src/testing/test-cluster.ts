@@ -1,7 +1,7 @@
 import { type ConnectOptions, connect, type Duration, type LockClient, LockdError } from '@lockd/client';
 import { DURATION_UNITS, durationMs, type LockHistory, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
-import type { HistoryQuery } from '../activity/history-lines.ts';
+import type { HistoryQuery } from '../diagnostics/history-lines.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { realClock } from '../support/clock.ts';
 import { afterStandstill, dateOf } from './clock.ts';

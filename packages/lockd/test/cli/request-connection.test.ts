@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expect, test, vi } from 'vitest';
-import { ControlConnection } from '../../src/discovery/control-connection.ts';
+import { ControlConnection } from '../../src/embed/discovery/control-connection.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 

@@ -1,9 +1,9 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { redacted } from '../../src/access/credential.ts';
 import * as connection from '../../src/cli/client/connection.ts';
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
+import { redacted } from '../../src/security/credential.ts';
 import { chainFrom, explain } from '../../src/support/lock-text.ts';
 import { type TestConnectOptions, testCluster } from '../../src/testing/test-cluster.ts';
 

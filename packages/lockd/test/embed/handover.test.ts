@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { MachinePhase } from '../../src/discovery/local-processes.ts';
+import type { MachinePhase } from '../../src/embed/discovery/local-processes.ts';
 import { Handover } from '../../src/embed/handover.ts';
 
 /** Each registration takes a second, and gets the next phase. The last phase is repeated. */

@@ -9,7 +9,6 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
-import { AccessFile } from '../../src/access/access-file.ts';
 import type { Arrival } from '../../src/gateway/authentication.ts';
 import { ClientTokens } from '../../src/gateway/credentials.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
@@ -22,6 +21,7 @@ import type { TableSink } from '../../src/lock-table/state/sink.ts';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
 import type { GatewayPayload } from '../../src/peers/app-payload.ts';
+import { AccessFile } from '../../src/security/access-file.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { tableAt } from '../lock-table/table-fixture.ts';

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const POLICY = 'lockd/dist/autopilot/policy';
+const POLICY = 'lockd/dist/cluster/autopilot-policy';
 
 /** Returns a bug with one edit, which this scenario of the embedded world shows. */
 function bug(name: string, what: string, scenario: string, edit: PlantedBug['edits'][number], seed = 1): PlantedBug {
@@ -51,13 +51,13 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
     'a voter whose disk has failed once gives up its log because no seat is free',
     'one write of two voters fails, no seat is free',
     {
-      module: 'lockd/dist/discovery/controller-policy',
+      module: 'lockd/dist/embed/member/controller-policy',
       find: "seat === 'full' && !isListed",
       replace: "seat === 'full'",
     },
   ),
   bug('voters-not-spread', 'one machine or zone keeps a quorum of the voters', 'a machine or a zone is lost', {
-    module: 'lockd/dist/autopilot/failure-domains',
+    module: 'lockd/dist/cluster/failure-domains',
     find: 'addsNew(zoneOf) ?? addsNew(machineOf) ?? rest[0]',
     replace: 'rest[0]',
   }),
@@ -76,7 +76,7 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
     'survivors stay with a cluster that was replaced',
     'quorum lost, init --replaces',
     {
-      module: 'lockd/dist/discovery/discovery-result',
+      module: 'lockd/dist/embed/discovery/discovery-result',
       find: 'cluster = successors.find(isLed) ?? successors[0] ?? own;',
       replace: '',
     },

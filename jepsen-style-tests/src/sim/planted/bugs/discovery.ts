@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const DISCOVERY = 'lockd/dist/discovery';
+const DISCOVERY = 'lockd/dist/embed/discovery';
 /** These bugs need no scripted scenario. */
 const RANDOM = 'random faults on machines';
 

@@ -1,7 +1,7 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const CONDITIONS = 'lockd/dist/kubernetes/conditions';
-const AUTO_INIT = 'lockd/dist/kubernetes/auto-init';
+const CONDITIONS = 'lockd/dist/embed/kubernetes/conditions';
+const AUTO_INIT = 'lockd/dist/embed/kubernetes/auto-init';
 
 function bug(name: string, what: string, scenario: string, edits: PlantedBug['edits'], seed = 1): PlantedBug {
   return { name, what, edits, shownBy: { world: 'kubernetes', seed, faults: ['first install', scenario] } };

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const KEEPER = 'lockd/dist/levels/level-keeper';
+const KEEPER = 'lockd/dist/cluster/level-keeper';
 
 /** Bugs in clusters whose members have two versions. */
 export const LEVELS_BUGS: readonly PlantedBug[] = [

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { readSecrets, secretTls } from '@lockd/client/node';
 import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/protocol';
+import { pemProblem, readPem } from '../../security/pem-files.ts';
 import type { Access } from '../../support/node-connection.ts';
-import { pemProblem, readPem } from '../../tls/pem-files.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { givenEndpoints, localIdentityOf, secretOf } from './target.ts';
 

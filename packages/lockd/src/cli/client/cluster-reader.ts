@@ -1,5 +1,5 @@
 import { allowedBeside, type ClientMessage, type NodeStatus } from '@lockd/client/protocol';
-import { type DashboardStatus, isServing } from '../../page/dashboard-status.ts';
+import { type DashboardStatus, isServing } from '../../dashboard/dashboard-status.ts';
 import { type Clock, within } from '../../support/clock.ts';
 import { detailsOf, type NodeAnswer, NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { printableJson } from '@lockd/client/protocol';
-import { PREFIX_RIGHTS } from '../../access/credential.ts';
-import { AccessFileError, hashOf, parseAccessFile } from '../../access/parse-access-file.ts';
+import { PREFIX_RIGHTS } from '../../security/credential.ts';
+import { AccessFileError, hashOf, parseAccessFile } from '../../security/parse-access-file.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';

@@ -10,11 +10,11 @@ import {
   TYPE,
 } from '@lockd/client/protocol';
 import { isLoopback } from '../../config/addresses.ts';
+import { COMMAND_PAGE } from '../../dashboard/page.ts';
 import type { SocketRequest } from '../../gateway/authentication.ts';
 import { Connection } from '../../gateway/connection.ts';
 import { refuseUnlessRead, reply, replyWithPage } from '../../gateway/http/pages.ts';
 import { Listener } from '../../gateway/listener.ts';
-import { COMMAND_PAGE } from '../../page/page.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import { detailsOf } from '../../support/node-connection.ts';

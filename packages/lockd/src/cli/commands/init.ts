@@ -1,8 +1,8 @@
 import { createInterface } from 'node:readline/promises';
 import { printable } from '@lockd/client/protocol';
-import { dialControl } from '../../discovery/dial.ts';
-import { initCluster } from '../../discovery/init.ts';
-import { InitError } from '../../discovery/init-error.ts';
+import { dialControl } from '../../embed/discovery/dial.ts';
+import { initCluster } from '../../embed/discovery/init.ts';
+import { InitError } from '../../embed/discovery/init-error.ts';
 import { discoveryOf } from '../../embed/locate.ts';
 import { parsePeers } from '../../embed/peers.ts';
 import { keepAlive, realClock } from '../../support/clock.ts';

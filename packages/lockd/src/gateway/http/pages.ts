@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { printable } from '@lockd/client/protocol';
-import { PAGE, PAGE_POLICY } from '../../page/page.ts';
+import { PAGE, PAGE_POLICY } from '../../dashboard/page.ts';
 import type { HttpArrival } from '../authentication.ts';
 
 /** What the probes and `/metrics` show. */

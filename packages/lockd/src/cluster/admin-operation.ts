@@ -1,0 +1,120 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import type { NodeId, RaftStatus } from '@lockd/raft';
+import { type OpenDriver, STALL_REPORT_MS } from '@lockd/raft/node';
+import type { PeerAddresses } from '../peers/peer-addresses.ts';
+import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
+import type { Clock } from '../support/clock.ts';
+import type { LevelKeeper } from './level-keeper.ts';
+
+/** What operations need from the node that leads. */
+export interface Cluster {
+  readonly self: NodeId;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly electionTimeoutMs: number;
+  readonly driver: Pick<
+    OpenDriver,
+    | 'status'
+    | 'condition'
+    | 'proposeConfiguration'
+    | 'proposeAddress'
+    | 'addressOf'
+    | 'instanceOf'
+    | 'progressOf'
+    | 'isConfigurationConfirmed'
+    | 'transferLeadership'
+    | 'makeSnapshot'
+  >;
+  /** The addresses at which this node and its clients reach the members. */
+  readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'clientAddressOf'>;
+  readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'blocker' | 'raise'>;
+  readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
+  /** Whether the members are embedded instances. */
+  readonly hasSeats?: boolean;
+}
+
+/**
+ * Result of a step if this node does not lead, or leads no more. The operator never sees it: the next leader is asked,
+ * which does no harm.
+ */
+export const ASK_LEADER = 'ask-leader';
+export type Step = AdminAnswer | typeof ASK_LEADER | undefined;
+
+/** One request of an operator, on the leader. */
+export interface Operation {
+  /** Takes the next step. Returns undefined if the operation is not done yet. Then call it again. */
+  step(): Step;
+  /** Returns the operator's answer if the operation is not done in time. */
+  timeoutAnswer(): AdminAnswer;
+}
+
+export interface OperationArguments {
+  readonly name: string | undefined;
+  readonly peer: string | undefined;
+  readonly client: string | undefined;
+  readonly force: boolean;
+  /**
+   * Whether the request was sent to a leader before, and its answer was lost. If the change is already there, this
+   * request may have made it.
+   */
+  readonly isRepeated: boolean;
+}
+
+export function refused(reason: string, message: string, more: Readonly<Record<string, unknown>> = {}): AdminAnswer {
+  return { ...more, ok: false, reason, message };
+}
+
+export function roleOf({ configuration }: RaftStatus, node: NodeId): 'voter' | 'learner' | undefined {
+  const { voters, outgoing, learners, learnersNext } = configuration;
+  if (voters.includes(node)) return 'voter';
+  if (learners.includes(node) || learnersNext.includes(node)) return 'learner';
+  return outgoing.includes(node) ? 'voter' : undefined;
+}
+
+/** Whether the leader has had a response from the member within two election timeouts. */
+export function isReachable(cluster: Cluster, node: NodeId): boolean {
+  if (node === cluster.self) return true;
+  const progress = cluster.driver.progressOf(node);
+  return (
+    progress !== undefined &&
+    progress.matchIndex > 0 &&
+    cluster.clock.nowMs() - progress.lastHeardMs < 2 * cluster.electionTimeoutMs
+  );
+}
+
+/** Whether the member answers the leader but has stopped storing entries, as when its disk hangs. */
+export function isStalled(cluster: Cluster, node: NodeId): boolean {
+  const { electionTimeoutMs, clock, driver } = cluster;
+  const progress = driver.progressOf(node);
+  return (
+    progress !== undefined &&
+    progress.stalledMs >= Math.max(STALL_REPORT_MS, electionTimeoutMs) &&
+    clock.nowMs() - progress.lastHeardMs < 2 * electionTimeoutMs
+  );
+}
+
+/**
+ * Returns the member's share of the entries that the leader keeps (`progress`, from 0 to 1), and the number of entries
+ * that it lacks (`lag`). Both count from the leader's first entry, because a log may begin at an index of 16 digits.
+ */
+export function replicationOf(cluster: Cluster, node: NodeId): { readonly progress: number; readonly lag: number } {
+  const { lastIndex } = cluster.driver.status();
+  const { matchIndex = 0, baseIndex = 0 } = cluster.driver.progressOf(node) ?? {};
+  if (node === cluster.self || matchIndex >= lastIndex) return { progress: 1, lag: 0 };
+  const kept = Math.max(1, lastIndex - baseIndex);
+  const lag = matchIndex === 0 ? kept : lastIndex - matchIndex;
+  return { progress: Math.max(0, 1 - lag / kept), lag };
+}
+
+/** Bounds of operators' requests. */
+export const OPERATION_LIMITS = {
+  /** Operator requests in progress on one node. */
+  maxPending: 64,
+  /** After this timeout, the operator gets an answer with the current state. */
+  timeoutMs: 15_000,
+  /** Time between two steps of an operation. */
+  stepMs: 20,
+  /** A learner that lacks more entries than this is not promoted, because commits would wait for it. */
+  promoteLagEntries: 2000,
+  /** The longest address that the log can store. Without this check, an unreachable member would be added. */
+  maxAddressLength: 1024,
+} as const;

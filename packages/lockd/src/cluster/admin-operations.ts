@@ -1,0 +1,276 @@
+import { type AdminAnswer, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import type { NodeId } from '@lockd/raft';
+import { membersOf } from '@lockd/raft';
+import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
+import { isNodeName, NODE_NAME_RULE } from '../config/config.ts';
+import { type AppSender, type GatewayPayload, payloadContent } from '../peers/app-payload.ts';
+import type { Clock } from '../support/clock.ts';
+import {
+  ASK_LEADER,
+  type Cluster,
+  isReachable,
+  isStalled,
+  OPERATION_LIMITS,
+  type Operation,
+  type OperationArguments,
+  refused,
+  replicationOf,
+  roleOf,
+  type Step,
+} from './admin-operation.ts';
+import { AddMember, PromoteMember, RemoveMember } from './change-members.ts';
+import { FinishUpgrade } from './finish-upgrade.ts';
+import { TransferLeader } from './transfer-leader.ts';
+
+export interface OperationsDependencies {
+  readonly clock: Clock;
+  readonly cluster: Cluster;
+  readonly peers: AppSender;
+  /** Answers requests about backups. Returns undefined for all others. */
+  readonly backups: { request(op: string, args: Arguments): Promise<AdminAnswer> | undefined };
+}
+
+type Arguments = Readonly<Record<string, unknown>>;
+type KnownArguments = Omit<OperationArguments, 'isRepeated'>;
+
+/** Answer to a forwarded request if this node is not the leader. The sender retries with the next leader. */
+interface AskAgain {
+  readonly askLeader: true;
+}
+
+/** A request that this node has received, from a client or from another node. */
+interface Pending {
+  readonly op: string;
+  readonly args: KnownArguments;
+  readonly deadlineMs: number;
+  readonly answer: (answer: AdminAnswer | AskAgain) => void;
+  /** Whether the request came from a client. Only then may it be passed on to the leader. */
+  readonly isOwn: boolean;
+  operation: Operation | undefined;
+  /** The leader that was asked, and the number of that question. */
+  asked: { readonly leader: NodeId; readonly id: number } | undefined;
+  isRepeated: boolean;
+}
+
+/**
+ * Handles the requests of operators, on every node. If this node leads, it carries them out. Otherwise it asks the
+ * leader. Every operation can be repeated without harm, so if the leader is lost, the next one is asked.
+ */
+export class Operations {
+  readonly #dependencies: OperationsDependencies;
+  #pending: Pending[] = [];
+  #nextId = 1;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(dependencies: OperationsDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Handles a request from a client of this node. Calls `answer` once. */
+  request(op: string, args: Arguments, answer: (answer: AdminAnswer) => void): void {
+    const backup = this.#dependencies.backups.request(op, args);
+    if (backup !== undefined) void backup.then(answer);
+    else this.#add(op, args, (result) => answer(result as AdminAnswer), true);
+  }
+
+  onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void {
+    // Nodes send only maps. Ignore anything else: a node that gets no answer gives up after a while.
+    const content = payloadContent(payload.json);
+    if (!isMap(content)) return;
+    if (payload.type === 'admin') {
+      const { op, args } = content;
+      if (typeof op !== 'string') return;
+      const reply = (answer: AdminAnswer | AskAgain): void => {
+        this.#dependencies.peers.sendApp(from, { type: 'admin-answer', id: payload.id, json: JSON.stringify(answer) });
+      };
+      this.#add(op, isMap(args) ? args : {}, reply, false);
+    } else {
+      const pending = this.#pending.find(({ asked }) => asked?.id === payload.id);
+      if (pending === undefined) return;
+      if (content['askLeader'] === true) {
+        pending.asked = undefined;
+        pending.isRepeated = true;
+      } else if (typeof content['ok'] === 'boolean') {
+        this.#finish(pending, content as unknown as AdminAnswer);
+      }
+    }
+  }
+
+  /** The link to this peer has ended, so questions to it may be lost. */
+  onPeerDown(peer: NodeId): void {
+    for (const pending of this.#pending) {
+      if (pending.asked?.leader !== peer) continue;
+      pending.asked = undefined;
+      pending.isRepeated = true;
+    }
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    for (const pending of [...this.#pending])
+      this.#finish(pending, refused('stopping', 'this node is shutting down: try another node'));
+  }
+
+  #add(op: string, given: Arguments, answer: (answer: AdminAnswer | AskAgain) => void, isOwn: boolean): void {
+    if (this.#pending.length >= OPERATION_LIMITS.maxPending) {
+      answer(
+        refused('busy', `${OPERATION_LIMITS.maxPending} admin operations are in progress on this node: try again`),
+      );
+      return;
+    }
+    const { clock, cluster } = this.#dependencies;
+    const condition = cluster.driver.condition();
+    if (condition !== 'serving' && condition !== 'disk-full') {
+      answer(refused('no-leader', `${cluster.self} is not serving (see lockd status): try another node`));
+      return;
+    }
+    if (op === 'make-snapshot') {
+      cluster.driver.makeSnapshot();
+      answer({ ok: true, name: cluster.self, appliedIndex: cluster.driver.status().appliedIndex });
+      return;
+    }
+    const deadlineMs = clock.nowMs() + OPERATION_LIMITS.timeoutMs;
+    const args = known(given);
+    const isRepeated = given['repeated'] === true;
+    this.#pending.push({ op, args, deadlineMs, answer, isOwn, operation: undefined, asked: undefined, isRepeated });
+    this.#step();
+  }
+
+  #step(): void {
+    for (const pending of [...this.#pending]) this.#stepOne(pending);
+    if (this.#pending.length === 0 || this.#cancelTimer !== undefined) return;
+    this.#cancelTimer = this.#dependencies.clock.after(OPERATION_LIMITS.stepMs, () => {
+      this.#cancelTimer = undefined;
+      this.#step();
+    });
+  }
+
+  #stepOne(pending: Pending): void {
+    const { clock, cluster } = this.#dependencies;
+    if (pending.asked === undefined) {
+      const step = this.#stepHere(pending);
+      if (step !== undefined && step !== ASK_LEADER) {
+        this.#finish(pending, step);
+        return;
+      }
+      if (step === ASK_LEADER) {
+        pending.isRepeated ||= pending.operation !== undefined;
+        pending.operation = undefined;
+        if (!pending.isOwn) {
+          this.#finish(pending, { askLeader: true });
+          return;
+        }
+        this.#askLeader(pending);
+      }
+    }
+    if (clock.nowMs() < pending.deadlineMs) return;
+    const { leader } = cluster.driver.status();
+    this.#finish(
+      pending,
+      pending.operation?.timeoutAnswer() ??
+        (leader === undefined
+          ? refused('no-leader', 'the cluster has no leader: see lockd status')
+          : refused('unknown', `${leader} did not answer in time: check the outcome with lockd member list`)),
+    );
+  }
+
+  #stepHere(pending: Pending): Step {
+    const { cluster } = this.#dependencies;
+    const { role, isReady } = cluster.driver.status();
+    if (pending.operation === undefined) {
+      if (role !== 'leader' || !isReady) return ASK_LEADER;
+      const begun = begin(cluster, pending.op, { ...pending.args, isRepeated: pending.isRepeated });
+      if ('ok' in begun) return begun;
+      pending.operation = begun;
+    }
+    return pending.operation.step();
+  }
+
+  #askLeader(pending: Pending): void {
+    const { leader } = this.#dependencies.cluster.driver.status();
+    if (leader === undefined || leader === this.#dependencies.cluster.self) return;
+    const id = this.#nextId++;
+    const json = JSON.stringify({ op: pending.op, args: { ...pending.args, repeated: pending.isRepeated } });
+    if (this.#dependencies.peers.sendApp(leader, { type: 'admin', id, json })) pending.asked = { leader, id };
+  }
+
+  #finish(pending: Pending, answer: AdminAnswer | AskAgain): void {
+    this.#pending = this.#pending.filter((other) => other !== pending);
+    pending.answer(answer);
+  }
+}
+
+/** A Map, because clients may also ask for `constructor`, which a plain object has. */
+const CHANGES = new Map<string, new (cluster: Cluster, node: NodeId, args: OperationArguments) => Operation>([
+  ['member-add', AddMember],
+  ['member-promote', PromoteMember],
+  ['member-remove', RemoveMember],
+]);
+
+/** Returns the operation, or the reason why there is none. */
+function begin(cluster: Cluster, op: string, args: OperationArguments): Operation | AdminAnswer {
+  const { name, peer, client } = args;
+  if (name !== undefined && !isNodeName(name))
+    return refused('invalid', `${JSON.stringify(name)}: a name has ${NODE_NAME_RULE}`);
+  const { maxAddressLength } = OPERATION_LIMITS;
+  if ([peer, client].some((address) => address !== undefined && address.length > maxAddressLength))
+    return refused('invalid', `an address has at most ${maxAddressLength} characters`);
+  for (const [address, problemOf] of [
+    [peer, hostPortProblem],
+    [client, clientUrlProblem],
+  ] as const) {
+    const problem = address === undefined ? undefined : problemOf(address);
+    if (address !== undefined && problem !== undefined)
+      return refused('invalid', `${printableJson(withoutSecrets(address))}: ${problem}`);
+  }
+  if (op === 'member-list') return listMembers(cluster);
+  if (op === 'finish-upgrade') return new FinishUpgrade(cluster);
+  if (op === 'transfer-leader') return new TransferLeader(cluster, name as NodeId | undefined);
+  const Change = CHANGES.get(op);
+  if (Change === undefined)
+    return refused('unknown-operation', `this node does not support the operation ${JSON.stringify(op)}`);
+  if (name === undefined) return refused('invalid', 'the name of the member is missing');
+  return new Change(cluster, name as NodeId, args);
+}
+
+/**
+ * Keeps only the arguments that operations read. The others may be anything, and must not be passed on: a value that is
+ * nested too deeply cannot be written as JSON.
+ */
+function known(args: Arguments): KnownArguments {
+  return {
+    name: text(args['name']),
+    peer: text(args['peer']),
+    client: text(args['client']),
+    force: args['force'] === true,
+  };
+}
+
+function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function text(value: unknown): string | undefined {
+  return typeof value === 'string' && value !== '' ? value : undefined;
+}
+
+/** Lists all members, as the leader sees them. */
+function listMembers(cluster: Cluster): AdminAnswer {
+  const status = cluster.driver.status();
+  const members = membersOf(status.configuration).map((name) => ({
+    name,
+    role: roleOf(status, name),
+    isLeader: name === cluster.self,
+    reachable: isReachable(cluster, name),
+    peer: cluster.addresses.peerAddressOf(name) ?? null,
+    client: cluster.addresses.clientAddressOf(name) ?? null,
+    instance: cluster.driver.instanceOf(name) ?? null,
+    ...replicationOf(cluster, name),
+    /** Last entry that the leader knows to be on the member's disk. */
+    matchIndex: name === cluster.self ? status.stableIndex : (cluster.driver.progressOf(name)?.matchIndex ?? 0),
+    isStalled: isStalled(cluster, name),
+  }));
+  const isChanging = status.configuration.outgoing.length > 0 || !cluster.driver.isConfigurationConfirmed();
+  return { ok: true, leader: cluster.self, term: status.term, lastIndex: status.lastIndex, isChanging, members };
+}

@@ -1,0 +1,147 @@
+import { type ConfigurationChange, membersOf, type NodeId } from '@lockd/raft';
+import { type MemberAddress, type OpenDriver, STALL_REPORT_MS } from '@lockd/raft/node';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
+import type { NodeVersion } from '../peers/node-version.ts';
+import type { PeerTransport } from '../peers/peer-transport.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import { OPERATION_LIMITS } from './admin-operation.ts';
+import { type Change, type ClusterView, type MemberView, nextChange, voterWarnings } from './autopilot-policy.ts';
+
+const CHECK_INTERVAL_MS = 50;
+
+/** Completes the leader's view with what one kind of cluster knows besides Raft. */
+export interface Roster {
+  /** Time since the member announced that it leaves, or undefined. */
+  leavingMs(name: NodeId): number | undefined;
+  view(members: readonly MemberView[], ledMs: number): ClusterView;
+  /** Returns the address to record for a member that is being added. */
+  addressOf(name: NodeId): MemberAddress | undefined;
+}
+
+export interface AutopilotDependencies {
+  readonly self: NodeId;
+  readonly own: NodeVersion;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly log: Logger;
+  readonly metrics: MetricsRegistry;
+  readonly electionTimeoutMs: number;
+  readonly driver: OpenDriver;
+  readonly transport: Pick<PeerTransport, 'versionOf' | 'lastVersionOf' | 'isDiskFull'>;
+}
+
+/** Runs on the leader: builds the view for the policy, and proposes the change that it returns. */
+export class Autopilot {
+  readonly #dependencies: AutopilotDependencies;
+  readonly #roster: Roster;
+  readonly #changes: Counter;
+  /** The commit index when this leader first saw each member. A member with less may not know that it was added. */
+  #firstSeen = new Map<NodeId, number>();
+  /** Since when this leader has known that a member's disk is full. */
+  #diskFullSinceMs = new Map<NodeId, number>();
+  /** Undefined while this node does not serve as the leader. */
+  #ledSinceMs: number | undefined;
+  #nextCheckMs = 0;
+
+  constructor(dependencies: AutopilotDependencies, roster: Roster) {
+    this.#dependencies = dependencies;
+    this.#roster = roster;
+    this.#changes = dependencies.metrics.counter(
+      'lockd_autopilot_changes_total',
+      'Membership changes that the autopilot of this node has proposed.',
+    );
+  }
+
+  /** Makes the next `tick` check the members. */
+  checkSoon(): void {
+    this.#nextCheckMs = 0;
+  }
+
+  /** Called at the end of each turn. */
+  tick(): void {
+    const { clock, driver } = this.#dependencies;
+    const nowMs = clock.nowMs();
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
+    const { isReady, transferringTo, configuration } = driver.status();
+    if (!isReady) {
+      this.#firstSeen.clear();
+      this.#diskFullSinceMs.clear();
+    }
+    this.#ledSinceMs = isReady ? (this.#ledSinceMs ?? nowMs) : undefined;
+    if (this.#ledSinceMs === undefined || transferringTo !== undefined) return;
+    if (configuration.outgoing.length > 0 || !driver.isConfigurationConfirmed()) return;
+    const change = nextChange(this.#roster.view(this.members(), nowMs - this.#ledSinceMs));
+    if (change !== undefined) this.#propose(change, configuration.voters);
+  }
+
+  /** Returns the members as this node sees them. It must be the leader. */
+  members(): MemberView[] {
+    const { self, own, clock, driver, transport } = this.#dependencies;
+    const { configuration, commitIndex } = driver.status();
+    const nowMs = clock.nowMs();
+    const names = membersOf(configuration);
+    this.#firstSeen = new Map(names.map((name) => [name, this.#firstSeen.get(name) ?? commitIndex]));
+    const full = names.filter((name) => (name === self ? driver.isDiskFull : transport.isDiskFull(name)));
+    this.#diskFullSinceMs = new Map(full.map((name) => [name, this.#diskFullSinceMs.get(name) ?? nowMs]));
+    return names.map((name) => ({
+      name,
+      isVoter: configuration.voters.includes(name),
+      leavingMs: this.#roster.leavingMs(name),
+      failureDomain: (name === self ? own : transport.lastVersionOf(name))?.failureDomain,
+      diskFullMs: nowMs - (this.#diskFullSinceMs.get(name) ?? nowMs),
+      ...(name === self ? this.#ownHealth() : this.#healthOf(name, commitIndex)),
+    }));
+  }
+
+  /** Returns the warnings about the voters of an embedded cluster. Only the leader has any. */
+  warnings(): string[] {
+    return this.#dependencies.driver.status().isReady ? voterWarnings(this.members()) : [];
+  }
+
+  #ownHealth(): Health {
+    const { own, driver } = this.#dependencies;
+    const isHealthy = driver.condition() === 'serving' && !driver.isDiskStalled && !driver.isDiskFull;
+    return { isHealthy, silentMs: 0, stalledMs: driver.pendingWriteMs, startedMs: own.sinceMs };
+  }
+
+  #healthOf(name: NodeId, commitIndex: number): Health {
+    const { clock, driver, transport, electionTimeoutMs } = this.#dependencies;
+    const { state, matchIndex = 0, lastHeardMs = clock.nowMs(), stalledMs = 0 } = driver.progressOf(name) ?? {};
+    const version = transport.versionOf(name);
+    const isLoading = state === 'snapshot' && version !== undefined;
+    const silentMs = isLoading ? 0 : clock.nowMs() - lastHeardMs;
+    const isResponsive = version !== undefined && silentMs < electionTimeoutMs && stalledMs < STALL_REPORT_MS;
+    const neededIndex = Math.max(this.#firstSeen.get(name) ?? 0, commitIndex - OPERATION_LIMITS.promoteLagEntries);
+    const isCaughtUp = state === 'replicate' && matchIndex >= neededIndex && driver.instanceOf(name) !== undefined;
+    return {
+      isHealthy: isResponsive && isCaughtUp && !transport.isDiskFull(name),
+      silentMs,
+      stalledMs,
+      startedMs: version?.sinceMs ?? Number.MAX_SAFE_INTEGER,
+    };
+  }
+
+  #propose(change: Change, voters: readonly NodeId[]): void {
+    const { driver, log } = this.#dependencies;
+    if (driver.proposeConfiguration(stepsOf(change, voters)).type !== 'accepted') return;
+    this.#changes.add();
+    if (change.type === 'voters') log.info('autopilot: changing the voters', { voters: change.voters.join(',') });
+    else if (change.type === 'remove') log.info('autopilot: removing a member', { member: change.name });
+    else {
+      const address = this.#roster.addressOf(change.name);
+      if (address !== undefined) driver.proposeAddress(change.name, address);
+      log.info('autopilot: adding a learner', { member: change.name, address: address?.peer });
+    }
+  }
+}
+
+type Health = Pick<MemberView, 'isHealthy' | 'silentMs' | 'stalledMs' | 'startedMs'>;
+
+function stepsOf(change: Change, voters: readonly NodeId[]): ConfigurationChange[] {
+  if (change.type !== 'voters') return [{ type: change.type === 'add' ? 'add-learner' : 'remove', node: change.name }];
+  return [
+    ...change.voters.filter((node) => !voters.includes(node)).map((node) => ({ type: 'add-voter', node }) as const),
+    ...voters.filter((node) => !change.voters.includes(node)).map((node) => ({ type: 'add-learner', node }) as const),
+  ];
+}

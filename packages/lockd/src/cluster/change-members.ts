@@ -1,0 +1,246 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import { type ConfigurationChange, membersOf, type NodeId } from '@lockd/raft';
+import {
+  ASK_LEADER,
+  type Cluster,
+  isReachable,
+  isStalled,
+  OPERATION_LIMITS,
+  type Operation,
+  type OperationArguments,
+  refused,
+  replicationOf,
+  roleOf,
+  type Step,
+} from './admin-operation.ts';
+
+/**
+ * The base of `add`, `promote` and `remove`. Each proposes one change of the configuration, and waits until it is done.
+ */
+abstract class MemberChange implements Operation {
+  protected readonly cluster: Cluster;
+  protected readonly node: NodeId;
+  protected readonly args: OperationArguments;
+  /** Whether the change is in the log. From then on the configuration shows the outcome. */
+  protected isProposed = false;
+  #whyNot: string | undefined;
+
+  constructor(cluster: Cluster, node: NodeId, args: OperationArguments) {
+    this.cluster = cluster;
+    this.node = node;
+    this.args = args;
+  }
+
+  step(): Step {
+    const { role, isReady, transferringTo } = this.cluster.driver.status();
+    if (role !== 'leader' || !isReady) return ASK_LEADER;
+    if (this.isProposed) return this.isDone() ? this.done(false) : undefined;
+    if (transferringTo !== undefined) return undefined;
+    const early = this.check();
+    if (early !== undefined) return early;
+    const change = this.change();
+    if (change === undefined) return undefined;
+    const result = this.cluster.driver.proposeConfiguration([change]);
+    if (result.type === 'accepted') {
+      this.isProposed = true;
+      this.proposed();
+    } else if (result.reason === 'not-leader') {
+      return ASK_LEADER;
+    } else if (result.reason === 'invalid') {
+      return refused('invalid', `this change would result in an invalid configuration`);
+    } else {
+      this.#whyNot = result.reason;
+    }
+    return undefined;
+  }
+
+  timeoutAnswer(): AdminAnswer {
+    if (this.isProposed) {
+      return refused(
+        'unknown',
+        `the change is in the log but was not committed within ${OPERATION_LIMITS.timeoutMs / 1000} s: check with lockd member list`,
+      );
+    }
+    return refused(
+      this.#whyNot ?? 'busy',
+      this.#whyNot === 'change-pending'
+        ? 'another membership change is in progress: try again when it is done (lockd member list)'
+        : `the leader did not accept the change (${this.#whyNot ?? 'busy'}): try again`,
+    );
+  }
+
+  /** Returns an answer if no change is needed, or if the request is refused. */
+  protected abstract check(): AdminAnswer | undefined;
+  /** Returns the change to propose, or undefined if it must wait. */
+  protected abstract change(): ConfigurationChange | undefined;
+  protected abstract isDone(): boolean;
+  protected abstract done(already: boolean): AdminAnswer;
+  /** Called directly after the change was accepted. */
+  protected proposed(): void {}
+}
+
+/** Adds a member as a learner, which receives the log and has no vote. Also changes the address of a member. */
+export class AddMember extends MemberChange {
+  protected check(): AdminAnswer | undefined {
+    const { cluster, node, args } = this;
+    const status = cluster.driver.status();
+    const role = roleOf(status, node);
+    const other = membersOf(status.configuration).find(
+      (member) => member !== node && cluster.addresses.peerAddressOf(member) === args.peer,
+    );
+    if (args.peer !== undefined && other !== undefined)
+      return refused('address-taken', `${args.peer} is the address of ${other}: each node needs one of its own`);
+    if (role !== undefined) {
+      const known = cluster.driver.addressOf(node);
+      const isMoved = args.peer !== undefined && args.peer !== known?.peer;
+      if (!isMoved && (args.client === undefined || args.client === known?.client)) return this.done(true);
+      this.#proposeAddress();
+      return undefined;
+    }
+    if (args.peer === undefined) {
+      return refused('no-address', `the peer address of ${node} is missing: pass --peer HOST:PORT`);
+    }
+    return undefined;
+  }
+
+  protected change(): ConfigurationChange | undefined {
+    // The node is a member already, so only its address changes. `add-learner` would take a voter's vote away.
+    if (roleOf(this.cluster.driver.status(), this.node) !== undefined) return undefined;
+    return { type: 'add-learner', node: this.node };
+  }
+
+  protected override proposed(): void {
+    this.#proposeAddress();
+  }
+
+  protected isDone(): boolean {
+    const { cluster, node } = this;
+    if (roleOf(cluster.driver.status(), node) === undefined) return false;
+    if (cluster.driver.addressOf(node)?.peer === this.args.peer) return true;
+    // The log did not accept the address before.
+    this.#proposeAddress();
+    return false;
+  }
+
+  protected done(already: boolean): AdminAnswer {
+    const role = roleOf(this.cluster.driver.status(), this.node);
+    return { ok: true, name: this.node, role, already, peer: this.args.peer ?? null };
+  }
+
+  #lastProposedMs = Number.NEGATIVE_INFINITY;
+
+  #proposeAddress(): void {
+    const { cluster, node, args } = this;
+    if (cluster.clock.nowMs() - this.#lastProposedMs < cluster.electionTimeoutMs) return;
+    const peer = args.peer ?? cluster.driver.addressOf(node)?.peer;
+    const address = { peer, client: args.client, isGiven: true };
+    if (cluster.driver.proposeAddress(node, address).type === 'accepted') this.#lastProposedMs = cluster.clock.nowMs();
+  }
+}
+
+/** Gives a vote to a learner that has caught up with the log. */
+export class PromoteMember extends MemberChange {
+  protected check(): AdminAnswer | undefined {
+    const { cluster, node } = this;
+    const role = roleOf(cluster.driver.status(), node);
+    if (role === undefined) return unknownMember(cluster, node);
+    if (role === 'voter') return this.done(true);
+    const { progress, lag } = replicationOf(cluster, node);
+    if (cluster.driver.instanceOf(node) === undefined || !isReachable(cluster, node)) {
+      return refused('not-connected', `${node} is not connected to the leader: start it, and then promote it`, {
+        progress,
+      });
+    }
+    const isReplicating = cluster.driver.progressOf(node)?.state === 'replicate' && !isStalled(cluster, node);
+    if (!isReplicating || lag > OPERATION_LIMITS.promoteLagEntries) {
+      return refused(
+        'not-caught-up',
+        `${node} has ${Math.floor(progress * 100)} % of the log and lacks ${lag} entries: wait until it has caught up (lockd member promote ${node} --wait)`,
+        { progress, lag },
+      );
+    }
+    return undefined;
+  }
+
+  protected change(): ConfigurationChange {
+    return { type: 'add-voter', node: this.node };
+  }
+
+  protected isDone(): boolean {
+    const { cluster, node } = this;
+    return cluster.driver.status().configuration.voters.includes(node) && cluster.driver.isConfigurationConfirmed();
+  }
+
+  protected done(already: boolean): AdminAnswer {
+    const warning = this.cluster.guard?.bootstrapWarning();
+    return { ok: true, name: this.node, role: 'voter', already, ...(warning === undefined ? undefined : { warning }) };
+  }
+}
+
+/**
+ * Removes a member. If that is the leader, it first hands leadership over, so that no election time-out passes without
+ * a leader. The next leader removes it.
+ */
+export class RemoveMember extends MemberChange {
+  #transferStartedMs: number | undefined;
+  #checkedMs: number | undefined;
+  /** Whether to wait, because voters that are there may not have answered this leader yet. */
+  #isTooEarly = false;
+
+  protected check(): AdminAnswer | undefined {
+    const { cluster, node, args } = this;
+    const status = cluster.driver.status();
+    const role = roleOf(status, node);
+    if (role === undefined) return args.isRepeated ? this.done(true) : unknownMember(cluster, node);
+    if (role === 'learner') return undefined;
+    const remaining = status.configuration.voters.filter((voter) => voter !== node);
+    if (remaining.length === 0) {
+      return refused('last-voter', `${node} is the only voter: a cluster needs at least one`);
+    }
+    const reachable = remaining.filter((voter) => isReachable(cluster, voter) && !isStalled(cluster, voter));
+    const isAtRisk = reachable.length * 2 <= remaining.length && !args.force;
+    this.#checkedMs ??= cluster.clock.nowMs();
+    // If the member to remove has just handed over leadership, this leader is new.
+    this.#isTooEarly =
+      isAtRisk &&
+      cluster.clock.nowMs() - this.#checkedMs < cluster.electionTimeoutMs &&
+      remaining.some((voter) => cluster.driver.progressOf(voter)?.matchIndex === 0);
+    if (isAtRisk && !this.#isTooEarly) {
+      const missing = remaining.filter((voter) => !reachable.includes(voter));
+      return refused(
+        'quorum-at-risk',
+        `without ${node} only ${reachable.length} of ${remaining.length} voters would be available (${missing.join(', ')} unreachable or stalled), which is not a quorum: bring them back or remove them first (lockd member remove ${missing[0]}), or pass --force`,
+        { missing },
+      );
+    }
+    return undefined;
+  }
+
+  protected change(): ConfigurationChange | undefined {
+    const { cluster, node } = this;
+    if (this.#isTooEarly) return undefined;
+    if (node !== cluster.self) return { type: 'remove', node };
+    const nowMs = cluster.clock.nowMs();
+    this.#transferStartedMs ??= nowMs;
+    // If the transfer does not succeed in time, the leader removes itself (thesis §4.2.2).
+    if (nowMs - this.#transferStartedMs > 2 * cluster.electionTimeoutMs) return { type: 'remove', node };
+    cluster.driver.transferLeadership(undefined);
+    return undefined;
+  }
+
+  protected isDone(): boolean {
+    return (
+      roleOf(this.cluster.driver.status(), this.node) === undefined && this.cluster.driver.isConfigurationConfirmed()
+    );
+  }
+
+  protected done(already: boolean): AdminAnswer {
+    const { voters } = this.cluster.driver.status().configuration;
+    return { ok: true, name: this.node, role: null, already, voters };
+  }
+}
+
+function unknownMember(cluster: Cluster, node: NodeId): AdminAnswer {
+  const members = membersOf(cluster.driver.status().configuration).join(', ');
+  return refused('unknown-member', `${node} is not a member: the members are ${members}`);
+}

@@ -1,0 +1,147 @@
+import { membersOf, type NodeId } from '@lockd/raft';
+import type { MemberAddress, TurnSchedule } from '@lockd/raft/node';
+import type { PeerAddresses } from '../peers/peer-addresses.ts';
+import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
+import { type Applicant, type EmbeddedView, hasRoomFor, type JoinStatus, type MemberView } from './autopilot-policy.ts';
+import type { LevelKeeper } from './level-keeper.ts';
+
+/** A join or leave request counts for this long. The instance repeats it, so it ends with the process. */
+const REQUEST_VALID_MS = 2000;
+
+export interface EmbeddedMembersDependencies extends AutopilotDependencies {
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly levels: Pick<LevelKeeper, 'requiredLevel'>;
+  readonly addresses: Pick<PeerAddresses, 'onDiscovered'>;
+}
+
+/** A join or leave request of an embedded instance. */
+export interface MembershipRequest {
+  readonly name: NodeId;
+  readonly peer: string;
+  readonly client: string;
+  /** The highest cluster level that the instance supports. */
+  readonly level: number;
+  /** Identity of its data directory. Undefined if it has none yet. */
+  readonly directory: string | undefined;
+  /** End of its log. 0 if that is empty. */
+  readonly lastIndex: number;
+  readonly failureDomain?: string | undefined;
+  /** Whether no leader has reached its peer port yet. It is then neither added nor eligible. Default false. */
+  readonly isUnreached?: boolean | undefined;
+}
+
+/** Answers the join and leave requests of embedded instances, on the leader. Every request can be repeated. */
+export class EmbeddedMembers implements Roster {
+  readonly autopilot: Autopilot;
+  readonly #dependencies: EmbeddedMembersDependencies;
+  readonly #applicants = new Map<NodeId, Applicant & { readonly address: MemberAddress; readonly lastMs: number }>();
+  readonly #leaving = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
+  /** When each member last reported that its peer port was not reached. */
+  readonly #unreached = new Map<NodeId, number>();
+
+  constructor(dependencies: EmbeddedMembersDependencies) {
+    this.#dependencies = dependencies;
+    this.autopilot = new Autopilot(dependencies, this);
+  }
+
+  /** Returns undefined if this node is not the leader. */
+  join(request: MembershipRequest): JoinStatus | undefined {
+    const { clock, driver, levels, addresses } = this.#dependencies;
+    if (!driver.status().isReady) return undefined;
+    const { name, peer, client, failureDomain, isUnreached = false } = request;
+    this.#leaving.delete(name);
+    const members = this.autopilot.members();
+    const member = members.find((candidate) => candidate.name === name);
+    if (member !== undefined) {
+      // The log of this name was deleted, and an empty directory never inherits a vote.
+      const registered = driver.instanceOf(name);
+      if (registered !== undefined && registered !== (request.directory ?? registered)) return 'removed';
+      addresses.onDiscovered(new Map([[name, peer]]));
+      if (isUnreached) this.#unreached.set(name, clock.nowMs());
+      else this.#unreached.delete(name);
+      return member.isHealthy && !isUnreached ? 'caught-up' : 'member';
+    }
+    if (this.#wasRemoved(request)) return 'removed';
+    // Only an empty node is added. This leader may be deposed, and not know of the member.
+    if (request.lastIndex > 0) return 'waiting';
+    if (request.level < levels.requiredLevel) return 'unsupported-level';
+    if (isUnreached) return 'waiting';
+    this.#expire(members);
+    const others = [...this.#applicants.values()].filter((other) => other.name !== name);
+    if (!hasRoomFor(request, others, members)) {
+      this.#applicants.delete(name);
+      return 'full';
+    }
+    this.#applicants.set(name, {
+      name,
+      failureDomain,
+      address: { peer, client, isGiven: false },
+      lastMs: clock.nowMs(),
+    });
+    this.#wake();
+    return 'waiting';
+  }
+
+  /** Returns undefined if this node is not the leader. */
+  leave(request: MembershipRequest): JoinStatus | undefined {
+    const { clock, driver } = this.#dependencies;
+    const { isReady, configuration } = driver.status();
+    if (!isReady) return undefined;
+    const { name } = request;
+    this.#applicants.delete(name);
+    if (!membersOf(configuration).includes(name))
+      return request.lastIndex === 0 || this.#wasRemoved(request) ? 'removed' : 'waiting';
+    const lastMs = clock.nowMs();
+    const leavingMs = this.leavingMs(name);
+    this.#leaving.set(name, { firstMs: lastMs - (leavingMs ?? 0), lastMs });
+    if (leavingMs === undefined) this.#wake();
+    return 'waiting';
+  }
+
+  leavingMs(name: NodeId): number | undefined {
+    const leaving = this.#leaving.get(name);
+    if (leaving === undefined) return undefined;
+    const nowMs = this.#dependencies.clock.nowMs();
+    return nowMs - leaving.lastMs < REQUEST_VALID_MS ? nowMs - leaving.firstMs : undefined;
+  }
+
+  view(members: readonly MemberView[], ledMs: number): EmbeddedView {
+    this.#expire(members);
+    return {
+      mode: 'embedded',
+      leader: this.#dependencies.self,
+      ledMs,
+      members: members.map((member) => (this.#unreached.has(member.name) ? { ...member, isHealthy: false } : member)),
+      applicants: [...this.#applicants.values()],
+    };
+  }
+
+  addressOf(name: NodeId): MemberAddress | undefined {
+    return this.#applicants.get(name)?.address;
+  }
+
+  /**
+   * Whether a non-member was removed. The instance then deletes its log, so this must be true even if this leader is
+   * deposed. Both proofs come from applied entries, and names are never reused. The second one covers directories that
+   * the registry has forgotten: this node has applied the entry that added the member, if the member has it at all.
+   */
+  #wasRemoved({ directory, lastIndex }: MembershipRequest): boolean {
+    const { driver } = this.#dependencies;
+    if (!driver.isConfigurationConfirmed()) return false;
+    if (directory !== undefined && driver.hasRemoved(directory)) return true;
+    return lastIndex > 0 && lastIndex <= driver.status().appliedIndex;
+  }
+
+  #expire(members: readonly MemberView[]): void {
+    const sinceMs = this.#dependencies.clock.nowMs() - REQUEST_VALID_MS;
+    for (const [name, { lastMs }] of this.#applicants)
+      if (lastMs <= sinceMs || members.some((member) => member.name === name)) this.#applicants.delete(name);
+    for (const [name, { lastMs }] of this.#leaving) if (lastMs <= sinceMs) this.#leaving.delete(name);
+    for (const [name, lastMs] of this.#unreached) if (lastMs <= sinceMs) this.#unreached.delete(name);
+  }
+
+  #wake(): void {
+    this.autopilot.checkSoon();
+    this.#dependencies.turns.wake();
+  }
+}

@@ -1,0 +1,35 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import { ASK_LEADER, type Cluster, type Operation, refused, type Step } from './admin-operation.ts';
+
+/** Raises the cluster level to the highest one that all members understand. */
+export class FinishUpgrade implements Operation {
+  readonly #cluster: Cluster;
+  #target: number | undefined;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  step(): Step {
+    const { role, isReady } = this.#cluster.driver.status();
+    if (role !== 'leader' || !isReady) return ASK_LEADER;
+    const { levels } = this.#cluster;
+    const { current } = levels;
+    if (this.#target !== undefined) return current >= this.#target ? this.#done(current) : undefined;
+    const blocker = levels.blocker();
+    if (blocker !== undefined) return refused(blocker.reason, blocker.message, { level: current });
+    const { commonLevel } = levels;
+    if (commonLevel <= current) return { ok: true, level: current, already: true };
+    if (levels.raise()) this.#target = commonLevel;
+    return undefined;
+  }
+
+  #done(level: number): AdminAnswer {
+    const warning = 'the application can no longer be rolled back to a release with an earlier version of lockd';
+    return { ok: true, level, ...(this.#cluster.hasSeats === true ? { warning } : undefined) };
+  }
+
+  timeoutAnswer(): AdminAnswer {
+    return refused('unknown', 'the cluster level has not risen yet: check with lockd status');
+  }
+}

@@ -1,0 +1,80 @@
+import type { NodeId } from '@lockd/raft';
+import type { MemberAddress } from '@lockd/raft/node';
+import type { PeerHello } from '../peers/handshake.ts';
+import type { PeerAddresses } from '../peers/peer-addresses.ts';
+import type { PeerTransport } from '../peers/peer-transport.ts';
+import type { AutopilotDependencies, Roster } from './autopilot.ts';
+import type { ListedView, MemberView } from './autopilot-policy.ts';
+
+const INQUIRY_INTERVAL_MS = 1000;
+/** An answer counts for this long. The node may be restarted with its data at any time. */
+const ANSWER_VALID_MS = 1500;
+
+export interface ListedMembersDependencies extends Pick<AutopilotDependencies, 'self' | 'clock' | 'driver'> {
+  /** Names in this node's `--initial-cluster`. */
+  readonly initialCluster: readonly NodeId[];
+  readonly transport: Pick<PeerTransport, 'inquire' | 'isConnected' | 'initialClusterOf' | 'lastVersionOf'>;
+  readonly addresses: Pick<PeerAddresses, 'peerAddressOf'>;
+}
+
+/** Finds the members of a standalone cluster that have returned with an empty data directory, for `--autopilot`. */
+export class ListedMembers implements Roster {
+  readonly #dependencies: ListedMembersDependencies;
+  /** The empty nodes that answered last. Keeps their addresses, because the log forgets those of removed members. */
+  readonly #empty = new Map<
+    NodeId,
+    { readonly hello: PeerHello; readonly address: MemberAddress; readonly atMs: number }
+  >();
+  #nextInquiryMs = 0;
+
+  constructor(dependencies: ListedMembersDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  leavingMs(): undefined {
+    return undefined;
+  }
+
+  view(members: readonly MemberView[]): ListedView {
+    const { self, clock, driver, transport, initialCluster } = this.#dependencies;
+    const nowMs = clock.nowMs();
+    const announced = members.flatMap(({ name }) => transport.initialClusterOf(name) as readonly NodeId[]);
+    const listed = [...new Set([...initialCluster, ...announced])];
+    if (nowMs >= this.#nextInquiryMs) {
+      this.#nextInquiryMs = nowMs + INQUIRY_INTERVAL_MS;
+      for (const name of listed) if (name !== self && !transport.isConnected(name)) this.#inquire(name);
+    }
+    const empty = listed.filter((name) => {
+      const answer = this.#empty.get(name);
+      if (answer === undefined || nowMs - answer.atMs > ANSWER_VALID_MS) return false;
+      const registered = driver.instanceOf(name);
+      const isMember = members.some((member) => member.name === name);
+      return !isMember || (registered !== undefined && registered !== answer.hello.identity.instanceId);
+    });
+    const isEnabled = members.every(
+      ({ name }) => name === self || empty.includes(name) || transport.lastVersionOf(name)?.hasAutopilot === true,
+    );
+    return { mode: 'listed', members, listed, empty, isEnabled };
+  }
+
+  addressOf(name: NodeId): MemberAddress | undefined {
+    return this.#empty.get(name)?.address;
+  }
+
+  #inquire(name: NodeId): void {
+    const { clock, driver, transport, addresses } = this.#dependencies;
+    const address = driver.addressOf(name) ?? this.addressOf(name);
+    const peer = addresses.peerAddressOf(name) ?? address?.peer;
+    if (peer === undefined) return;
+    transport.inquire(peer, (hello) => {
+      const isEmpty = hello?.name === name && hello.identity.clusterId === undefined && hello.standing === undefined;
+      if (!isEmpty || hello.software.hasAutopilot !== true) {
+        this.#empty.delete(name);
+        return;
+      }
+      // This node's own settings may lead through a proxy, so they do not belong in the log.
+      const advertised = { peer: hello.peer ?? peer, client: hello.client, isGiven: false };
+      this.#empty.set(name, { hello, address: address?.isGiven === true ? address : advertised, atMs: clock.nowMs() });
+    });
+  }
+}

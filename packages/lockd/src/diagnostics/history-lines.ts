@@ -1,0 +1,238 @@
+/**
+ * The lines of a node's history, and the search in them. A line is a hold that has ended, or a span: a period in which
+ * the node recorded every notable hold. A span is written after its holds. Whatever no span covers is a gap, so crashes,
+ * failed writes and deleted files need no record of their own. Only a removal of one credential's holds leaves a line.
+ */
+import { type HoldInfo, isLossCause, type PastHold, type Period, printableJson } from '@lockd/client/protocol';
+import { covers } from '../security/credential.ts';
+import { commonPrefix, type Exceptions, NameCover } from './name-cover.ts';
+
+/** Where a node keeps the lines of its history. Old lines are dropped to make room. */
+export interface HistoryStore {
+  /** Appends whole lines. Call it only when the previous call has settled. If it rejects, some may have been written. */
+  append(lines: string): Promise<void>;
+  /** Yields the stored lines in chunks, the newest chunk first. `isCut` means that the lines before the chunk are gone. */
+  chunks(): AsyncIterable<{ readonly bytes: Buffer; readonly isCut: boolean }>;
+}
+
+/** The exceptions are names whose holds were not all recorded. */
+export interface Span extends Period, Exceptions {}
+
+/** Holds of these names that ended up to `until` may be missing. */
+interface Removal extends Exceptions {
+  /** The credential whose holds were removed, or one of the reasons below. */
+  readonly of: string;
+  readonly until: number;
+}
+
+/** No credential has such a name. */
+const [EARLIER_FILES, RATE_LIMIT] = ['(earlier files)', '(rate limit)'];
+
+interface Line {
+  readonly name?: string;
+  readonly hold?: PastHold;
+  readonly span?: Span;
+  /** A span with `exceptPrefixes`. Version 0.3 would ignore those, so it must not take the line for a span. */
+  readonly partial?: Span;
+  readonly removal?: Removal;
+}
+
+export interface HistoryQuery extends Period {
+  readonly name: string;
+  readonly limit: number;
+  /** `prefixes` replace the name. They are sorted, and none begins with another. */
+  readonly search?: { readonly prefixes?: readonly string[] | undefined; readonly isLostOnly: boolean };
+}
+
+export const MAX_SEARCH_PREFIXES = 1000;
+
+/** What one node has recorded about the names of a query. */
+export interface Records {
+  /** Latest end first. There is one more than the limit if earlier ones exist. */
+  readonly holds: readonly PastHold[];
+  readonly covered: readonly Period[];
+}
+
+const NAME_START = '{"name":';
+/** Ends the name, in which a quote is escaped. */
+const HOLD_START = Buffer.from('","hold":{');
+const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":"([a-z-]+)"/;
+const HOLD_HEAD_BYTES = 112;
+const NEWLINE = 10;
+/** Earlier periods are reported as one gap. */
+const MAX_PERIODS = 1000;
+
+export function holdLine(name: string, hold: PastHold): string {
+  // Every version searches for the name in this spelling.
+  return `${NAME_START}${JSON.stringify(name)},"hold":${printableJson(hold)}}\n`;
+}
+
+export function spanLine(span: Span): string {
+  return `${printableJson(span.exceptPrefixes === undefined ? { span } : { partial: span })}\n`;
+}
+
+/** Whether the hold began by the time `until`, or may have. */
+export function beganBy(
+  { since, isApproximate }: Pick<HoldInfo, 'since' | 'isApproximate'>,
+  until: number,
+  endMs: number,
+): boolean {
+  // The times in the log are up to five seconds late, and a few percent of their age.
+  return since - (isApproximate === true ? 5000 + (endMs - since) / 20 : 0) <= until;
+}
+
+/** Reads each chunk at most once, and parses only the holds that it returns. `open` is the span that has not been written yet. */
+export async function search(store: HistoryStore, query: HistoryQuery, open: Span | undefined): Promise<Records> {
+  const holds: PastHold[] = [];
+  // Latest first.
+  let spans: Span[] = open === undefined ? [] : [open];
+  let removedUntil = -1;
+  for await (const { bytes, isCut } of store.chunks()) {
+    holds.push(...holdsIn(bytes, query, query.limit + 1 - holds.length));
+    const own = spansIn(bytes);
+    spans = spans.concat(own.toReversed());
+    for (const removal of removalsIn(bytes))
+      if (concerns(removal, query)) removedUntil = Math.max(removedUntil, removal.until);
+    // A span is written a moment after its end, so two may have had holds among the lines that are gone.
+    if (isCut) spans = spans.slice(0, -2);
+    if (holds.length > query.limit || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
+  }
+  const complete = spans
+    .filter((span) => span.until > removedUntil && !concerns(span, query))
+    .map(({ since, until }) => ({ since: Math.max(since, removedUntil + 1), until }));
+  return { holds, covered: union(complete).slice(-MAX_PERIODS) };
+}
+
+/** Whether the exceptions may include a name of the query. */
+function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: HistoryQuery): boolean {
+  const prefixes = query.search?.prefixes;
+  if (prefixes === undefined)
+    return except.includes(query.name) || exceptPrefixes.some((each) => query.name.startsWith(each));
+  return (
+    [...except, ...exceptPrefixes].some((each) => covers(prefixes, each)) ||
+    exceptPrefixes.some((each) => prefixes.some((prefix) => prefix.startsWith(each)))
+  );
+}
+
+/** Returns the last `count` holds of the query, latest first. */
+function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] {
+  const { prefixes, isLostOnly = false } = query.search ?? {};
+  if (prefixes?.length === 0) return [];
+  const start =
+    prefixes === undefined
+      ? `${JSON.stringify(query.name)},`
+      : JSON.stringify(commonPrefix(prefixes[0] ?? '', prefixes.at(-1) ?? '')).slice(0, -1);
+  const holds: PastHold[] = [];
+  for (const [from, to] of rangesIn(bytes, NAME_START + start).toReversed()) {
+    if (holds.length >= count) break;
+    // Parsing all the lines that a search passes could take seconds.
+    const nameEnd = bytes.indexOf(HOLD_START, from) + 1;
+    if (nameEnd <= from || nameEnd > to) continue;
+    const headAt = nameEnd - 1 + HOLD_START.length;
+    const [, since, approximate, until, cause] =
+      HOLD_HEAD.exec(bytes.toString('latin1', headAt, headAt + HOLD_HEAD_BYTES)) ?? [];
+    if (cause === undefined || Number(until) < query.since || (isLostOnly && !isLossCause(cause))) continue;
+    const began = { since: Number(since), ...(approximate !== undefined && { isApproximate: true as const }) };
+    if (!beganBy(began, query.until, Number(until))) continue;
+    if (prefixes !== undefined && !covers(prefixes, parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? ''))
+      continue;
+    const { name, hold } = parse(bytes.toString('utf8', from, to));
+    if (name !== undefined && hold !== undefined) holds.push(prefixes === undefined ? hold : { name, ...hold });
+  }
+  return holds;
+}
+
+/** Returns the size of each credential's holds. Holds without a credential have the empty name. */
+export function sizesIn(bytes: Buffer): ReadonlyMap<string, number> {
+  const sizes = new Map<string, number>();
+  for (const [from, to] of rangesIn(bytes, NAME_START)) {
+    const { hold } = parse(bytes.toString('utf8', from, to));
+    if (hold !== undefined) sizes.set(credentialOf(hold), (sizes.get(credentialOf(hold)) ?? 0) + to - from);
+  }
+  return sizes;
+}
+
+function credentialOf({ identity }: PastHold): string {
+  return identity?.credential ?? '';
+}
+
+/**
+ * Returns the lines without the holds of `credential`, and with as few other lines as possible. `isCut` means that
+ * earlier lines are gone.
+ */
+export function compact(bytes: Buffer, credential: string | undefined, isCut: boolean): Buffer {
+  const removals = new Map<string, { until: number; readonly names: NameCover }>();
+  const remove = (of: string, until: number, exceptions: Exceptions): void => {
+    const removal = removals.get(of) ?? { until, names: new NameCover() };
+    removals.set(of, removal);
+    removal.until = Math.max(removal.until, until);
+    removal.names.addAll(exceptions);
+  };
+  for (const removal of removalsIn(bytes)) remove(removal.of, removal.until, removal);
+  const spans = spansIn(bytes);
+  for (const span of spans)
+    if ((span.except ?? span.exceptPrefixes) !== undefined) remove(RATE_LIMIT, span.until, span);
+  const kept: Buffer[] = [];
+  let firstEnd: number | undefined;
+  for (const [from, to] of rangesIn(bytes, NAME_START)) {
+    const { name, hold } = parse(bytes.toString('utf8', from, to));
+    if (name === undefined || hold === undefined) continue;
+    firstEnd ??= hold.until;
+    if (credentialOf(hold) === credential) remove(credential, hold.until, { except: [name] });
+    else kept.push(bytes.subarray(from, to + 1));
+  }
+  if (isCut) remove(EARLIER_FILES, firstEnd ?? spans.at(-1)?.until ?? 0, { exceptPrefixes: [''] });
+  const notes = [
+    ...union(spans).slice(-MAX_PERIODS).map(spanLine),
+    ...[...removals].map(
+      ([of, { until, names }]) => `${printableJson({ removal: { of, until, ...names.toJSON() } })}\n`,
+    ),
+  ];
+  return Buffer.concat([...kept, Buffer.from(notes.join(''))]);
+}
+
+/** Joins periods that touch or overlap. Earliest first. */
+export function union(periods: readonly Period[]): Period[] {
+  const joined: { since: number; until: number }[] = [];
+  for (const { since, until } of periods.toSorted((a, b) => a.since - b.since)) {
+    const last = joined.at(-1);
+    if (last !== undefined && since <= last.until) last.until = Math.max(last.until, until);
+    else joined.push({ since, until });
+  }
+  return joined;
+}
+
+/** In the order in which they were written. */
+function spansIn(bytes: Buffer): Span[] {
+  return [...rangesIn(bytes, '{"span":'), ...rangesIn(bytes, '{"partial":')]
+    .sort(([a], [b]) => a - b)
+    .map(([from, to]) => parse(bytes.toString('utf8', from, to)))
+    .flatMap(({ span, partial }) => span ?? partial ?? []);
+}
+
+function removalsIn(bytes: Buffer): Removal[] {
+  return rangesIn(bytes, '{"removal":').flatMap(([from, to]) => parse(bytes.toString('utf8', from, to)).removal ?? []);
+}
+
+/** Returns the offsets of the lines that begin with `text`, without their line feeds. */
+function rangesIn(bytes: Buffer, text: string): (readonly [from: number, to: number])[] {
+  const start = Buffer.from(text);
+  const ranges: (readonly [number, number])[] = [];
+  for (let at = bytes.indexOf(start); at >= 0; ) {
+    const end = bytes.indexOf(NEWLINE, at);
+    if (end < 0) break;
+    // Metadata may look like the start of a line.
+    if (at === 0 || bytes[at - 1] === NEWLINE) ranges.push([at, end]);
+    at = bytes.indexOf(start, end);
+  }
+  return ranges;
+}
+
+function parse(line: string): Line {
+  try {
+    return JSON.parse(line) as Line;
+  } catch {
+    // No span covers a line that a crash has torn.
+    return {};
+  }
+}

@@ -1,0 +1,94 @@
+import { newPathProblem } from '../config/new-path.ts';
+import type { NodeConfiguration } from '../config/settings.ts';
+import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
+import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
+import { warn } from '../support/log.ts';
+import type { EmbeddedNode, EmbeddingOptions } from './thread/embedded-node.ts';
+import { localTransport } from './thread/local-transport.ts';
+import { isDeniedByPermissionModel, permissionModelError } from './thread/permission-model.ts';
+import { PortSocket, portSocketEnds } from './thread/port-socket.ts';
+
+const OPTIONS: Readonly<Record<keyof EmbeddingOptions, true>> = { log: true, onFatal: true, thread: true };
+
+/**
+ * Starts a node inside this process, in a worker thread unless `options.thread` is `'caller'`. Resolves when the node
+ * has recovered its data and is listening, even if the cluster has no leader yet. Rejects with a `NodeStartError`.
+ *
+ * @example
+ * const node = await createNode({
+ *   name: 'n1',
+ *   dataDir: './data/n1',
+ *   listenClient: { host: '127.0.0.1', port: 7101 },
+ *   listenPeer: { host: '127.0.0.1', port: 7201 },
+ *   initialCluster: new Map([['n1', '127.0.0.1:7201']]),
+ * });
+ * const locks = await connect({ transport: node.localTransport() });
+ */
+export async function createNode(
+  configuration: NodeConfiguration,
+  options: EmbeddingOptions = {},
+): Promise<EmbeddedNode> {
+  const given = options ?? {};
+  warnOfMistakes(configuration, given);
+  // The node is imported only now, because most processes that call `embed` host none.
+  try {
+    return await (given.thread === 'caller'
+      ? startInCallersThread(configuration, given)
+      : (await import('./thread/node-thread.ts')).startNodeThread(configuration, given));
+  } catch (error) {
+    if (isDeniedByPermissionModel(error)) throw permissionModelError(error);
+    if (!(error instanceof NodeStartError)) throw error;
+    const message = withOptionNames(error.message);
+    throw message === error.message ? error : new NodeStartError(error.code, message, error.cause);
+  }
+}
+
+async function startInCallersThread(
+  configuration: NodeConfiguration,
+  { log, onFatal }: EmbeddingOptions,
+): Promise<EmbeddedNode> {
+  const { LockNode } = await import('../node/lock-node.ts');
+  const node = await LockNode.start(configuration, { log, onFatal, isEmbedded: true });
+  const { name, clientUrl, peerAddress } = node;
+  let isStopping = false;
+  const connect = () => {
+    if (isStopping) return undefined;
+    const [near, far] = portSocketEnds();
+    node.acceptLocal(new PortSocket(far));
+    return near;
+  };
+  return {
+    name,
+    clientUrl,
+    peerAddress,
+    status: async () => {
+      if (isStopping) throw new NodeStoppedError(name);
+      return node.status();
+    },
+    localTransport: (toOthers) => localTransport({ clientUrl, configuration, connect }, toOthers),
+    stop: (reason) => {
+      isStopping = true;
+      return node.stop(reason);
+    },
+  };
+}
+
+/** Warns about unknown options, which have no effect, and about a data directory whose name is probably a mistake. */
+function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingOptions): void {
+  if (thread !== undefined && thread !== 'own' && thread !== 'caller')
+    warn("`thread` must be 'own' or 'caller': using 'own'");
+  const problem =
+    typeof configuration?.dataDir === 'string' ? newPathProblem(configuration.dataDir, 'directory') : undefined;
+  if (problem !== undefined) warn(`\`dataDir\` ${problem}`);
+  for (const given of Object.keys(configuration ?? {})) {
+    if (Object.hasOwn(NODE_SETTINGS, given)) continue;
+    const isNear = (setting: string): boolean => setting.toLowerCase().startsWith(given.toLowerCase());
+    const meant = Object.keys(NODE_SETTINGS).find(isNear);
+    const hint = Object.hasOwn(OPTIONS, given)
+      ? ': pass it in the second argument'
+      : meant === undefined
+        ? ''
+        : `: did you mean \`${meant}\`?`;
+    warn(`\`createNode\` has no setting \`${given}\`${hint}`);
+  }
+}

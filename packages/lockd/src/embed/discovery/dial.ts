@@ -1,0 +1,19 @@
+import type { SecretTls } from '@lockd/client/node';
+import { tlsProblem } from '@lockd/client/protocol';
+import { WebSocket } from 'ws';
+import { queuedLookup } from '../../peers/dial.ts';
+import { HANDSHAKE_FAILED } from './control-connection.ts';
+import { SUBPROTOCOL_CONTROL } from './protocol.ts';
+
+const MAX_FRAME_BYTES = 1024 * 1024;
+
+/** Starts a control connection to the instance at a client URL. */
+export function dialControl(client: string, tls: SecretTls): WebSocket {
+  const options = { ...tls, perMessageDeflate: false, maxPayload: MAX_FRAME_BYTES, lookup: queuedLookup };
+  return new WebSocket(client, SUBPROTOCOL_CONTROL, options).on('error', (error) => {
+    const problem = /subprotocol/.test(error.message)
+      ? 'it is a standalone node, not an embedded instance'
+      : tlsProblem(error.message, client, tls);
+    if (problem !== undefined) Object.assign(error, { message: problem, code: HANDSHAKE_FAILED });
+  });
+}

@@ -1,0 +1,408 @@
+/** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
+import { createHash } from 'node:crypto';
+import { type AdminAnswer, withGrace } from '@lockd/client/protocol';
+import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../../backup/pause.ts';
+import { within } from '../../support/clock.ts';
+import { durationText } from '../../support/duration-text.ts';
+import type { RequestFailure } from '../../support/request-connection.ts';
+import { ControlConnection, type Dialer } from './control-connection.ts';
+import { describeSharedAddress, describeUnreachable } from './discovery-result.ts';
+import { InitError } from './init-error.ts';
+import { DISCOVERY_TIMEOUT_MS, type Discover, type Unreachable } from './prober.ts';
+import {
+  addressOf,
+  type ClusterRecord,
+  type ControlOperation,
+  isClusterRecord,
+  isLater,
+  isLogSummary,
+  isReport,
+  type LogSummary,
+  type Origin,
+  type PodReport,
+  RESERVATION_MS,
+  type Report,
+} from './protocol.ts';
+
+/** For operations that read or write a whole log. */
+const DISK_TIMEOUT_MS = 120_000;
+const LEADER_TIMEOUT_MS = 30_000;
+const POLL_MS = 20;
+
+export interface InitRequest {
+  /**
+   * Time to wait before the cluster is created, so that the locks of an earlier cluster can expire. Default: none, and
+   * with `replaces` or in pods until the old leases have expired.
+   */
+  readonly pauseMs?: number | undefined;
+  /**
+   * Ignores instances of the application that are unreachable. With `replaces`, it also confirms that the missing
+   * voters of the old cluster are gone for good.
+   */
+  readonly force?: boolean | undefined;
+  /** ID of the cluster that the new one replaces, because it has lost its quorum. */
+  readonly replaces?: string | undefined;
+}
+
+export interface InitEnvironment extends Dialer {
+  readonly discover: Discover;
+  /** Receives assumptions, losses and progress, one line at a time. */
+  readonly notify: (line: string) => void;
+  /** Asks the operator. Undefined if there is none to ask. */
+  readonly confirm?: ((question: string) => Promise<boolean>) | undefined;
+}
+
+/** The result of `cluster.init()`. */
+export interface InitResult {
+  readonly clusterId: string;
+  /** Address of the leader's client port. */
+  readonly leader: string;
+  /** Whether an earlier call with the same `replaces` had created the cluster. */
+  readonly already: boolean;
+}
+
+export interface Reserved {
+  readonly connection: ControlConnection;
+  report: Report;
+  summary?: LogSummary;
+}
+
+/** Resolves when the new cluster has a leader. Rejects with an {@link InitError}. */
+export async function initCluster(request: InitRequest, environment: InitEnvironment): Promise<InitResult> {
+  const init = new Init(request, environment);
+  try {
+    return await init.run();
+  } finally {
+    init.release();
+  }
+}
+
+/** Every cluster that is created for these pods has this family, so the clients of an earlier one follow it. */
+export function familyOf({ namespace, selector }: Pick<PodReport, 'namespace' | 'selector'>): string {
+  return `kubernetes-${createHash('sha256').update(`${namespace}/${selector}`).digest('hex').slice(0, 24)}`;
+}
+
+/** Returns how long a session like those of these pods' clients can outlast its cluster. It is 0 outside pods. */
+export function sessionPauseMs(reports: readonly Report[]): number {
+  return withGrace(Math.max(0, ...reports.map(({ pod }) => pod?.sessionTtlMs ?? 0)));
+}
+
+/** One run of `lockd init`. A caller that decides without an operator uses the steps instead of `run`. */
+export class Init {
+  readonly #request: InitRequest;
+  readonly #environment: InitEnvironment;
+  readonly #connections = new Map<string, ControlConnection>();
+  /** The reserved instances, by the ID of their start. */
+  #instances = new Map<string, Reserved>();
+  /** The instances that were unreachable when the operator was asked about a replacement. Undefined before that. */
+  #writtenOff: readonly Unreachable[] | undefined;
+  #cancelRenewal: () => void = () => {};
+
+  constructor(request: InitRequest, environment: InitEnvironment) {
+    this.#request = request;
+    this.#environment = environment;
+    this.#renewLater();
+  }
+
+  async run(): Promise<InitResult> {
+    const { replaces } = this.#request;
+    const { notify } = this.#environment;
+    let done = await this.#reserveAll();
+    if (done !== undefined) return done;
+    let { pauseMs = sessionPauseMs(this.#reports) } = this.#request;
+    if (replaces === undefined) notify('Assumption: no client still holds a lock from an earlier cluster.');
+    else {
+      await this.#confirm(replaces);
+      await this.quarantineAll();
+      pauseMs = Math.max(pauseMs, this.announcePause());
+    }
+    if (pauseMs > 0) {
+      notify(`Waiting ${durationText(pauseMs)} for the locks of the earlier cluster to expire.`);
+      await this.#wait(pauseMs);
+      // Instances may have come and gone meanwhile.
+      done = await this.#reserveAll();
+      if (done !== undefined) return done;
+      if (replaces !== undefined) await this.quarantineAll();
+    }
+    return this.bootstrap();
+  }
+
+  get #reports(): Report[] {
+    return [...this.#instances.values()].map(({ report }) => report);
+  }
+
+  release(): void {
+    this.#cancelRenewal();
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  /** Asks instances for their reports. `found` has them by the ID of their start. */
+  async probe(clients: Iterable<string>): Promise<{ found: Map<string, Reserved>; unreachable: Unreachable[] }> {
+    const unreachable: Unreachable[] = [];
+    const found = new Map<string, Reserved>();
+    await Promise.all(
+      [...clients].map(async (client) => {
+        const kept = this.#connections.get(client);
+        const connection = kept?.isClosed === false ? kept : new ControlConnection(client, this.#environment);
+        this.#connections.set(client, connection);
+        try {
+          const report = await connection.report();
+          const reserved = this.#instances.get(report.id);
+          found.set(report.id, { connection, ...(reserved?.connection.isClosed === false && reserved), report });
+        } catch (error) {
+          const { message: reason, isRefused } = error as RequestFailure;
+          unreachable.push({ client, reason, isRefused });
+        }
+      }),
+    );
+    return { found, unreachable };
+  }
+
+  /** Reserves the instances from `probe`, and updates their reports. The other steps apply to exactly these. */
+  async reserve(found: ReadonlyMap<string, Reserved>): Promise<void> {
+    const advertised = [...found.values()].map(({ report }) => report.client);
+    const shared = advertised.find((client, at) => advertised.indexOf(client) !== at);
+    if (shared !== undefined) throw new InitError('same-address', describeSharedAddress(shared));
+    // In a fixed order, so that one of two concurrent commands gets all instances.
+    this.#instances = new Map([...this.#instances].filter(([id]) => found.has(id)));
+    for (const [id, instance] of [...found].sort(([one], [other]) => (one < other ? -1 : 1))) {
+      await this.#reserve(instance);
+      this.#instances.set(id, instance);
+    }
+  }
+
+  /** Reserves every discovered instance. Resolves to a result if the successor exists already. */
+  async #reserveAll(): Promise<InitResult | undefined> {
+    const clients = new Set([...this.#connections.keys(), ...(await this.#discover())]);
+    const { found, unreachable } = await this.probe(clients);
+    // Check first, so that a mistaken command does not disturb a running cluster.
+    const done = this.#check([...found.values()]);
+    if (done !== undefined) return done;
+    if (found.size === 0)
+      throw new InitError('unreachable', `no instance responds: ${describeUnreachable(unreachable)}`);
+    if (this.#request.replaces !== undefined) this.#writtenOff ??= unreachable;
+    const unexpected = unreachable.filter(({ client }) => !this.#writtenOff?.some((known) => known.client === client));
+    if (unexpected.length > 0 && this.#request.force !== true)
+      throw new InitError(
+        'unreachable',
+        `${describeUnreachable(unexpected)}, and may belong to a running cluster. Wait until all instances respond, or use --force if the unreachable instances are gone for good`,
+      );
+    const active = [...found.values()].find(({ report }) => report.pod?.isInitializing === true);
+    await this.reserve(found).catch((error: InitError) => {
+      if (error.code !== 'reserved' || active === undefined) throw error;
+      const message = `the instance at ${addressOf(active.report.client)} is already creating a cluster. With peers: 'kubernetes:…', this command is needed only if lockd status recommends it`;
+      throw new InitError('reserved', message);
+    });
+    return this.#check([...found.values()]);
+  }
+
+  /** In steps, because a timer overflows after 24 days. */
+  async #wait(ms: number): Promise<void> {
+    const { clock } = this.#environment;
+    const endMs = clock.nowMs() + ms;
+    while (clock.nowMs() < endMs)
+      await new Promise<void>((resolve) => clock.after(Math.min(endMs - clock.nowMs(), RESERVATION_MS), resolve));
+  }
+
+  async #discover(): Promise<readonly string[]> {
+    const { clock, discover } = this.#environment;
+    const clients = await within(clock, DISCOVERY_TIMEOUT_MS, discover()).catch((error: unknown) => {
+      throw new InitError('unreachable', `discovery failed: ${error instanceof Error ? error.message : String(error)}`);
+    });
+    if (clients !== undefined && clients.length > 0) return clients;
+    throw new InitError('unreachable', `discovery ${clients === undefined ? 'timed out' : 'returned no address'}`);
+  }
+
+  async #reserve(instance: Reserved): Promise<void> {
+    const answer = await ask(instance, 'reserve');
+    if (!isReport(answer)) throw malformed(instance);
+    instance.report = answer;
+  }
+
+  #renewLater(): void {
+    this.#cancelRenewal = this.#environment.clock.after(RESERVATION_MS / 4, () => {
+      // A lost reservation closes its connection, which the next step notices.
+      for (const { connection } of this.#instances.values())
+        connection.request('reserve', {}, RESERVATION_MS).catch(() => undefined);
+      this.#renewLater();
+    });
+  }
+
+  /** Throws if an instance knows a cluster that forbids a new one. Returns a result if the successor exists already. */
+  #check(instances: readonly Reserved[]): InitResult | undefined {
+    const { replaces } = this.#request;
+    const reports = instances.map(({ report }) => report);
+    for (const { cluster, leader } of reports)
+      if (cluster !== null && cluster.replaces === replaces && leader !== null)
+        return { clusterId: cluster.id, leader: addressOf(leader), already: true };
+    const lost = this.#lostCluster(reports);
+    // A leader comes first, because it makes the other advice wrong.
+    for (const { client, cluster, leader, isRemembered } of reports.toSorted(
+      (one, other) => one.leaderlessMs - other.leaderlessMs,
+    )) {
+      if (cluster === null) continue;
+      const isReplaced = lost !== undefined && (cluster.id === lost.id || isLater(lost, cluster));
+      if (isReplaced && leader === null) continue;
+      // That instance would join the successor.
+      if (isRemembered === true && lost !== undefined && cluster.family !== lost.family) continue;
+      const belongs = `${addressOf(client)} belongs to cluster ${cluster.id}`;
+      if (leader !== null)
+        throw new InitError(
+          isReplaced ? 'has-leader' : 'initialized',
+          `${belongs}, which has a leader at ${addressOf(leader)}. New instances join it by themselves`,
+        );
+      throw new InitError(
+        'initialized',
+        `${belongs}, which has no leader. If a quorum of its voters is lost for good, use --replaces ${cluster.id}. If that instance has a stale data directory, stop it and delete the directory`,
+      );
+    }
+    return undefined;
+  }
+
+  #lostCluster(reports: readonly Report[]): ClusterRecord | undefined {
+    return (
+      reports.find(({ cluster }) => cluster !== null && cluster.id === this.#request.replaces)?.cluster ?? undefined
+    );
+  }
+
+  async #confirm(replaces: string): Promise<void> {
+    const { notify, confirm } = this.#environment;
+    const reports = this.#reports;
+    const [latest] = reports.filter(({ members }) => members.length > 0).sort((one, other) => other.index - one.index);
+    const missing = latest?.members
+      .filter(({ name, role }) => role === 'voter' && !reports.some((report) => report.name === name))
+      .map(({ name, client }) => (client === null ? name : `${name} (${addressOf(client)})`));
+    notify(
+      missing === undefined
+        ? `No instance knows the voters of cluster ${replaces}.`
+        : `Missing voters of cluster ${replaces}: ${missing.join(', ') || 'none'}.`,
+    );
+    const unreachable = (this.#writtenOff ?? []).map(({ client, reason }) => `${addressOf(client)} (${reason})`);
+    if (unreachable.length > 0) notify(`Unreachable instances, which may be voters too: ${unreachable.join(', ')}.`);
+    const risk = 'If a quorum of them is still running, or returns, two clusters grant the same locks';
+    if (this.#request.force === true || (await confirm?.(`${risk}. Are they gone for good?`)) === true) return;
+    const others = unreachable.length === 0 ? '' : `, and so are the unreachable instances: ${unreachable.join(', ')}`;
+    throw new InitError(
+      confirm === undefined && unreachable.length > 0 ? 'unreachable' : 'unconfirmed',
+      `nothing was changed. Confirm with --force that the missing voters are gone for good (${missing?.join(', ') ?? 'all of them'})${others}. ${risk}`,
+    );
+  }
+
+  async quarantineAll(): Promise<void> {
+    const { replaces, pauseMs } = this.#request;
+    const unfinished = [...this.#instances.values()].filter(({ summary }) => summary === undefined);
+    await Promise.all(
+      unfinished.map(async (instance) => {
+        const answer = await ask(instance, 'quarantine', { replaces, pauseMs }, DISK_TIMEOUT_MS);
+        if (!isLogSummary(answer)) throw malformed(instance);
+        instance.summary = answer;
+      }),
+    );
+  }
+
+  /** Returns the longest pause that any surviving log calls for. */
+  announcePause(): number {
+    const largest = (field: keyof PauseCoverage | 'pauseMs'): number =>
+      Math.max(...[...this.#instances.values()].map(({ summary }) => summary?.[field] ?? 0));
+    const longestKeyedLeaseMs = largest('longestKeyedLeaseMs');
+    const coverage = {
+      coveredTtlMs: largest('coveredTtlMs'),
+      longestTtlMs: largest('longestTtlMs'),
+      ...(longestKeyedLeaseMs > 0 && { longestKeyedLeaseMs }),
+    };
+    for (const line of pauseAssumptions(coverage)) this.#environment.notify(line);
+    return largest('pauseMs');
+  }
+
+  #announceReservations(summary: LogSummary): void {
+    const { notify } = this.#environment;
+    const { withoutExpiry = [], withoutExpiryCount = 0 } = summary;
+    for (const line of keyedReservations(summary, withoutExpiry)) notify(line);
+    const more = withoutExpiryCount - withoutExpiry.length;
+    if (more > 0) notify(`${more} more locks had no expiry: lockd ls shows them as "reserved without expiry".`);
+  }
+
+  /**
+   * Asks exactly one instance. Another attempt could create a second cluster, because the first may have succeeded.
+   * `automatic` is set if no operator has asked for the cluster.
+   */
+  async bootstrap(automatic?: {
+    readonly family: string;
+    readonly origin: Omit<Origin, 'recoveredIndex'>;
+  }): Promise<InitResult> {
+    const { replaces } = this.#request;
+    const { clock, notify } = this.#environment;
+    const instances = [...this.#instances.values()].sort(byFitness);
+    const founder = instances[0] as Reserved;
+    const address = addressOf(founder.connection.client);
+    const { index = 0 } = founder.summary ?? {};
+    if (replaces !== undefined)
+      notify(
+        index === 0
+          ? 'No log has survived. All `once` records are lost, so completed work may run again.'
+          : `Recovering from the log of ${address}. \`once\` jobs that were completed after entry ${index} of that log may run again.`,
+      );
+    if (founder.summary !== undefined) this.#announceReservations(founder.summary);
+    const above = Math.max(...instances.flatMap(({ report, summary }) => [report.index, summary?.index ?? 0]));
+    const pod = instances.find(({ report }) => report.pod !== undefined)?.report.pod;
+    // A newcomer may have seen the lost cluster without joining it.
+    const seen = this.#reports.find(({ lastFound }) => lastFound?.id === replaces)?.lastFound;
+    const family = (this.#lostCluster(this.#reports) ?? seen)?.family ?? (pod === undefined ? replaces : familyOf(pod));
+    const lineage = automatic && { ...automatic, origin: { ...automatic.origin, recoveredIndex: index } };
+    // In pods, a creation is the successor of any earlier cluster of the family.
+    const args = { replaces: replaces ?? family, family, above, ...lineage };
+    const { cluster } = await ask(founder, 'bootstrap', args, DISK_TIMEOUT_MS);
+    if (!isClusterRecord(cluster)) throw malformed(founder);
+    const deadlineMs = clock.nowMs() + LEADER_TIMEOUT_MS;
+    for (;;) {
+      await this.#reserve(founder);
+      const { leader, reason } = founder.report;
+      if (leader !== null) return { clusterId: cluster.id, leader: addressOf(leader), already: false };
+      if (clock.nowMs() >= deadlineMs)
+        throw new InitError('failed', `cluster ${cluster.id} was created at ${address}, but does not serve: ${reason}`);
+      await this.#wait(POLL_MS);
+    }
+  }
+}
+
+/**
+ * Sorts the most up-to-date log first. Among equal logs, an instance with free disk space comes first, then one that
+ * stays, and then the oldest version, because all others can join it.
+ */
+function byFitness(one: Reserved, other: Reserved): number {
+  const rank = ({ report, summary }: Reserved): number[] => {
+    const { index = 0, term = 0 } = summary ?? {};
+    return [
+      index === 0 ? 0 : (report.cluster?.firstIndex ?? 0),
+      term,
+      index,
+      Number(report.isDiskFull !== true),
+      Number(report.isLeaving !== true),
+      -report.level,
+    ];
+  };
+  const [ours, theirs] = [rank(one), rank(other)];
+  return theirs.map((value, at) => value - (ours[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
+}
+
+/** Resolves to an answer that is no refusal. */
+async function ask(
+  { connection }: Reserved,
+  op: ControlOperation,
+  args = {},
+  timeoutMs?: number,
+): Promise<AdminAnswer> {
+  const address = addressOf(connection.client);
+  const answer = await connection.request(op, args, timeoutMs).catch((error: unknown) => {
+    const message = `${address} stopped responding (${(error as Error).message}). Check lockd status, and run the command again`;
+    throw new InitError('failed', message);
+  });
+  if (answer.ok) return answer;
+  const { reason, message } = answer;
+  const isKnown = reason === 'reserved' || reason === 'initialized' || reason === 'has-leader';
+  throw new InitError(isKnown ? reason : 'failed', `${address}: ${message}`);
+}
+
+function malformed({ connection }: Reserved): InitError {
+  return new InitError('failed', `${addressOf(connection.client)} sent a response that cannot be read`);
+}

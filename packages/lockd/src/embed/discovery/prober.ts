@@ -1,0 +1,158 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import type { Random } from '@lockd/raft';
+import { within } from '../../support/clock.ts';
+import { RequestFailure } from '../../support/request-connection.ts';
+import { ControlConnection, type Dialer } from './control-connection.ts';
+import type { ControlOperation, Report } from './protocol.ts';
+
+/** A probe waits this long for discovery, and again for the instances. Late answers help the next probe. */
+const STEP_MS = 1000;
+/** A call of discovery that takes longer is abandoned. */
+export const DISCOVERY_TIMEOUT_MS = 10_000;
+/** Each new connection costs a TLS handshake, so one that is used regularly stays open. */
+const IDLE_MS = 3000;
+const MAX_CALLERS = 8;
+
+/** Resolves to the client URLs of the instances. The answer may be stale, partial or empty. */
+export type Discover = () => Promise<readonly string[]>;
+
+export interface Unreachable {
+  readonly client: string;
+  readonly reason: string;
+  readonly isRefused: boolean;
+  /** Whether a server has responded that may be an instance, such as one with another secret. Default false. */
+  readonly mayBeNode?: boolean | undefined;
+}
+
+/** A probe asks the instances in `known`, and a random sample of the discovered ones, but none in `skipped`. */
+export interface ProbePlan {
+  readonly known: readonly string[];
+  readonly skipped: readonly string[];
+  /** With 0, discovery is not called. */
+  readonly sampleSize: number;
+}
+
+export interface ProbeResults {
+  /** Why discovery returned no address. Undefined if it returned some. */
+  readonly discoveryProblem: string | undefined;
+  /** Discovery's last answer. */
+  readonly discovered: readonly string[];
+  readonly reports: readonly Report[];
+  readonly unreachable: readonly Unreachable[];
+}
+
+export interface ProberDependencies extends Dialer {
+  readonly discover: Discover;
+  readonly random: Random;
+  /** Whether a report counts as a response. Default: each does. */
+  readonly accepts?: ((report: Report) => boolean) | undefined;
+  /** Called if an instance closes a connection. */
+  readonly onLost: (client: string) => void;
+}
+
+/** Asks the discovered instances what they know, and keeps the control connections of one instance. */
+export class Prober {
+  readonly #dependencies: ProberDependencies;
+  readonly #connections = new Map<string, { readonly connection: ControlConnection; usedMs: number }>();
+  /** Reports that other instances have sent since the last probe, by their IDs. */
+  readonly #callers = new Map<string, Report>();
+  #found: readonly string[] = [];
+  #problem: string | undefined = 'discovery has not responded yet';
+  #discovering: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(dependencies: ProberDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Sends `own` with each request, so that an instance that cannot find this one learns of it. Never rejects. */
+  async probe({ known, skipped, sampleSize }: ProbePlan, own: Report): Promise<ProbeResults> {
+    const { clock } = this.#dependencies;
+    if (sampleSize > 0) {
+      this.#discovering ??= this.#discover().finally(() => {
+        this.#discovering = undefined;
+      });
+      await within(clock, STEP_MS, this.#discovering);
+    }
+    const caller: Report = { ...own, reason: null, warnings: [], members: [] };
+    const [discoveryProblem, discovered] = [this.#problem, this.#found];
+    const isWanted = (client: string): boolean => !this.#isStopped && !skipped.includes(client);
+    const clients = [
+      ...new Set([...known.filter(isWanted), ...this.#sample(this.#found.filter(isWanted), sampleSize)]),
+    ];
+    const reports: Report[] = [];
+    const unreachable: Unreachable[] = [];
+    await Promise.all(
+      clients.map(async (client) => {
+        const asked = this.#connectionTo(client).report({ caller });
+        const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);
+        if (answer === undefined) unreachable.push({ client, reason: 'no response', isRefused: false });
+        else if (answer instanceof RequestFailure) {
+          const { message: reason, isRefused, details } = answer;
+          unreachable.push({ client, reason, isRefused, mayBeNode: details.mayBeNode });
+        } else if (this.#dependencies.accepts?.(answer) === false)
+          unreachable.push({ client, reason: 'another application has this address', isRefused: false });
+        else reports.push(answer);
+      }),
+    );
+    for (const { id } of reports) this.#callers.delete(id);
+    reports.push(...this.#callers.values());
+    this.#callers.clear();
+    return { discoveryProblem, discovered, reports, unreachable };
+  }
+
+  /** Adds the report that came with another instance's probe to the next results. */
+  onCaller(report: Report): void {
+    if (this.#callers.size < MAX_CALLERS || this.#callers.has(report.id)) this.#callers.set(report.id, report);
+  }
+
+  /** Sends a request to one instance. Resolves to a refusal if no answer comes soon. */
+  async ask(client: string, op: ControlOperation, args: object): Promise<AdminAnswer> {
+    const unreachable = (message: string): AdminAnswer => ({ ok: false, reason: 'unreachable', message });
+    const asked = this.#connectionTo(client).request(op, args);
+    const answer = asked.catch((error: unknown) => unreachable((error as RequestFailure).message));
+    return (await within(this.#dependencies.clock, STEP_MS, answer)) ?? unreachable('no response');
+  }
+
+  #connectionTo(client: string): ControlConnection {
+    const { clock, onLost } = this.#dependencies;
+    const kept = this.#connections.get(client)?.connection;
+    const connection =
+      kept?.isClosed === false ? kept : new ControlConnection(client, this.#dependencies, () => onLost(client));
+    this.#connections.set(client, { connection, usedMs: clock.nowMs() });
+    return connection;
+  }
+
+  closeIdle(): void {
+    const sinceMs = this.#dependencies.clock.nowMs() - IDLE_MS;
+    for (const [client, { connection, usedMs }] of this.#connections) {
+      if (usedMs >= sinceMs) continue;
+      connection.close();
+      this.#connections.delete(client);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { connection } of this.#connections.values()) connection.close();
+  }
+
+  /** After a failure the last answer stays in use. */
+  async #discover(): Promise<void> {
+    const { clock, discover } = this.#dependencies;
+    try {
+      const found = await within(clock, DISCOVERY_TIMEOUT_MS, discover());
+      if (found === undefined) throw new Error('it timed out');
+      this.#found = found;
+      this.#problem = found.length === 0 ? 'discovery returned no address' : undefined;
+    } catch (error) {
+      this.#problem = `discovery failed: ${error instanceof Error ? error.message : String(error)}`;
+    }
+  }
+
+  #sample(clients: readonly string[], size: number): readonly string[] {
+    const left = [...clients];
+    while (left.length > size) left.splice(this.#dependencies.random(left.length), 1);
+    return left;
+  }
+}

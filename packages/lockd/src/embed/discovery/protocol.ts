@@ -1,0 +1,231 @@
+/**
+ * How embedded instances, and `lockd init`, talk to an instance. A control connection goes to the client port and uses
+ * the frames of the JSON client protocol. Its subprotocol keeps it open while the instance's node starts and stops.
+ * Instances of different versions meet in every deploy, so fields may be added but never changed.
+ */
+import type { Member } from '@lockd/client/protocol';
+import type { PauseCoverage } from '../../backup/pause.ts';
+import { JOIN_STATUSES, type JoinStatus } from '../../cluster/autopilot-policy.ts';
+import { PEER_PORT_OFFSET } from '../../config/addresses.ts';
+import { isCount } from '../../lock-table/commands/shape.ts';
+import type { PortCheck } from './peer-port-checks.ts';
+
+export const SUBPROTOCOL_CONTROL = 'lockd.v1.control';
+
+/** The `admin` operations of a control connection. The last two need a reservation. */
+export type ControlOperation =
+  | 'report'
+  | 'join'
+  | 'leave'
+  | 'process'
+  | 'abandon'
+  | 'reserve'
+  | 'quarantine'
+  | 'bootstrap';
+
+/** A reservation ends if `reserve` is not repeated within this time, because a dead machine does not close its connections. */
+export const RESERVATION_MS = 10_000;
+
+/** A member's name begins with up to this many characters of its host name. */
+export const MAX_HOST_IN_NAME = 48;
+
+export interface ClusterRecord {
+  readonly id: string;
+  /** ID of the first cluster in its line of successors. */
+  readonly family: string;
+  /** Where its log begins. A successor begins higher. */
+  readonly firstIndex: number;
+  /** ID of the cluster that `lockd init --replaces` named. */
+  readonly replaces: string | null;
+  /** Set if the instances have created it without an operator. */
+  readonly origin?: Origin | undefined;
+}
+
+/** Why and when instances have created a cluster by themselves. */
+export interface Origin {
+  /** `created` if no instance knew an earlier cluster. */
+  readonly kind: 'created' | 'replaced';
+  /** Unix time. */
+  readonly atMs: number;
+  /** The end of the log that it was recovered from, or 0 if none survived. */
+  readonly recoveredIndex: number;
+  /** The last client URLs of voters that were taken for stopped, with the IDs of their clusters. */
+  readonly missingVoters: readonly { readonly client: string; readonly clusterId: string }[];
+}
+
+/** What an instance with `peers: 'kubernetes:…'` adds to its report. */
+export interface PodReport {
+  readonly namespace: string;
+  readonly uid: string;
+  readonly selector: string;
+  /** The largest `sessionTtl` of the pod's clients. It is 0 while the instance has a leader. */
+  readonly sessionTtlMs: number;
+  /** Whether the instance is creating or replacing the cluster. */
+  readonly isInitializing: boolean;
+}
+
+/** The facts that decide between two copies of a member, or of a cluster. */
+export interface LogReport {
+  /** The end of the log. */
+  readonly index: number;
+  /** Whether the directory was ever detected as a copy. */
+  readonly isCopy: boolean;
+  /** Whether the member is the only voter. */
+  readonly isSoleVoter: boolean;
+  /** Whether the node is in contact with a leader, which may be itself. */
+  readonly hasLeader: boolean;
+  /** Whether it is the leader, and has applied the first entry of its term. */
+  readonly isServing: boolean;
+}
+
+export const STATES = ['ready', 'uninitialized', 'no-quorum', 'pending'] as const;
+
+/** What an instance knows. Answer to `report` and `reserve`. */
+export interface Report {
+  /** Random ID of this start, which identifies an instance that is discovered under several addresses. */
+  readonly id: string;
+  /** URL of the instance's client port. */
+  readonly client: string;
+  /** Where it keeps its member's data. */
+  readonly directory: string;
+  /** The highest cluster level that it supports. */
+  readonly level: number;
+  readonly state: (typeof STATES)[number];
+  /** Why the state is not `ready`, and the remedy. */
+  readonly reason: string | null;
+  readonly warnings: readonly string[];
+  /** Whether it is giving up its membership, or has done so. Absent before 0.4.0. */
+  readonly isLeaving?: boolean | undefined;
+  /** Whether its disk is too full for a node. Absent before 0.4.0. */
+  readonly isDiskFull?: boolean | undefined;
+  /** The cluster that it has joined. */
+  readonly cluster: ClusterRecord | null;
+  /** Whether it only remembers `cluster` from an earlier start, and would join another one. Absent before 0.4.0. */
+  readonly isRemembered?: boolean | undefined;
+  /** The last cluster that its probes have found, if that is not `cluster`. Absent before 0.4.0. */
+  readonly lastFound?: ClusterRecord | undefined;
+  /** Its name as a member. Null if it has no data directory. */
+  readonly name: string | null;
+  /** Client URL of the leader, if the instance is in contact with one. Never hearsay. */
+  readonly leader: string | null;
+  readonly term: number;
+  /** Time since the instance last had a leader, or since its start. */
+  readonly leaderlessMs: number;
+  readonly members: readonly Member[];
+  /** The highest log index that it has seen. */
+  readonly index: number;
+  /** Null unless its node's log is open. Absent before 0.4.0. */
+  readonly log?: LogReport | null | undefined;
+  readonly pod?: PodReport | undefined;
+}
+
+/**
+ * The leader's answer to `join` and `leave`. It has the result of a port check if the request had `isReached: false`.
+ * Version 0.3 neither asks for that check nor makes it.
+ */
+export interface MembershipAnswer extends Pick<Report, 'term' | 'members' | 'index'>, Partial<PortCheck> {
+  readonly seat: JoinStatus;
+}
+
+/** Answer to `quarantine`. */
+export interface LogSummary extends PauseCoverage {
+  /** The end of the instance's log. Both are 0 if it has no usable one. */
+  readonly index: number;
+  readonly term: number;
+  /** The pause that this log calls for, or the one in the request. */
+  readonly pauseMs: number;
+  /** The first names of the keyed locks without expiry in this log, and the number of all. Absent if there are none. */
+  readonly withoutExpiry?: readonly string[];
+  readonly withoutExpiryCount?: number;
+}
+
+/** Returns the peer address of the instance with this client URL. */
+export function peerAddressOf(client: string): string {
+  return addressOf(client).replace(/\d+$/, (port) => String(Number(port) + PEER_PORT_OFFSET));
+}
+
+/** Whether the reporting instance is a voter. */
+export function isVoter({ name, members }: Pick<Report, 'name' | 'members'>): boolean {
+  return members.some((member) => member.name === name && member.role === 'voter');
+}
+
+/** Returns the `host:port` of a client URL. */
+export function addressOf(client: string): string {
+  return client.replace(/^wss?:\/\//, '');
+}
+
+/** Whether `later` was created, directly or not, to replace `earlier` or a cluster that `earlier` replaced. */
+export function isLater(later: ClusterRecord, earlier: ClusterRecord): boolean {
+  // If no instance knew the family of a replaced cluster, that cluster's ID has become the family.
+  return [earlier.family, earlier.id].includes(later.family) && later.firstIndex > earlier.firstIndex;
+}
+
+/** Like `isLater`, but also true if `later` has another family, because no instance knew that of the cluster it replaced. */
+export function isSuccessor(later: ClusterRecord, earlier: ClusterRecord): boolean {
+  return later.replaces === earlier.id || isLater(later, earlier);
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const isText = (value: unknown): value is string => typeof value === 'string';
+const isTextOrNull = (value: unknown): boolean => value === null || isText(value);
+
+export function isClusterRecord(value: unknown): value is ClusterRecord {
+  const { id, family, firstIndex, replaces, origin } = (value ?? {}) as Fields;
+  const hasValidOrigin = origin === undefined || isOrigin(origin);
+  return isText(id) && isText(family) && isCount(firstIndex) && isTextOrNull(replaces) && hasValidOrigin;
+}
+
+export function isOrigin(value: unknown): value is Origin {
+  const { kind, atMs, recoveredIndex, missingVoters } = (value ?? {}) as Fields;
+  const isVoter = (voter: Fields | null): boolean => isText(voter?.['client']) && isText(voter['clusterId']);
+  const hasVoters = Array.isArray(missingVoters) && missingVoters.every(isVoter);
+  return isText(kind) && isCount(atMs) && isCount(recoveredIndex) && hasVoters;
+}
+
+function isLogReport(value: unknown): value is LogReport {
+  const { index, isCopy, isSoleVoter, hasLeader, isServing } = value as Fields;
+  return isCount(index) && [isCopy, isSoleVoter, hasLeader, isServing].every((flag) => typeof flag === 'boolean');
+}
+
+function isPodReport(value: unknown): value is PodReport {
+  const { namespace, uid, selector, sessionTtlMs } = (value ?? {}) as Fields;
+  return [namespace, uid, selector].every(isText) && isCount(sessionTtlMs);
+}
+
+export function isReport(fields: Fields): fields is Fields & Report {
+  const { id, client, directory, level, state, reason, warnings, cluster, name, leader, leaderlessMs } = fields;
+  return (
+    [id, client, directory].every(isText) &&
+    [reason, name, leader].every(isTextOrNull) &&
+    [level, leaderlessMs].every(isCount) &&
+    STATES.some((known) => known === state) &&
+    Array.isArray(warnings) &&
+    (cluster === null || isClusterRecord(cluster)) &&
+    (fields['lastFound'] === undefined || isClusterRecord(fields['lastFound'])) &&
+    (fields['log'] === undefined || fields['log'] === null || isLogReport(fields['log'])) &&
+    (fields['pod'] === undefined || isPodReport(fields['pod'])) &&
+    hasProgress(fields)
+  );
+}
+
+export function isMembershipAnswer(fields: Fields): fields is Fields & MembershipAnswer {
+  return JOIN_STATUSES.some((known) => known === fields['seat']) && hasProgress(fields);
+}
+
+export function isLogSummary(fields: Fields): fields is Fields & LogSummary {
+  const { index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs = 0 } = fields;
+  const { withoutExpiry = [], withoutExpiryCount = 0 } = fields;
+  return (
+    [index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs, withoutExpiryCount].every(
+      Number.isFinite,
+    ) &&
+    Array.isArray(withoutExpiry) &&
+    withoutExpiry.every(isText)
+  );
+}
+
+function hasProgress({ term, index, members }: Fields): boolean {
+  const isMember = (member: Fields | null): boolean => isText(member?.['name']) && isTextOrNull(member['client']);
+  return isCount(term) && isCount(index) && Array.isArray(members) && members.every(isMember);
+}

@@ -1,0 +1,315 @@
+import { randomInt } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
+import { request } from 'node:https';
+import { join } from 'node:path';
+import { pipeline, type Readable } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import { printable } from '@lockd/client/protocol';
+import type { Random } from '@lockd/raft';
+import { formatHostPort } from '../../config/addresses.ts';
+import { ConfigurationError } from '../../config/config.ts';
+import { type Clock, realClock, wallMsOf } from '../../support/clock.ts';
+import { durationText } from '../../support/duration-text.ts';
+import { addressesIn, type Pod, type PodApi, type PodQuery } from './pod.ts';
+import { readServiceAccount, type ServiceAccount } from './service-account.ts';
+
+const PAGE_SIZE = 250;
+const MAX_PAGES = 200;
+/** For one page, or one event of a watch. A pod usually takes 5 to 20 KiB. */
+const MAX_BODY_LENGTH = 64 * 1024 * 1024;
+const REQUEST_TIMEOUT_MS = 10_000;
+/** The server ends a watch after this time or up to twice as much, which also bounds one that has gone silent. */
+const WATCH_SECONDS = 60;
+const KEEP_ALIVE_MS = 10_000;
+const MIN_BACKOFF_MS = 250;
+const MAX_BACKOFF_MS = 5000;
+const MAX_RETRY_AFTER_MS = 60_000;
+
+type Parameters = Readonly<Record<string, string | undefined>>;
+
+/** A response other than 200. */
+class StatusError extends Error {
+  readonly status: number;
+  readonly retryAfterMs: number;
+
+  constructor(status: number, message: string, retryAfterMs = 0) {
+    super(`status ${status}${message === '' ? '' : `, ${printable(message.slice(0, 300))}`}`);
+    this.status = status;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+/**
+ * Reads pods from the API server with the pod's service account. A missing permission rejects with a
+ * {@link ConfigurationError}. After a failure, calls fail at once for a while, so callers may retry freely.
+ */
+export class ApiClient implements PodApi {
+  readonly #account: ServiceAccount;
+  readonly #clock: Pick<Clock, 'nowMs' | 'after'>;
+  readonly #random: Random;
+  #backoff: { readonly error: Error; readonly delayMs: number; readonly untilMs: number } | undefined;
+
+  constructor(
+    account: ServiceAccount,
+    clock: Pick<Clock, 'nowMs' | 'after'> = realClock,
+    random: Random = (bound) => randomInt(bound),
+  ) {
+    this.#account = account;
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  async list(query: PodQuery): Promise<readonly Pod[]> {
+    return (await this.#list(query)).pods;
+  }
+
+  async watch(query: Required<PodQuery>, onPod: (pod: Pod | undefined) => void, signal: AbortSignal): Promise<void> {
+    try {
+      const { pods, resourceVersion } = await this.#list(query, signal);
+      onPod(pods[0]);
+      const seconds = WATCH_SECONDS + this.#random(WATCH_SECONDS);
+      const parameters = { ...selectorsOf(query), watch: 'true', resourceVersion, timeoutSeconds: String(seconds) };
+      await this.#get(parameters, seconds * 1000 + REQUEST_TIMEOUT_MS, signal, (body) => readEvents(body, onPod)).catch(
+        (error: unknown) => {
+          if (!isGone(error) && !signal.aborted) throw this.#explain(error as Error);
+        },
+      );
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  }
+
+  async #list(query: PodQuery, signal?: AbortSignal): Promise<Snapshot> {
+    const previous = this.#backoff;
+    if (previous !== undefined && this.#clock.nowMs() < previous.untilMs) throw previous.error;
+    try {
+      // The token that comes with a 410 continues in a later state, and could miss a pod.
+      const snapshot = await this.#readPages(query, signal).catch((error: unknown) => {
+        if (!isGone(error)) throw error;
+        return this.#readPages(query, signal);
+      });
+      this.#backoff = undefined;
+      return snapshot;
+    } catch (error) {
+      throw this.#explain(error as Error);
+    }
+  }
+
+  /** Without a `resourceVersion` the first page is a consistent read, and the others continue the same snapshot. */
+  async #readPages(query: PodQuery, signal: AbortSignal | undefined): Promise<Snapshot> {
+    const pods: Pod[] = [];
+    let next: string | undefined;
+    for (let count = 0; count < MAX_PAGES; count++) {
+      const parameters = { ...selectorsOf(query), limit: String(PAGE_SIZE), continue: next };
+      const text = await this.#get(parameters, REQUEST_TIMEOUT_MS, signal, readText);
+      const { kind, metadata, items } = JSON.parse(text) as PodList;
+      if (kind !== 'PodList' || typeof metadata?.resourceVersion !== 'string' || items === undefined)
+        throw new Error('the response is not a list of pods');
+      pods.push(...(items ?? []).map(podOf));
+      next = metadata.continue;
+      if (!next) return { pods, resourceVersion: metadata.resourceVersion };
+    }
+    throw new Error(`the namespace has more than ${MAX_PAGES * PAGE_SIZE} pods`);
+  }
+
+  async #get<Result>(
+    parameters: Parameters,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    read: (body: Readable) => Promise<Result>,
+  ): Promise<Result> {
+    const { server, directory, pod } = this.#account;
+    const [token, ca] = await Promise.all([
+      readFile(join(directory, 'token'), 'utf8'),
+      readFile(join(directory, 'ca.crt')),
+    ]);
+    const search = new URLSearchParams();
+    for (const [name, value] of Object.entries(parameters)) if (value !== undefined) search.set(name, value);
+    const sent = request({
+      ...server,
+      path: `/api/v1/namespaces/${encodeURIComponent(pod.namespace)}/pods?${search.toString()}`,
+      headers: {
+        authorization: `Bearer ${token.trim()}`,
+        accept: 'application/json',
+        'accept-encoding': 'gzip',
+        'user-agent': 'lockd',
+      },
+      // The application's global agent and TLS settings must not send the token elsewhere.
+      agent: false,
+      rejectUnauthorized: true,
+      ca,
+      signal,
+    });
+    let cancel = (): void => {};
+    try {
+      return await new Promise<Result>((resolve, reject) => {
+        cancel = this.#clock.after(timeoutMs, () => reject(new Error(`no response within ${durationText(timeoutMs)}`)));
+        sent.on('error', reject);
+        sent.on('socket', (socket) => socket.setKeepAlive(true, KEEP_ALIVE_MS));
+        sent.on('response', (response) => void readResponse(response, read).then(resolve, reject));
+        sent.end();
+      });
+    } finally {
+      cancel();
+      sent.destroy();
+    }
+  }
+
+  /** Returns the error for the caller, with the fix, and delays the next request. */
+  #explain(cause: Error): Error {
+    const { server, name, pod } = this.#account;
+    const { status, retryAfterMs } = cause instanceof StatusError ? cause : { status: 0, retryAfterMs: 0 };
+    const failure = `the request to the Kubernetes API server at ${formatHostPort(server)} failed (${cause.message})`;
+    const remedy =
+      status === 401
+        ? '. The service account token has expired, or its pod or service account was deleted'
+        : status === 0
+          ? '. If this lasts, check that no NetworkPolicy blocks that address'
+          : '';
+    const error =
+      status === 403
+        ? new ConfigurationError(
+            `the service account ${name} may not list and watch pods. Run: kubectl -n ${pod.namespace} create role lockd --verb=list,watch --resource=pods && kubectl -n ${pod.namespace} create rolebinding lockd-${name} --role=lockd --serviceaccount=${pod.namespace}:${name}`,
+          )
+        : new Error(`${failure}${remedy}`, { cause });
+    const delayMs = Math.min(MAX_BACKOFF_MS, 2 * (this.#backoff?.delayMs ?? MIN_BACKOFF_MS / 2));
+    const untilMs = this.#clock.nowMs() + Math.max(retryAfterMs, delayMs / 2) + this.#random(Math.ceil(delayMs / 2));
+    this.#backoff = { error, delayMs, untilMs };
+    return error;
+  }
+}
+
+/** Resolves to the addresses of the started pods that match a selector in the caller's namespace. Rejects if there is none. */
+export async function podAddresses(selector: string): Promise<readonly string[]> {
+  const account = readServiceAccount();
+  const addresses = addressesIn(await new ApiClient(account).list({ selector }));
+  if (addresses.length > 0) return addresses;
+  throw new Error(`no running pod in the namespace ${account.pod.namespace} matches the selector ${selector}`);
+}
+
+interface Snapshot {
+  readonly pods: readonly Pod[];
+  readonly resourceVersion: string;
+}
+
+function selectorsOf({ selector, name }: PodQuery): Parameters {
+  // A namespace may keep thousands of completed pods.
+  const fieldSelector = name === undefined ? 'status.phase!=Succeeded,status.phase!=Failed' : `metadata.name=${name}`;
+  return { labelSelector: selector, fieldSelector };
+}
+
+function isGone(error: unknown): boolean {
+  return error instanceof StatusError && error.status === 410;
+}
+
+async function readResponse<Result>(
+  response: IncomingMessage,
+  read: (body: Readable) => Promise<Result>,
+): Promise<Result> {
+  const { statusCode = 0, headers } = response;
+  const body: Readable =
+    headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response;
+  body.setEncoding('utf8');
+  if (statusCode === 200) return read(body);
+  const message = await readText(body)
+    .then((text) => (JSON.parse(text) as Status).message)
+    .catch(() => undefined);
+  const retryAfterMs = Math.min(MAX_RETRY_AFTER_MS, 1000 * Number(headers['retry-after'])) || 0;
+  throw new StatusError(statusCode, typeof message === 'string' ? message : '', retryAfterMs);
+}
+
+async function readText(body: Readable): Promise<string> {
+  let text = '';
+  for await (const chunk of body) text = bounded(text + (chunk as string));
+  return text;
+}
+
+async function readEvents(body: Readable, onPod: (pod: Pod | undefined) => void): Promise<void> {
+  let rest = '';
+  for await (const chunk of body) {
+    const lines = (chunk as string).split('\n');
+    lines[0] = bounded(rest + (lines[0] ?? ''));
+    rest = lines.pop() ?? '';
+    for (const line of lines.filter((each) => each.trim() !== '')) {
+      const { type, object } = JSON.parse(line) as { readonly type: string; readonly object: PodObject & Status };
+      if (type === 'ERROR') throw new StatusError(object.code ?? 500, object.message ?? '');
+      // A pod that stops matching the selector is reported as deleted.
+      if (type === 'DELETED') onPod(undefined);
+      else if (type === 'ADDED' || type === 'MODIFIED') onPod(podOf(object));
+    }
+  }
+}
+
+function bounded(text: string): string {
+  if (text.length > MAX_BODY_LENGTH) throw new Error(`the response is larger than ${MAX_BODY_LENGTH / 2 ** 20} MiB`);
+  return text;
+}
+
+// The API's objects, as far as they are read --------------------------------------------------------------------------
+
+interface Status {
+  readonly code?: number;
+  readonly message?: string;
+}
+
+interface PodList {
+  readonly kind?: string;
+  readonly metadata?: { readonly resourceVersion?: string; readonly continue?: string };
+  readonly items?: readonly PodObject[] | null;
+}
+
+interface ContainerStatus {
+  readonly name?: string;
+  readonly restartCount?: number;
+  readonly containerID?: string;
+  readonly state?: { readonly running?: object; readonly terminated?: object };
+  readonly lastState?: ContainerStatus['state'];
+}
+
+interface PodObject {
+  readonly metadata?: {
+    readonly name?: string;
+    readonly uid?: string;
+    readonly labels?: Record<string, string>;
+    readonly creationTimestamp?: string;
+    readonly deletionTimestamp?: string | null;
+  };
+  readonly spec?: {
+    readonly nodeName?: string;
+    readonly terminationGracePeriodSeconds?: number;
+    readonly initContainers?: readonly { readonly name?: string; readonly restartPolicy?: string }[];
+  };
+  readonly status?: {
+    readonly phase?: string;
+    readonly podIP?: string;
+    readonly containerStatuses?: readonly ContainerStatus[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+/** Throws instead of skipping a pod that cannot be read, because an omitted pod counts as stopped. */
+function podOf({ metadata = {}, spec = {}, status = {} }: PodObject): Pod {
+  const { name, uid, labels = {}, creationTimestamp = '', deletionTimestamp } = metadata;
+  if (typeof name !== 'string' || typeof uid !== 'string') throw new Error('the response has a pod without a name');
+  const sidecars = (status.initContainerStatuses ?? []).filter((container) =>
+    spec.initContainers?.some((each) => each.name === container.name && each.restartPolicy === 'Always'),
+  );
+  return {
+    name,
+    uid,
+    ip: status.podIP || undefined,
+    node: spec.nodeName || undefined,
+    labels,
+    createdMs: wallMsOf(creationTimestamp) || 0,
+    hasStarted: status.phase === 'Running' || [...(status.containerStatuses ?? []), ...sidecars].some(hasRun),
+    hasEnded: status.phase === 'Succeeded' || status.phase === 'Failed',
+    isTerminating: typeof deletionTimestamp === 'string',
+    gracePeriodSeconds: spec.terminationGracePeriodSeconds ?? 30,
+  };
+}
+
+function hasRun({ state, lastState, restartCount = 0, containerID }: ContainerStatus): boolean {
+  const ran = state?.running ?? state?.terminated ?? lastState?.running ?? lastState?.terminated;
+  return ran !== undefined || restartCount > 0 || Boolean(containerID);
+}

@@ -1,0 +1,80 @@
+import type { Random } from '@lockd/raft';
+import { ConfigurationError } from '../../config/config.ts';
+import type { Clock } from '../../support/clock.ts';
+import { mayRun, type Pod, type PodApi, type PodIdentity } from './pod.ts';
+
+/** Between two watches. Doubles while they fail or end at once. */
+const MIN_REWATCH_MS = 500;
+const MAX_REWATCH_MS = 8000;
+/** A watch that stays open this long works. */
+const ESTABLISHED_MS = 5000;
+
+/**
+ * Resolves once the API shows the pod as started. No instance may run before that, because others do not wait for a pod
+ * that has never started. Rejects with a {@link ConfigurationError} if waiting will not help.
+ */
+export async function findOwnPod(api: PodApi, self: PodIdentity): Promise<Pod & { readonly ip: string }> {
+  const { name, uid, selector } = self;
+  const isOwn = (pod: Pod): boolean => pod.uid === uid && !pod.hasEnded;
+  const pod = (await api.list({ name, selector })).find(isOwn);
+  if (pod === undefined) {
+    const unmatched = (await api.list({ name })).find(isOwn);
+    if (unmatched === undefined) throw new Error(`the Kubernetes API no longer lists the pod ${name} as running`);
+    const labels = Object.entries(unmatched.labels).map(([key, value]) => `${key}=${value}`);
+    throw new ConfigurationError(
+      `the selector ${selector} does not match this pod, ${name} (its labels: ${labels.join(', ') || 'none'}). Add the label to the pod template, or correct \`peers\``,
+    );
+  }
+  if (!mayRun(pod) || pod.ip === undefined)
+    throw new Error(
+      `the Kubernetes API does not show the pod ${name} as started yet. If this lasts, check that neither a postStart hook nor an init container waits for embed(). These must use connect()`,
+    );
+  return { ...pod, ip: pod.ip };
+}
+
+export interface PodWatchDependencies {
+  readonly api: PodApi;
+  readonly self: PodIdentity;
+  readonly clock: Pick<Clock, 'after'>;
+  readonly random: Random;
+  /** Called with the reason why the watch fails, and with undefined when it works again. */
+  readonly onProblem: (problem: string | undefined) => void;
+  /** Called after each read of the pod, with the reason why it does not belong to the application, if there is one. */
+  readonly onRead: (reasonToLeave: string | undefined) => void;
+}
+
+/** Watches until the pod is being deleted, or `signal` aborts. A pod that has lost its label may get it back. */
+export async function watchOwnPod(
+  { api, self, clock, random, onProblem, onRead }: PodWatchDependencies,
+  signal: AbortSignal,
+): Promise<void> {
+  const { name, uid, selector } = self;
+  const watching = new AbortController();
+  signal.addEventListener('abort', () => watching.abort(), { once: true });
+  let delayMs = MIN_REWATCH_MS;
+  let cancelEstablished: (() => void) | undefined;
+  const onPod = (pod: Pod | undefined): void => {
+    if (pod?.uid !== uid) onRead('its pod is gone, or no longer matches the selector');
+    else if (pod.isTerminating || pod.hasEnded) {
+      onRead('its pod is being deleted');
+      watching.abort();
+    } else onRead(undefined);
+    cancelEstablished ??= clock.after(ESTABLISHED_MS, () => {
+      delayMs = MIN_REWATCH_MS;
+      onProblem(undefined);
+    });
+  };
+  while (!signal.aborted) {
+    // A failure does not show the state of the pod. In particular, a 401 may come from an expired token.
+    const problem = await api.watch({ name, selector }, onPod, watching.signal).then(
+      () => undefined,
+      (error: unknown) => (error as Error).message,
+    );
+    cancelEstablished?.();
+    cancelEstablished = undefined;
+    if (watching.signal.aborted) break;
+    if (problem !== undefined) onProblem(problem);
+    await new Promise<void>((resolve) => clock.after(random(delayMs), resolve));
+    delayMs = Math.min(MAX_REWATCH_MS, 2 * delayMs);
+  }
+}

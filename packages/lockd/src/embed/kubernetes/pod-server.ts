@@ -1,0 +1,28 @@
+import { DEFAULT_SESSION_TTL_MS } from '@lockd/client/protocol';
+import { formatHostPort } from '../../config/addresses.ts';
+import type { Logger } from '../../support/log.ts';
+import { type InstanceConfiguration, type InstanceServer, startInstanceServer } from '../member/instance-server.ts';
+import { ApiClient } from './api-client.ts';
+import { openPodController, type PodEnvironment } from './pod-platform.ts';
+import type { ServiceAccount } from './service-account.ts';
+import { largestSessionTtlMs } from './session-ttls.ts';
+
+export interface PodConfiguration {
+  readonly account: ServiceAccount;
+  readonly selector: string;
+}
+
+/** Like `startInstanceServer`, for an instance with `peers: 'kubernetes:…'`. */
+export function startPodServer(
+  configuration: InstanceConfiguration,
+  { account, selector }: PodConfiguration,
+  log: Logger,
+): Promise<InstanceServer> {
+  const pod: PodEnvironment = {
+    api: new ApiClient(account),
+    identity: { ...account.pod, selector },
+    clientOf: (host) => `wss://${formatHostPort({ host, port: configuration.address.port })}`,
+    sessionTtlMs: () => largestSessionTtlMs(configuration.dataDir) ?? DEFAULT_SESSION_TTL_MS,
+  };
+  return startInstanceServer(configuration, (environment) => openPodController(environment, pod), log);
+}

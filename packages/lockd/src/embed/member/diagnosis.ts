@@ -1,0 +1,126 @@
+import type { JoinStatus } from '../../cluster/autopilot-policy.ts';
+import {
+  type DiscoveryResult,
+  describeSharedAddress,
+  describeSplit,
+  describeUnreachable,
+} from '../discovery/discovery-result.ts';
+import type { Unreachable } from '../discovery/prober.ts';
+import type { Report } from '../discovery/protocol.ts';
+import type { InstanceState } from './controller-policy.ts';
+import type { Outage } from './member.ts';
+
+/** Instances that start together need this long to find each other. */
+const UNINITIALIZED_AFTER_MS = 3000;
+/** An answer that lacks this instance may come from a cache, and lack the running cluster too. This outlasts the cache. */
+const UNLISTED_AFTER_MS = 60_000;
+/** A cluster without a leader may only be restarting. A rolling deploy must not destroy its disks meanwhile. */
+const NO_QUORUM_AFTER_MS = 30_000;
+
+export const HAS_LEFT = 'this instance has left the cluster: it gets locks as a client, and cannot become a voter';
+
+export interface Situation {
+  readonly phase: InstanceState['phase'];
+  /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
+  readonly joinStatus: JoinStatus | undefined;
+  readonly result: DiscoveryResult;
+  /** For how long the probes have found no cluster, without the time in which discovery failed. */
+  readonly noClusterMs: number;
+  /** The part of that time in which discovery's answer was known to be current. */
+  readonly listedMs: number;
+  /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
+  readonly leaderlessMs: number;
+  readonly unreachable: readonly Unreachable[];
+  /** Why the last request to the leader failed. */
+  readonly askFailure: string | undefined;
+  /** Why the last change of the data directory failed. */
+  readonly storeFailure: string | undefined;
+  /** Why the disk has too little room for a node. */
+  readonly diskShortage: string | undefined;
+  /** Why the leader has not reached the peer port. */
+  readonly portProblem: string | undefined;
+  readonly peerAddress: string;
+  readonly outage: Outage | undefined;
+  /** What the running node reports as its problem. */
+  readonly nodeProblem: string | undefined;
+  /** Undefined if the instance has no data directory. */
+  readonly dataDir: string | undefined;
+  /** `lockd init` with the flags that select these instances. */
+  readonly initCommand: string;
+}
+
+/** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
+export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'> {
+  const { phase, joinStatus, result, storeFailure, diskShortage, portProblem, nodeProblem, askFailure } = situation;
+  const pending = (reason: string): Pick<Report, 'state' | 'reason'> => ({ state: 'pending', reason });
+  if (phase === 'leaving' || phase === 'stopped') return pending('this instance is shutting down');
+  if (joinStatus !== undefined && phase === 'left') return { state: 'ready', reason: null };
+  if (joinStatus !== undefined && diskShortage !== undefined)
+    return pending(
+      `the disk is too full for a node: ${diskShortage}. Free some space, or put \`dataDir\` on a larger volume`,
+    );
+  if (joinStatus === 'caught-up' || joinStatus === 'full') return { state: 'ready', reason: null };
+  if (joinStatus !== undefined && portProblem !== undefined)
+    return pending(
+      `this instance is joining the cluster, but the leader cannot reach its peer port at ${situation.peerAddress} (${portProblem}). Open that port between all instances`,
+    );
+  if (joinStatus === 'unsupported-level')
+    return pending('the cluster is at a level that this version of lockd does not support. Deploy a later version');
+  if (joinStatus !== undefined && storeFailure !== undefined)
+    return pending(`the data directory cannot be used: ${storeFailure}`);
+  if (joinStatus !== undefined) {
+    const detail = nodeProblem === undefined ? '' : ` (${nodeProblem})`;
+    return pending(
+      `this instance is joining the cluster${detail}. If this lasts, check that its peer port is reachable`,
+    );
+  }
+  switch (result.type) {
+    case 'unknown':
+      return pending(result.reason);
+    case 'no-cluster':
+      return diagnoseNoCluster(situation);
+    case 'leader':
+      return pending(`the leader of cluster ${result.cluster.id} does not respond${askFailure ?? ' yet'}`);
+    case 'leaderless': {
+      const isLost = Math.min(result.forMs, situation.leaderlessMs) >= NO_QUORUM_AFTER_MS;
+      return { state: isLost ? 'no-quorum' : 'pending', reason: describeQuorumLoss(result, situation) };
+    }
+  }
+}
+
+function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): Pick<Report, 'state' | 'reason'> {
+  const reason = `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`;
+  if (listedMs >= UNINITIALIZED_AFTER_MS || noClusterMs >= UNLISTED_AFTER_MS) return { state: 'uninitialized', reason };
+  if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason };
+  return {
+    state: 'pending',
+    reason: `no cluster was found, but discovery does not list this instance, so its answer may be out of date. After ${UNLISTED_AFTER_MS / 1000} s, this instance concludes that there is none. Check that \`peers\` includes instances that are not ready`,
+  };
+}
+
+function describeQuorumLoss(
+  { cluster, rivals }: Extract<DiscoveryResult, { readonly type: 'leaderless' }>,
+  { unreachable, outage, dataDir, initCommand }: Situation,
+): string {
+  if (rivals.length > 0) {
+    const remedy = dataDir === undefined ? 'restart this instance' : `stop this instance and delete ${dataDir}`;
+    return `this instance belongs to cluster ${cluster.id}, which has no leader. To join cluster ${rivals.join(' or ')} instead, ${remedy}`;
+  }
+  const causes = [
+    `cluster ${cluster.id} has no leader`,
+    ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),
+    ...(outage === undefined ? [] : [`this instance's node is ${outage.role}: ${outage.reason}`]),
+  ];
+  return `${causes.join('; ')}. It resumes when a quorum of its voters returns with their data. If they are lost for good, run: ${initCommand} --replaces ${cluster.id}`;
+}
+
+/** Returns a warning if the instance's cluster has a leader, and so has another one. */
+export function splitWarnings(result: DiscoveryResult): string[] {
+  const isSplit = result.type === 'leader' && result.rivals.length > 0;
+  return isSplit ? [describeSplit([result.cluster.id, ...result.rivals])] : [];
+}
+
+/** Returns a warning if another instance advertises the address of `own`. */
+export function addressWarnings(own: Report, reports: readonly Report[]): string[] {
+  return reports.some(({ client }) => client === own.client) ? [describeSharedAddress(own.client)] : [];
+}

@@ -1,0 +1,151 @@
+/**
+ * Decides when an embedded instance must stop its node, because other instances grant the same locks. They belong to a
+ * successor of its cluster, or to a fork: the same cluster, continued from a copy of a data directory.
+ */
+import type { DiscoveryResult } from '../discovery/discovery-result.ts';
+import { addressOf, type ClusterRecord, isSuccessor, type LogReport, type Report } from '../discovery/protocol.ts';
+
+/** A deposed leader steps down within two election timeouts. One that lasts this long beside another has its own quorum. */
+const FORK_AFTER_MS = 5000;
+/** A longer time between two probes counts as this, because this process may have been frozen. */
+const MAX_STEP_MS = 1500;
+
+/** Why a member must stop. It quarantines its directory, and sets that of a fork aside at once. */
+export interface Verdict {
+  readonly cause: 'replaced' | 'fork';
+  readonly reason: string;
+}
+
+/** Another leader of the cluster that this instance leads. */
+export interface SecondLeader {
+  /** Changes if either leader or its term does. */
+  readonly key: string;
+  readonly id: string;
+  /** For how long every probe has found it. */
+  readonly forMs: number;
+}
+
+/** What the last probe has found. */
+export interface Evidence {
+  readonly result: DiscoveryResult;
+  /** The reports of other instances. */
+  readonly reports: readonly Report[];
+  readonly secondLeader: SecondLeader | undefined;
+}
+
+/**
+ * Returns undefined if the node may run. `own` must be more recent than the evidence: logs only grow, so two instances
+ * then never both yield. `cluster` is that of its data directory, which may be newer than the evidence.
+ */
+export function verdictOn(cluster: ClusterRecord, own: Report, evidence: Evidence): Verdict | undefined {
+  const { result, reports, secondLeader } = evidence;
+  if ('cluster' in result && isSuccessor(result.cluster, cluster))
+    return { cause: 'replaced', reason: `cluster ${result.cluster.id} has replaced cluster ${cluster.id}` };
+  const winner = reports.find((other) => isFork(own, other, secondLeader) && yieldsTo(own, other));
+  if (winner === undefined) return undefined;
+  const role = isTwin(own, winner)
+    ? `is the member ${own.name} too`
+    : `leads cluster ${cluster.id} without this member`;
+  return { cause: 'fork', reason: `a data directory was copied: the instance at ${addressOf(winner.client)} ${role}` };
+}
+
+/** Whether two instances answer as the same member. */
+export function isTwin(own: Report, other: Report): boolean {
+  return isPeer(own, other) && own.name !== null && other.name === own.name;
+}
+
+/** Whether the report that came with another instance's probe could lead to a verdict on this instance. */
+export function isEvidence(own: Report, caller: Report): boolean {
+  const isReplaced = own.cluster !== null && caller.cluster !== null && isSuccessor(caller.cluster, own.cluster);
+  return isReplaced || isTwin(own, caller) || leadBoth(own, caller);
+}
+
+/** Returns the client URLs that are worth probing again soon. */
+export function suspectsAmong(own: Report, reports: readonly Report[]): string[] {
+  const twins = reports.filter((other) => isTwin(own, other)).map(({ client }) => client);
+  const leaders = reports.flatMap(({ leader }) => (leader === null || leader === own.leader ? [] : leader));
+  return [...new Set([...twins, ...leaders])];
+}
+
+/** `passedMs` is the time since the probe that found `previous`. */
+export function secondLeaderAmong(
+  own: Report,
+  reports: readonly Report[],
+  previous: SecondLeader | undefined,
+  passedMs: number,
+): SecondLeader | undefined {
+  const keyOf = ({ id, term }: Report): string => `${own.term} ${id} ${term}`;
+  const leaders = reports.filter((other) => leadBoth(own, other));
+  if (previous !== undefined && leaders.some((other) => keyOf(other) === previous.key))
+    return { ...previous, forMs: previous.forMs + Math.min(passedMs, MAX_STEP_MS) };
+  const [first] = leaders;
+  return first && { key: keyOf(first), id: first.id, forMs: 0 };
+}
+
+/** Returns a warning for each instance that runs a copy of this one's directory or cluster. */
+export function forkWarnings(own: Report, { reports, secondLeader }: Evidence): string[] {
+  return reports
+    .filter((other) => isTwin(own, other) || isLasting(other, secondLeader))
+    .map(
+      ({ client, directory }) =>
+        `the instance at ${addressOf(client)} runs a copy of this cluster's data, and may grant the same locks. If this lasts, stop it and delete ${directory} there`,
+    );
+}
+
+function isPeer(own: Report, other: Report): boolean {
+  return other.id !== own.id && own.cluster !== null && other.cluster?.id === own.cluster.id;
+}
+
+function leadBoth(own: Report, other: Report): boolean {
+  return isPeer(own, other) && logOf(own)?.isServing === true && logOf(other)?.isServing === true;
+}
+
+function isLasting({ id }: Report, secondLeader: SecondLeader | undefined): boolean {
+  return secondLeader?.id === id && secondLeader.forMs >= FORK_AFTER_MS;
+}
+
+/** Whether the reports prove that the two instances are not part of one Raft cluster. Two leaders alone do not. */
+function isFork(own: Report, other: Report, secondLeader: SecondLeader | undefined): boolean {
+  const [ours, theirs] = [logOf(own), logOf(other)];
+  if (ours === undefined || theirs === undefined || !isPeer(own, other)) return false;
+  // If each has a quorum, their leaders decide for all members.
+  if (isTwin(own, other) && !(isBacked(ours) && isBacked(theirs))) return true;
+  if (ours.isServing && isLasting(other, secondLeader)) return true;
+  if (!theirs.isServing || other.term <= own.term) return false;
+  // No leader can be elected without the sole voter. A copy that has not applied its log may not know yet that it is
+  // that voter.
+  const isUnlisted = other.members.length > 0 && !other.members.some(({ name }) => name === own.name);
+  return ours.isSoleVoter || (ours.isCopy && !ours.hasLeader && isUnlisted);
+}
+
+/** Whether other voters accept the member. */
+function isBacked({ hasLeader, isSoleVoter }: LogReport): boolean {
+  return hasLeader && !isSoleVoter;
+}
+
+/**
+ * If both sides can grant, a detected copy that is the only voter yields. Otherwise a member that other voters accept
+ * prevails over one that cannot grant. Then the longer log prevails, so that fencing tokens keep rising. Terms are not
+ * compared, because in a fork they count restarts.
+ */
+function yieldsTo(own: Report, other: Report): boolean {
+  const [ours, theirs] = [logOf(own), logOf(other)] as [LogReport, LogReport];
+  const canBothGrant = [ours, theirs].every((log) => log.hasLeader || log.isSoleVoter);
+  const isPreferred = (log: LogReport): boolean => (canBothGrant ? !(log.isCopy && log.isSoleVoter) : isBacked(log));
+  const rank = (log: LogReport): number[] =>
+    [isPreferred(log), log.index, isBacked(log), !log.isCopy, log.hasLeader].map(Number);
+  const theirRank = rank(theirs);
+  const difference = rank(ours)
+    .map((value, at) => value - (theirRank[at] ?? 0))
+    .find((each) => each !== 0);
+  return difference === undefined ? own.id > other.id : difference < 0;
+}
+
+/** For version 0.3, the other fields of the report give an estimate. */
+function logOf({ log, name, client, leader, index, members }: Report): LogReport | undefined {
+  if (log !== undefined) return log ?? undefined;
+  const voters = members.filter(({ role }) => role === 'voter');
+  if (name === null || voters.length === 0) return undefined;
+  const isSoleVoter = voters.every((voter) => voter.name === name);
+  return { index, isCopy: false, isSoleVoter, hasLeader: leader !== null, isServing: leader === client };
+}

@@ -1,0 +1,70 @@
+/** The protocol between the application's thread and the thread of a server, which is a node or an embedded instance. */
+import type { NodeStatus } from '@lockd/client/protocol';
+import type { NodeConfiguration } from '../../config/settings.ts';
+import type { NodeMode } from '../../node/lock-node.ts';
+import type { StartErrorCode } from '../../storage/node-error.ts';
+import type { FrameSocket } from '../../support/frame-socket.ts';
+import type { LogFields, LogLevel } from '../../support/log.ts';
+import type { Discover } from '../discovery/prober.ts';
+import type { PodConfiguration } from '../kubernetes/pod-server.ts';
+import type { InstanceConfiguration, InstanceServer } from '../member/instance-server.ts';
+import type { PortSocketEnd } from './port-socket.ts';
+
+/** The server that a thread runs. */
+export type ServerDescription =
+  | { readonly type: 'node'; readonly configuration: NodeConfiguration; readonly mode: NodeMode }
+  | {
+      readonly type: 'instance';
+      readonly configuration: InstanceConfiguration;
+      readonly pod?: PodConfiguration | undefined;
+    };
+
+/** The application can call every method of a server whose arguments and result can be copied between threads. */
+export interface Servers {
+  readonly node: {
+    acceptLocal(socket: FrameSocket): void;
+    addresses(): { readonly clientUrl: string; readonly peerAddress: string };
+    status(): NodeStatus;
+    stop(reason: string): Promise<void>;
+  };
+  readonly instance: InstanceServer;
+}
+
+export interface ThreadData {
+  readonly server: ServerDescription;
+  /** Whether the application wants the log. */
+  readonly isLogged: boolean;
+}
+
+export type Discovered = Awaited<ReturnType<Discover>>;
+
+export type MessageToServer =
+  /** A client's connection. */
+  | { readonly type: 'client'; readonly end: PortSocketEnd }
+  | { readonly type: 'call'; readonly id: number; readonly method: string; readonly args: readonly unknown[] }
+  /** A call without arguments whose caller is blocked. The thread stores a `CHECKED` value in `result`. */
+  | { readonly type: 'check'; readonly method: string; readonly result: Int32Array }
+  /** The two answers to `discover`. */
+  | { readonly type: 'discovered'; readonly discovered: Discovered }
+  | { readonly type: 'discovery-failed'; readonly reason: string };
+
+export const CHECKED = { pending: 0, no: 1, yes: 2 } as const;
+
+/** The ID under which the thread reports that its server has started. */
+export const START_ID = 0;
+
+export type MessageFromServer =
+  | { readonly type: 'returned'; readonly id: number; readonly value: unknown }
+  | { readonly type: 'threw'; readonly id: number; readonly error: unknown }
+  /** The server could not be started. */
+  | {
+      readonly type: 'refused';
+      readonly code: StartErrorCode;
+      readonly message: string;
+      readonly cause: unknown;
+      /** The `code` of `cause`, which is lost when an error is copied to another thread. */
+      readonly causeCode: string | undefined;
+    }
+  | { readonly type: 'discover' }
+  | { readonly type: 'log'; readonly level: LogLevel; readonly message: string; readonly fields: LogFields | undefined }
+  | { readonly type: 'fatal'; readonly reason: string };

@@ -1,0 +1,37 @@
+import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../../config/settings.ts';
+import type { NodeMode } from '../../node/lock-node.ts';
+import { claimDataDirectory } from '../../storage/directory-claim.ts';
+import { NodeStartError } from '../../storage/node-error.ts';
+import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
+import { localTransport } from './local-transport.ts';
+import { ServerThread, STOP_MS } from './server-thread.ts';
+
+/**
+ * Starts a node in a worker thread. Rejects with a {@link NodeStartError} if it cannot run as configured, and then leaves
+ * nothing open.
+ */
+export async function startNodeThread(
+  configuration: NodeConfiguration,
+  { log, onFatal }: EmbeddingOptions,
+  mode: NodeMode = {},
+): Promise<EmbeddedNode> {
+  try {
+    checkConfiguration(configuration);
+  } catch (error) {
+    throw new NodeStartError('configuration', (error as Error).message, error);
+  }
+  const { name, dataDir, electionTimeoutMs = DEFAULTS.electionTimeoutMs } = configuration;
+  // Claim the directory in this thread, because two threads that open it at the same time know nothing of each other.
+  const onEnded = await claimDataDirectory(dataDir);
+  const thread = await ServerThread.start({ type: 'node', configuration, mode }, { log, onFatal, onEnded });
+  const { clientUrl, peerAddress } = await thread.call('addresses');
+  return {
+    name,
+    clientUrl,
+    peerAddress,
+    status: () => thread.call('status'),
+    localTransport: (toOthers) =>
+      localTransport({ clientUrl, configuration, connect: () => thread.connect() }, toOthers),
+    stop: (reason = 'the node is stopping') => thread.stop(reason, electionTimeoutMs + STOP_MS),
+  };
+}

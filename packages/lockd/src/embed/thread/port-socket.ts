@@ -1,0 +1,119 @@
+import { EventEmitter } from 'node:events';
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { type FrameSocket, SOCKET_OPEN } from '../../support/frame-socket.ts';
+
+/**
+ * One end of a connection. The thread that uses it makes a {@link PortSocket} from it. `port` is transferred to that
+ * thread.
+ */
+export interface PortSocketEnd {
+  readonly port: MessagePort;
+  /** Bytes that each side has read, modulo 2^32. The memory is shared, so no acknowledgements are needed. */
+  readonly taken: Int32Array;
+  /** The index of this side in `taken`. */
+  readonly side: 0 | 1;
+}
+
+type PortMessage =
+  | { readonly type: 'frame'; readonly frame: Uint8Array }
+  | { readonly type: 'close'; readonly reason: string };
+
+interface PortSocketEvents {
+  open: [];
+  message: [frame: Uint8Array, isBinary: boolean];
+  error: [Error];
+  /** `reason` is empty if the other side gave none. */
+  close: [reason: string];
+}
+
+const SOCKET_CLOSED = 3;
+
+export function portSocketEnds(): readonly [PortSocketEnd, PortSocketEnd] {
+  const { port1, port2 } = new MessageChannel();
+  const taken = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
+  return [
+    { port: port1, taken, side: 0 },
+    { port: port2, taken, side: 1 },
+  ];
+}
+
+/** Replaces a WebSocket between two threads. It is open from the beginning, and carries only binary frames. */
+export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameSocket {
+  readonly #end: PortSocketEnd;
+  #sentBytes = 0;
+  #isPaused = false;
+  /** Messages in order, the close included: frames that were sent before it must still be read. */
+  #waiting: PortMessage[] = [];
+  #readyState = SOCKET_OPEN;
+  #hasEnded = false;
+
+  constructor(end: PortSocketEnd) {
+    super();
+    this.#end = end;
+    end.port.on('message', (message: PortMessage) => this.#onMessage(message));
+    // Also emitted if this side has closed the port, or the other thread has died.
+    end.port.on('close', () => this.#onMessage({ type: 'close', reason: '' }));
+  }
+
+  get readyState(): number {
+    return this.#readyState;
+  }
+
+  /** Bytes that the other side has not read yet. */
+  get bufferedAmount(): number {
+    const { taken, side } = this.#end;
+    return (this.#sentBytes - Atomics.load(taken, 1 - side)) | 0;
+  }
+
+  send(frame: Uint8Array | string): void {
+    // `invariant` would load all of Raft into the application's thread.
+    if (typeof frame === 'string') throw new TypeError('frames between threads must be binary');
+    if (this.#readyState !== SOCKET_OPEN) return;
+    this.#sentBytes += frame.length;
+    // Send a copy. Sending a view would copy the whole buffer behind it, and codecs cut many frames from one buffer.
+    this.#post({ type: 'frame', frame: new Uint8Array(frame) });
+  }
+
+  close(_code?: number, reason = ''): void {
+    if (this.#readyState === SOCKET_OPEN) this.#post({ type: 'close', reason });
+    this.terminate();
+  }
+
+  terminate(): void {
+    this.#readyState = SOCKET_CLOSED;
+    this.#end.port.close();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    while (!this.#isPaused) {
+      const message = this.#waiting.shift();
+      if (message === undefined) return;
+      this.#deliver(message);
+    }
+  }
+
+  #post(message: PortMessage): void {
+    this.#end.port.postMessage(message);
+  }
+
+  #onMessage(message: PortMessage): void {
+    if (this.#isPaused) this.#waiting.push(message);
+    else this.#deliver(message);
+  }
+
+  #deliver(message: PortMessage): void {
+    if (message.type === 'frame') {
+      Atomics.add(this.#end.taken, this.#end.side, message.frame.length);
+      this.emit('message', message.frame, true);
+    } else if (!this.#hasEnded) {
+      this.#hasEnded = true;
+      this.terminate();
+      this.emit('close', message.reason);
+    }
+  }
+}

@@ -1,0 +1,255 @@
+import { type MessagePort, Worker } from 'node:worker_threads';
+import { withoutPreloads } from '@lockd/raft/system';
+import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
+import { realClock, within } from '../../support/clock.ts';
+import type { Logger } from '../../support/log.ts';
+import type { Discover } from '../discovery/prober.ts';
+import {
+  CHECKED,
+  type MessageFromServer,
+  type MessageToServer,
+  type ServerDescription,
+  type Servers,
+  START_ID,
+  type ThreadData,
+} from './messages.ts';
+import { type PortSocketEnd, portSocketEnds } from './port-socket.ts';
+
+/** A thread whose server has not stopped after this time is terminated. */
+export const STOP_MS = 10_000;
+
+/** A node derives the size limit of its lock table from these flags. */
+const HEAP_FLAGS = /--max[-_]old[-_]space[-_]size="?\d+/g;
+
+export interface ServerThreadOptions {
+  readonly log: Logger | undefined;
+  /** Discovery runs in the application's thread, because it may be the application's function. */
+  readonly discover?: Discover;
+  /** Called at most once, if the server's storage fails or its thread crashes. */
+  readonly onFatal?: ((reason: string) => void) | undefined;
+  /** Called once, when the thread has ended or has failed to start. */
+  readonly onEnded?: () => void;
+}
+
+type ArgumentsOf<Method> = Method extends (...args: infer Arguments) => unknown ? Arguments : never;
+type ResultOf<Method> = Method extends (...args: never) => infer Result ? Awaited<Result> : never;
+
+interface PendingCall {
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+}
+
+/**
+ * The application's handle of a node or an embedded instance in a worker thread. The thread keeps the process alive only
+ * while a call is pending. An application that has finished can therefore exit, which is like a crash for the server.
+ */
+export class ServerThread<Type extends keyof Servers> {
+  readonly #server: ServerDescription;
+  readonly #options: ServerThreadOptions;
+  readonly #worker: Worker;
+  readonly #pending = new Map<number, PendingCall>();
+  #lastId = START_ID;
+  #onFatal: ServerThreadOptions['onFatal'];
+  #stopping: Promise<void> | undefined;
+  #hasEnded = false;
+  /** The error that ended the thread. */
+  #crash: NodeJS.ErrnoException | undefined;
+
+  private constructor(server: ServerDescription, options: ServerThreadOptions) {
+    this.#server = server;
+    this.#options = options;
+    this.#onFatal = options.onFatal;
+    this.#worker = startWorker({ server, isLogged: options.log !== undefined });
+    this.#worker.on('message', (message: MessageFromServer) => this.#onMessage(message));
+    this.#worker.on('error', (error) => {
+      this.#crash = error;
+    });
+    this.#worker.on('exit', () => this.#onExit());
+  }
+
+  /** Resolves when the server is listening. Rejects with a {@link NodeStartError}, and then leaves nothing open. */
+  static async start<Server extends ServerDescription>(
+    server: Server,
+    options: ServerThreadOptions,
+  ): Promise<ServerThread<Server['type']>> {
+    let thread: ServerThread<Server['type']>;
+    try {
+      thread = new ServerThread(server, options);
+    } catch (error) {
+      options.onEnded?.();
+      throw error;
+    }
+    await thread.#resultOf(START_ID);
+    return thread;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  /** Connects a client without a socket. Returns undefined if the thread has ended. */
+  connect(): PortSocketEnd | undefined {
+    if (this.#hasEnded) return undefined;
+    const [near, far] = portSocketEnds();
+    this.#post({ type: 'client', end: far }, [far.port]);
+    return near;
+  }
+
+  /** Calls a method of the server. Rejects with a {@link NodeStoppedError} if the thread ends first. */
+  call<Method extends Exclude<keyof Servers[Type], 'acceptLocal' | 'stop'> & string>(
+    method: Method,
+    ...args: ArgumentsOf<Servers[Type][Method]>
+  ): Promise<ResultOf<Servers[Type][Method]>> {
+    return this.#call(method, args) as Promise<ResultOf<Servers[Type][Method]>>;
+  }
+
+  /**
+   * Calls a method that returns a boolean, and blocks this thread until it has. For `exit` listeners, which cannot wait
+   * for a message. Returns undefined after `timeoutMs`.
+   */
+  checkSync(method: keyof Servers[Type] & string, timeoutMs: number): boolean | undefined {
+    const result = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    this.#post({ type: 'check', method, result });
+    if (Atomics.wait(result, 0, CHECKED.pending, timeoutMs) === 'timed-out') return undefined;
+    return Atomics.load(result, 0) === CHECKED.yes;
+  }
+
+  /**
+   * Stops the server, and terminates the thread after `timeoutMs` at the latest. Rejects if the server fails to stop, for
+   * example because its storage cannot write. Repeated calls return the same promise.
+   */
+  stop(reason: string, timeoutMs: number = STOP_MS): Promise<void> {
+    this.#stopping ??= within(realClock, timeoutMs, this.#call('stop', [reason])).then(
+      () => this.#terminate(),
+      (error: unknown) => {
+        this.#terminate();
+        if (!(error instanceof NodeStoppedError)) throw error;
+      },
+    );
+    return this.#stopping;
+  }
+
+  #call(method: string, args: readonly unknown[]): Promise<unknown> {
+    if (this.#hasEnded) return Promise.reject(this.#stoppedError());
+    this.#post({ type: 'call', id: ++this.#lastId, method, args });
+    return this.#resultOf(this.#lastId);
+  }
+
+  #resultOf(id: number): Promise<unknown> {
+    this.#worker.ref();
+    return new Promise((resolve, reject) => this.#pending.set(id, { resolve, reject }));
+  }
+
+  #takeCall(id: number): PendingCall | undefined {
+    const call = this.#pending.get(id);
+    this.#pending.delete(id);
+    if (this.#pending.size === 0) this.#worker.unref();
+    return call;
+  }
+
+  #post(message: MessageToServer, transferred: readonly MessagePort[] = []): void {
+    this.#worker.postMessage(message, transferred);
+  }
+
+  /** Ignores unknown messages: in watch mode, Node.js reports the thread's imports on this port. */
+  #onMessage(message: MessageFromServer): void {
+    switch (message.type) {
+      case 'returned':
+        this.#takeCall(message.id)?.resolve(message.value);
+        break;
+      case 'threw':
+        this.#takeCall(message.id)?.reject(message.error);
+        break;
+      case 'refused':
+        if (message.causeCode !== undefined) Object.assign(message.cause as object, { code: message.causeCode });
+        this.#terminate(new NodeStartError(message.code, message.message, message.cause));
+        break;
+      case 'discover':
+        void this.#discover();
+        break;
+      case 'log':
+        // `console` would print an undefined argument.
+        if (message.fields === undefined) this.#options.log?.[message.level](message.message);
+        else this.#options.log?.[message.level](message.message, message.fields);
+        break;
+      case 'fatal':
+        this.#reportFatal(message.reason);
+        break;
+    }
+  }
+
+  async #discover(): Promise<void> {
+    const { discover } = this.#options;
+    try {
+      if (discover !== undefined) this.#post({ type: 'discovered', discovered: await discover() });
+    } catch (error) {
+      this.#post({ type: 'discovery-failed', reason: error instanceof Error ? error.message : String(error) });
+    }
+  }
+
+  #onExit(): void {
+    if (this.#hasEnded) return;
+    const { type } = this.#server;
+    const crash = this.#crash;
+    const reason = `the ${type}'s thread has crashed: ${crash?.message ?? 'unknown cause'}`;
+    if (this.#pending.has(START_ID)) {
+      const isMissing = crash?.code === 'MODULE_NOT_FOUND' || crash?.code === 'ERR_MODULE_NOT_FOUND';
+      this.#terminate(new NodeStartError('configuration', isMissing ? missingWorker(this.#server) : reason, crash));
+      return;
+    }
+    this.#terminate();
+    if (this.#stopping !== undefined) return;
+    this.#options.log?.error(`the ${type} has stopped unexpectedly`, { reason, stack: crash?.stack });
+    this.#reportFatal(reason);
+  }
+
+  #reportFatal(reason: string): void {
+    const onFatal = this.#onFatal;
+    this.#onFatal = undefined;
+    onFatal?.(reason);
+  }
+
+  /** Terminates the thread, and rejects all pending calls. Does not wait for pending disk I/O. */
+  #terminate(error: Error = this.#stoppedError()): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#options.onEnded?.();
+    void this.#worker.terminate();
+    this.#worker.unref();
+    for (const call of this.#pending.values()) call.reject(error);
+    this.#pending.clear();
+  }
+
+  #stoppedError(): NodeStoppedError {
+    return new NodeStoppedError(nameOf(this.#server));
+  }
+}
+
+/** Throws a {@link NodeStartError}. */
+function startWorker(workerData: ThreadData, env = withoutPreloads(process.env)): Worker {
+  // The application's preloads, loaders and conditions are for its own sources.
+  const options = { name: `lockd ${nameOf(workerData.server)}`, workerData, execArgv: [], env };
+  try {
+    // Bundlers find the worker's file only in an expression of this form.
+    return new Worker(new URL('./server-worker.js', import.meta.url), options);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    // Node.js refuses flags of the whole process here, such as --use-openssl-ca. They apply to the thread anyway.
+    const heapFlags = env['NODE_OPTIONS']?.match(HEAP_FLAGS)?.join(' ').replaceAll('"', '') ?? '';
+    if (code === 'ERR_WORKER_INVALID_EXEC_ARGV' && env['NODE_OPTIONS'] !== heapFlags)
+      return startWorker(workerData, { ...env, NODE_OPTIONS: heapFlags });
+    // A CommonJS bundle has no `import.meta.url`.
+    const reason = code === 'ERR_INVALID_URL' ? missingWorker(workerData.server) : message;
+    throw new NodeStartError('configuration', reason, error);
+  }
+}
+
+function nameOf(server: ServerDescription): string {
+  return server.type === 'node' ? server.configuration.name : server.type;
+}
+
+function missingWorker(server: ServerDescription): string {
+  const isCreateNode = server.type === 'node' && server.mode.singleNode === undefined;
+  const alternative = isCreateNode ? ", or pass { thread: 'caller' }" : '';
+  return `lockd cannot find the file of its worker thread: if the application is bundled, mark lockd as external and deploy all of node_modules/lockd${alternative}`;
+}

@@ -1,0 +1,404 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import type { ConfigurationChange, MemberProgress, NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
+import type { MemberAddress, NodeCondition } from '@lockd/raft/node';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { Operations } from '../../src/cluster/admin-operations.ts';
+import type { AppPayload } from '../../src/peers/app-payload.ts';
+import { FakeClock } from '../support/fake-clock.ts';
+
+const node = (name: string): NodeId => name as NodeId;
+
+/** A leader or follower whose proposals commit immediately, unless `holdsBack` is set. */
+class FakeCluster {
+  self = node('n1');
+  role: RaftStatus['role'] = 'leader';
+  leader: NodeId | undefined = node('n1');
+  voters = ['n1', 'n2', 'n3'].map(node);
+  learners: NodeId[] = [];
+  lastIndex = 10_000;
+  answers: ProposeResult['type'] | 'change-pending' = 'accepted';
+  isConfirmed = true;
+  holdsBack = false;
+  hasPart = true;
+  transferred: (NodeId | undefined)[] = [];
+  readonly changes: ConfigurationChange[] = [];
+  readonly progress = new Map<NodeId, MemberProgress>();
+  readonly addresses = new Map<NodeId, MemberAddress>();
+  readonly instances = new Map<NodeId, string>();
+  readonly levels = { current: 1, commonLevel: 1, blocker: () => undefined, raise: () => true };
+  readonly electionTimeoutMs = 500;
+  readonly clock: FakeClock;
+
+  constructor(clock: FakeClock) {
+    this.clock = clock;
+    for (const name of ['n2', 'n3']) this.heard(name, this.lastIndex);
+  }
+
+  heard(name: string, matchIndex: number, state: MemberProgress['state'] = 'replicate'): void {
+    this.progress.set(node(name), { matchIndex, state, lastHeardMs: this.clock.nowMs() } as MemberProgress);
+    this.instances.set(node(name), `instance of ${name}`);
+  }
+
+  condition = (): NodeCondition => (this.hasPart ? 'serving' : 'joining');
+  addressOf = (name: NodeId): MemberAddress | undefined => this.addresses.get(name);
+  instanceOf = (name: NodeId): string | undefined => this.instances.get(name);
+  progressOf = (name: NodeId): MemberProgress | undefined => this.progress.get(name);
+  isConfigurationConfirmed = (): boolean => this.isConfirmed;
+  peerAddressOf = (name: NodeId): string | undefined => this.addresses.get(name)?.peer ?? `${name}:7201`;
+  clientAddressOf = (): string | undefined => undefined;
+  makeSnapshot = (): void => {};
+
+  transferLeadership(to: NodeId | undefined): void {
+    this.transferred.push(to);
+  }
+
+  status(): RaftStatus {
+    const configuration = {
+      voters: this.voters,
+      outgoing: [],
+      learners: this.learners,
+      learnersNext: [],
+      autoLeave: false,
+    };
+    const { role, leader, lastIndex } = this;
+    return {
+      role,
+      leader,
+      lastIndex,
+      configuration,
+      isReady: role === 'leader',
+      term: 3,
+      transferringTo: undefined,
+    } as never;
+  }
+
+  proposeConfiguration(changes: readonly ConfigurationChange[]): ProposeResult {
+    if (this.answers !== 'accepted') return { type: 'refused', reason: 'change-pending', leader: this.self };
+    this.changes.push(...changes);
+    if (!this.holdsBack) this.commit();
+    return { type: 'accepted', firstIndex: 1, term: 3 } as never;
+  }
+
+  commit(): void {
+    for (const { type, node: name } of this.changes.splice(0)) {
+      this.voters = this.voters.filter((voter) => voter !== name);
+      this.learners = this.learners.filter((learner) => learner !== name);
+      if (type === 'add-voter') this.voters.push(name);
+      if (type === 'add-learner') this.learners.push(name);
+    }
+  }
+
+  proposeAddress(name: NodeId, address: MemberAddress): ProposeResult {
+    this.addresses.set(name, address);
+    return { type: 'accepted', firstIndex: 2, term: 3 } as never;
+  }
+}
+
+let clock: FakeClock;
+let cluster: FakeCluster;
+let sent: { readonly to: NodeId; readonly payload: AppPayload }[];
+let operations: Operations;
+
+beforeEach(() => {
+  clock = new FakeClock();
+  cluster = new FakeCluster(clock);
+  sent = [];
+  operations = new Operations({
+    clock,
+    cluster: {
+      ...{ self: cluster.self, clock, electionTimeoutMs: cluster.electionTimeoutMs, levels: cluster.levels },
+      ...{ driver: cluster, addresses: cluster },
+    },
+    peers: {
+      sendApp: (to, payload) => {
+        sent.push({ to, payload });
+        return true;
+      },
+    },
+    backups: { request: () => undefined },
+  });
+});
+
+function ask(op: string, args: Readonly<Record<string, unknown>> = {}): { value: AdminAnswer | undefined } {
+  const box: { value: AdminAnswer | undefined } = { value: undefined };
+  operations.request(op, args, (answer) => {
+    box.value = answer;
+  });
+  return box;
+}
+
+describe('admin operations on the leader', () => {
+  test('adding a member makes it a learner and puts its address into the log', () => {
+    const answer = ask('member-add', { name: 'n4', peer: 'host4:7201' });
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true, role: 'learner', already: false });
+    expect(cluster.learners).toEqual(['n4']);
+    expect(cluster.addressOf(node('n4'))).toEqual({ peer: 'host4:7201', client: undefined, isGiven: true });
+    expect(ask('member-add', { name: 'n4', peer: 'host4:7201' }).value).toMatchObject({ ok: true, already: true });
+  });
+
+  test.each([
+    ['member-add', { name: 'n4' }, 'no-address'],
+    ['member-add', { name: 'n4', peer: 'n2:7201' }, 'address-taken'],
+    ['member-add', { name: 'n3', peer: 'n2:7201' }, 'address-taken'],
+    ['member-add', { name: 'n 4', peer: 'host4:7201' }, 'invalid'],
+    ['member-add', { name: 'n4', peer: 'host4' }, 'invalid'],
+    ['member-add', { name: 'n4', peer: 'host4:72010' }, 'invalid'],
+    ['member-add', { name: 'n4', peer: 'host4:7201', client: 'host4:7101' }, 'invalid'],
+    ['member-add', { name: 'n4', peer: 'host4:7201', client: 'ws://[host4:7101' }, 'invalid'],
+    ['member-promote', { name: 'n9' }, 'unknown-member'],
+    ['member-remove', { name: 'n9' }, 'unknown-member'],
+    ['member-remove', {}, 'invalid'],
+    ['transfer-leader', { name: 'n9' }, 'unknown-member'],
+    ['member-dance', { name: 'n2' }, 'unknown-operation'],
+  ])('%s with %j is refused immediately as %s, and changes nothing', (op, args, reason) => {
+    const { value } = ask(op, args);
+    expect(value).toMatchObject({ ok: false, reason });
+    expect(cluster.voters).toEqual(['n1', 'n2', 'n3']);
+  });
+
+  test('an address change that Raft refuses as overloaded is retried, and the voter keeps its vote', () => {
+    const accepts = cluster.proposeAddress.bind(cluster);
+    cluster.proposeAddress = () => ({ type: 'refused', reason: 'overloaded', leader: cluster.self });
+    const answer = ask('member-add', { name: 'n2', peer: 'elsewhere:7201' });
+    clock.advance(100);
+    expect([answer.value, cluster.voters]).toEqual([undefined, ['n1', 'n2', 'n3']]);
+    cluster.proposeAddress = accepts;
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true, role: 'voter', peer: 'elsewhere:7201' });
+    expect(cluster.peerAddressOf(node('n2'))).toBe('elsewhere:7201');
+  });
+
+  test('clients get the new client address of a member although its peer address is unchanged', () => {
+    cluster.addresses.set(node('n2'), { peer: 'n2:7201', client: 'ws://n2:7101', isGiven: true });
+    const answer = ask('member-add', { name: 'n2', peer: 'n2:7201', client: 'ws://elsewhere:7101' });
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true });
+    expect(cluster.addressOf(node('n2'))?.client).toBe('ws://elsewhere:7101');
+  });
+
+  test('member-add refuses an address that is too long for the log', () => {
+    for (const address of [{ peer: `${'x'.repeat(1024)}:1` }, { peer: 'host4:7201', client: 'x'.repeat(1025) }]) {
+      expect(ask('member-add', { name: 'n4', ...address }).value).toMatchObject({ ok: false, reason: 'invalid' });
+    }
+    expect(cluster.learners).toEqual([]);
+  });
+
+  test('a learner can be promoted only when it lags by at most 2,000 entries', () => {
+    cluster.learners = [node('n4')];
+    expect(ask('member-promote', { name: 'n4' }).value).toMatchObject({ ok: false, reason: 'not-connected' });
+    cluster.heard('n4', 5000, 'snapshot');
+    expect(ask('member-promote', { name: 'n4' }).value).toMatchObject({
+      ok: false,
+      reason: 'not-caught-up',
+      progress: 0.5,
+    });
+    cluster.heard('n4', 7999);
+    expect(ask('member-promote', { name: 'n4' }).value).toMatchObject({ reason: 'not-caught-up', lag: 2001 });
+    cluster.heard('n4', 8000);
+    const answer = ask('member-promote', { name: 'n4' });
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true, role: 'voter' });
+    expect(cluster.voters).toContain('n4');
+  });
+
+  test('a removal that would leave no reachable majority is refused unless it is forced', () => {
+    clock.advance(5000);
+    cluster.heard('n2', cluster.lastIndex);
+    // n3 is unreachable, so only one of the two remaining voters would be available.
+    expect(ask('member-remove', { name: 'n2' }).value).toMatchObject({
+      ...{ reason: 'quorum-at-risk', missing: ['n3'] },
+      message: expect.stringContaining('remove them first (lockd member remove n3)') as string,
+    });
+    const forced = ask('member-remove', { name: 'n2', force: true });
+    clock.advance(100);
+    expect(forced.value).toMatchObject({ ok: true });
+  });
+
+  test('a new leader waits for the first responses of its followers before it reports `quorum-at-risk`', () => {
+    cluster.heard('n2', cluster.lastIndex);
+    cluster.heard('n3', 0, 'probe');
+    const answer = ask('member-remove', { name: 'n2' });
+    clock.advance(50);
+    expect(answer.value).toBeUndefined();
+    cluster.heard('n3', cluster.lastIndex);
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true });
+    // The wait for a follower that never responds is bounded.
+    cluster.voters = ['n1', 'n2', 'n3'].map(node);
+    cluster.heard('n3', 0, 'probe');
+    const refusal = ask('member-remove', { name: 'n2' });
+    clock.advance(600);
+    expect(refusal.value).toMatchObject({ reason: 'quorum-at-risk', missing: ['n3'] });
+  });
+
+  test('an unreachable voter can be removed without force', () => {
+    clock.advance(5000);
+    cluster.heard('n2', cluster.lastIndex);
+    const answer = ask('member-remove', { name: 'n3' });
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true, name: 'n3', voters: ['n1', 'n2'] });
+  });
+
+  test('the only voter cannot be removed', () => {
+    cluster.voters = [node('n1')];
+    expect(ask('member-remove', { name: 'n1' }).value).toMatchObject({ reason: 'last-voter' });
+  });
+
+  test('a removal is answered when it is confirmed, not when it is applied', () => {
+    cluster.isConfirmed = false;
+    const answer = ask('member-remove', { name: 'n3' });
+    clock.advance(1000);
+    expect(answer.value).toBeUndefined();
+    cluster.isConfirmed = true;
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true });
+  });
+
+  test('a leader that is to be removed transfers leadership and forwards the request', () => {
+    const answer = ask('member-remove', { name: 'n1' });
+    clock.advance(50);
+    expect(cluster.transferred.length).toBeGreaterThan(0);
+    expect(cluster.voters).toContain('n1');
+    cluster.role = 'follower';
+    cluster.leader = node('n2');
+    clock.advance(50);
+    expect(answer.value).toBeUndefined();
+    const [asked] = sent;
+    expect(asked?.to).toBe('n2');
+    const request: unknown = asked?.payload.type === 'admin' ? JSON.parse(asked.payload.json) : undefined;
+    expect(request).toMatchObject({ op: 'member-remove', args: { name: 'n1', repeated: true } });
+  });
+
+  test('a request waits while another configuration change is pending, and fails with `change-pending` at the timeout', () => {
+    cluster.answers = 'change-pending';
+    const answer = ask('member-add', { name: 'n4', peer: 'host4:7201' });
+    clock.advance(14_000);
+    expect(answer.value).toBeUndefined();
+    clock.advance(2000);
+    expect(answer.value).toMatchObject({ ok: false, reason: 'change-pending' });
+  });
+
+  test('a change that is in the log and not committed in time is reported as unknown', () => {
+    cluster.holdsBack = true;
+    const answer = ask('member-remove', { name: 'n3' });
+    clock.advance(16_000);
+    expect(answer.value).toMatchObject({ ok: false, reason: 'unknown' });
+  });
+
+  test('a transfer is answered with the new leader', () => {
+    const answer = ask('transfer-leader', { name: 'n2' });
+    expect(cluster.transferred).toEqual(['n2']);
+    cluster.role = 'follower';
+    cluster.leader = undefined;
+    clock.advance(50);
+    expect(answer.value).toBeUndefined();
+    cluster.leader = node('n2');
+    clock.advance(50);
+    expect(answer.value).toMatchObject({ ok: true, leader: 'n2', from: 'n1' });
+  });
+
+  test('a transfer that does not complete is reported as failed', () => {
+    const answer = ask('transfer-leader', { name: 'n2' });
+    clock.advance(1000);
+    expect(answer.value).toMatchObject({ ok: false, reason: 'transfer-failed' });
+  });
+
+  test.each(['frobnicate', 'constructor', 'toString', '__proto__'])('the unknown operation %s is refused', (op) => {
+    expect(ask(op, { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'unknown-operation' });
+  });
+
+  test('the list shows the progress of each member', () => {
+    cluster.learners = [node('n4')];
+    cluster.heard('n4', 2500, 'snapshot');
+    const { value } = ask('member-list');
+    expect(value).toMatchObject({ ok: true, leader: 'n1' });
+    const members = value?.['members'] as readonly { name: string }[];
+    expect(members.find(({ name }) => name === 'n4')).toMatchObject({ role: 'learner', progress: 0.25, lag: 7500 });
+  });
+
+  test('progress and lag count from the first entry, also if its index has 16 digits', () => {
+    const baseIndex = 1_798_168_695_488_611;
+    cluster.lastIndex = baseIndex + 2000;
+    cluster.progress.set(node('n2'), { matchIndex: baseIndex + 500, baseIndex } as MemberProgress);
+    cluster.progress.set(node('n3'), { matchIndex: 0, baseIndex } as MemberProgress);
+    expect(ask('member-list').value?.['members']).toMatchObject([
+      { progress: 1, lag: 0 },
+      { progress: 0.25, lag: 1500 },
+      { progress: 0, lag: 2000 },
+    ]);
+  });
+
+  test('a stalled voter is listed as such, is not made leader, and does not count for the quorum', () => {
+    cluster.progress.set(node('n2'), { ...cluster.progressOf(node('n2')), stalledMs: 2000 } as MemberProgress);
+    expect(ask('member-list').value?.['members']).toMatchObject(
+      [false, true, false].map((isStalled) => ({ isStalled })),
+    );
+    expect(ask('transfer-leader', { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'not-caught-up' });
+    expect(ask('member-remove', { name: 'n3' }).value).toMatchObject({ reason: 'quorum-at-risk', missing: ['n2'] });
+  });
+});
+
+describe('admin operations on a follower', () => {
+  beforeEach(() => {
+    cluster.role = 'follower';
+    cluster.leader = node('n2');
+  });
+
+  function idOf(position: number): number {
+    const payload = sent[position]?.payload;
+    if (payload?.type !== 'admin') throw new Error('nothing was asked');
+    return payload.id;
+  }
+
+  test('a request is forwarded to the leader, and the response is relayed back', () => {
+    const answer = ask('member-list');
+    expect(sent[0]).toMatchObject({ to: 'n2', payload: { type: 'admin' } });
+    operations.onPayload(node('n2'), { type: 'admin-answer', id: idOf(0), json: '{"ok":true,"leader":"n2"}' });
+    expect(answer.value).toEqual({ ok: true, leader: 'n2' });
+  });
+
+  test('only known arguments are forwarded to the leader', () => {
+    let deep: unknown[] = [];
+    for (let depth = 0; depth < 100_000; depth++) deep = [deep];
+    ask('member-remove', { name: 'n3', force: true, deep, peer: deep });
+    const payload = sent[0]?.payload as Extract<AppPayload, { readonly type: 'admin' }>;
+    expect(JSON.parse(payload.json)).toEqual({
+      op: 'member-remove',
+      args: { name: 'n3', force: true, repeated: false },
+    });
+  });
+
+  test('a request is forwarded again to the next leader if the link to the first one fails', () => {
+    const answer = ask('member-remove', { name: 'n3' });
+    operations.onPeerDown(node('n2'));
+    cluster.leader = node('n3');
+    clock.advance(50);
+    expect(sent[1]).toMatchObject({ to: 'n3' });
+    operations.onPayload(node('n3'), { type: 'admin-answer', id: idOf(1), json: '{"ok":true}' });
+    expect(answer.value).toEqual({ ok: true });
+  });
+
+  test('a follower responds to a forwarded request with `askLeader`', () => {
+    operations.onPayload(node('n3'), { type: 'admin', id: 7, json: '{"op":"member-list","args":{}}' });
+    expect(sent).toEqual([{ to: 'n3', payload: { type: 'admin-answer', id: 7, json: '{"askLeader":true}' } }]);
+  });
+
+  test('`no-leader` is returned at the timeout if there is no leader, and immediately if the node is not serving', () => {
+    cluster.leader = undefined;
+    const answer = ask('member-list');
+    clock.advance(16_000);
+    expect(answer.value).toMatchObject({ ok: false, reason: 'no-leader' });
+    cluster.hasPart = false;
+    expect(ask('member-list').value).toMatchObject({ ok: false, reason: 'no-leader' });
+  });
+
+  test('malformed messages from a peer are dropped, and more than 64 concurrent requests are refused', () => {
+    for (const json of ['{', 'null', '1', '[]', '{"op":1}', '['.repeat(100_000)])
+      operations.onPayload(node('n2'), { type: 'admin', id: 1, json });
+    operations.onPayload(node('n2'), { type: 'admin-answer', id: 99, json: '{"ok":true}' });
+    expect(sent).toEqual([]);
+    for (let count = 0; count < 64; count++) ask('member-list');
+    expect(ask('member-list').value).toMatchObject({ ok: false, reason: 'busy' });
+  });
+});

@@ -1,0 +1,179 @@
+import { nodeId } from '@lockd/raft';
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { type Change, type MemberView, nextChange, voterWarnings } from '../../src/cluster/autopilot-policy.ts';
+
+const STATES: Readonly<Record<string, Partial<MemberView>>> = {
+  leaving: { leavingMs: 0 },
+  overdue: { leavingMs: 1000 },
+  behind: { isHealthy: false },
+  quiet: { isHealthy: false, silentMs: 4999 },
+  silent: { isHealthy: false, silentMs: 5000 },
+  gone: { isHealthy: false, silentMs: 30_000 },
+  stalled: { isHealthy: false, stalledMs: 5000 },
+  filling: { isHealthy: false, diskFullMs: 4999 },
+  full: { isHealthy: false, diskFullMs: 5000 },
+};
+
+/** Parses `A B:silent c@zone/machine`. Voters have capital letters, and earlier members have run for longer. */
+function members(text: string): MemberView[] {
+  return text.split(' ').map((word, startedMs) => {
+    const [located = '', state = ''] = word.split(':');
+    const [name = '', failureDomain] = located.split('@');
+    const healthy = { isHealthy: true, silentMs: 0, stalledMs: 0, diskFullMs: 0, leavingMs: undefined };
+    return { name: nodeId(name), isVoter: name < 'a', startedMs, failureDomain, ...healthy, ...STATES[state] };
+  });
+}
+
+function shown(change: Change | undefined): string {
+  if (change === undefined) return 'nothing';
+  return `${change.type} ${change.type === 'voters' ? change.voters.toSorted().join(' ') : change.name}`;
+}
+
+const names = (text: string) => (text === '' ? [] : text.split(' ').map(nodeId));
+const applying = (text: string) => (text === '' ? [] : members(text));
+
+describe('embedded instances, with A as the leader', () => {
+  test.each([
+    ['A B C d', '', 'nothing'],
+    ['A', 'x y', 'add x'],
+    ['A B C d e f g', 'x', 'nothing'],
+    ['A B C d e f g:silent', 'x', 'add x'],
+    ['A:leaving B:leaving C:leaving d:behind e:behind f:behind g:behind', 'x', 'add x'],
+    ['A b', '', 'nothing'],
+    ['A b c:behind', '', 'nothing'],
+    ['A b c d', '', 'voters A b c'],
+    ['d e A B C:leaving', '', 'voters A B d'],
+    ['A B C:quiet d', '', 'nothing'],
+    ['A B C:silent d', '', 'voters A B d'],
+    ['A B C:stalled d', '', 'voters A B d'],
+    ['A:leaving B:leaving C:leaving d e f', '', 'voters d e f'],
+    ['A B C D', '', 'voters A B C'],
+    ['A B C:leaving', '', 'nothing'],
+    ['B A C:overdue', '', 'voters A'],
+    ['A:overdue B:silent C d', '', 'voters C'],
+    ['A:overdue b', '', 'voters b'],
+    ['A B C:gone', '', 'nothing'],
+    ['A:overdue B:overdue C:overdue', '', 'nothing'],
+    ['A B C d:leaving', '', 'remove d'],
+    ['A B C d:silent', '', 'nothing'],
+    ['A B C d:gone', '', 'remove d'],
+    ['A B C d e f g h', '', 'remove h'],
+    // Full disks.
+    ['A B C:filling d', '', 'nothing'],
+    ['A B C:full d', '', 'voters A B d'],
+    ['A:full B C d', '', 'voters B C d'],
+    ['A B C:full', '', 'nothing'],
+    ['A:full B C:full', '', 'nothing'],
+    ['A B:full C:full d', '', 'voters A B d'],
+    ['A B:silent C:full d', '', 'voters A C d'],
+    ['A B:stalled C:full d', '', 'voters A C d'],
+    ['A B:filling C:full d', '', 'nothing'],
+    ['A:filling b', '', 'nothing'],
+    ['A:full b', '', 'voters b'],
+    ['A:full b:full', '', 'nothing'],
+    ['A:full B:full C:silent d', '', 'voters d'],
+    ['A:overdue B:overdue C:overdue d:filling e:filling f:filling', '', 'nothing'],
+    ['A B C d e f g:full', 'x', 'add x'],
+    // Failure domains.
+    ['A@1 b@1 c@2 d@2 e@3', '', 'voters A c e'],
+    ['A@x/1 b@x/2 c@x/3 d@y/4', '', 'voters A b d'],
+    ['A@x/1 b@x/1 c@y/2 d@y/2 e@y/3', '', 'voters A c e'],
+    ['A@1 B@2 C@3:leaving d@1 e@2 f@3', '', 'voters A B f'],
+    ['A@1 B@2 C@3:silent d@1 e@3:silent', '', 'voters A B d'],
+    ['A@1 B@2 C@3 d@4', '', 'nothing'],
+    ['A@1 B@1 C@2 d@2', '', 'nothing'],
+    ['B@1 A@1 C@2 d@3', '', 'voters A C d'],
+    ['A@1 B@1 C@1 d@2 e@3', '', 'voters A B d'],
+    ['A@x/1 B@x/2 C@y/3 d@z/4', '', 'voters A C d'],
+    ['A@1 B@1 C@2 d@3:behind', '', 'nothing'],
+    ['A@1 B@1 C@2 d@3:leaving', '', 'remove d'],
+    ['A@1 B@1 C@2:quiet d@3', '', 'nothing'],
+    ['A B C d@1 e@2 f@3', '', 'nothing'],
+    ['A@1 B@1 C@2 d', '', 'nothing'],
+    ['A@1 B@1 C@2 d@1 e@1 f@2 g@2', 'w x@2 y@3', 'add y'],
+    ['A@1 B@1 C@2 d@1 e@1 f@2 g@2 h@3:behind', 'y@3', 'nothing'],
+    ['A@1 B@2 C@3 d@1 e@1 f@2 g@2', 'x@4', 'nothing'],
+    ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
+  ])('with the members %s and the applicants "%s", the next change is: %s', (text, applicants, expected) => {
+    const view = {
+      mode: 'embedded',
+      leader: nodeId('A'),
+      members: members(text),
+      applicants: applying(applicants),
+    } as const;
+    expect(shown(nextChange({ ...view, ledMs: 500 }))).toBe(expected);
+  });
+
+  test('a new leader admits new instances, but promotes none until leaving members have had time to announce it', () => {
+    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
+    expect(shown(nextChange({ ...view, applicants: [] }))).toBe('nothing');
+    expect(shown(nextChange({ ...view, applicants: applying('x') }))).toBe('add x');
+  });
+
+  test.each([
+    ['A B C:silent d e f', 'voters A B d'],
+    ['A B C d e f g h', 'remove h'],
+  ])('members %s are ranked by start time, not by their order in the configuration', (text, expected) => {
+    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+    expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
+  });
+
+  test('from any placement, single swaps reach the best spread over failure domains and keep the leader', () => {
+    const domain = fc.tuple(fc.nat(3), fc.nat(2)).map((numbers) => numbers.join('/'));
+    const count = (domains: string[]) => [domains.map((each) => each[0]), domains].map((all) => new Set(all).size);
+    fc.assert(
+      fc.property(fc.array(domain, { minLength: 3, maxLength: 7 }), (domains) => {
+        let all = members(domains.map((each, at) => `${'ABCdefg'[at]}@${each}`).join(' '));
+        const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+        for (let swaps = 0; swaps < 2; swaps++) {
+          const change = nextChange({ ...view, members: all });
+          if (change?.type !== 'voters') break;
+          expect(change.voters).toContain('A');
+          expect(all.filter(({ name, isVoter }) => isVoter && change.voters.includes(name))).toHaveLength(2);
+          all = all.map((member) => ({ ...member, isVoter: change.voters.includes(member.name) }));
+        }
+        expect(nextChange({ ...view, members: all })).toBeUndefined();
+        const voters = all.filter(({ isVoter }) => isVoter).map(({ failureDomain }) => failureDomain!);
+        expect(count(voters)).toEqual(count(domains).map((possible) => Math.min(possible, 3)));
+      }),
+    );
+  });
+
+  test.each([
+    ['A@1 B@2 C@3 d@1:silent', []],
+    ['A@x/1 B@x/2 C@x/3', []],
+    ['A B C', []],
+    ['A@1', []],
+    ['A B C:quiet', []],
+    ['A B C:silent', ['voter C does not respond']],
+    ['A B C:full', ['the disk of voter C is full']],
+    ['A B C:stalled', ['the disk of voter C does not complete writes']],
+    ['A@x/1 B@x/2 C@x/2', ['a quorum of the voters runs on "x/2"']],
+  ])('members %s cause the warnings %j', (text, expected) => {
+    expect(voterWarnings(members(text)).map((warning) => warning.split(',')[0])).toEqual(expected);
+  });
+
+  test('instances that crash in a loop do not grow the cluster without bound', () => {
+    const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
+    const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: applying('y') };
+    expect(nextChange({ mode: 'embedded', ledMs: 500, ...view })).toBeUndefined();
+  });
+});
+
+describe('a standalone cluster that lists A, B and C or c', () => {
+  test.each([
+    ['A B C:gone', '', 'nothing'],
+    ['A B C:quiet', 'C', 'nothing'],
+    ['A B C:silent', 'C', 'remove C'],
+    ['A B', '', 'nothing'],
+    ['A B', 'c', 'add c'],
+    ['A B c:behind', '', 'nothing'],
+    ['A B c', '', 'voters A B c'],
+    ['A B C d', '', 'nothing'],
+  ])('with the members %s, of which "%s" restarted empty, the next change is: %s', (text, empty, expected) => {
+    const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
+    expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);
+    expect(nextChange({ ...view, isEnabled: false })).toBeUndefined();
+  });
+});

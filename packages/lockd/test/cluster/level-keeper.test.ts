@@ -1,0 +1,125 @@
+import { isDeepStrictEqual } from 'node:util';
+import { formatEntry, type NodeId, type ProposeResult, type RaftStatus } from '@lockd/raft';
+import { expect, test } from 'vitest';
+import { LevelKeeper } from '../../src/cluster/level-keeper.ts';
+import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { LockTable } from '../../src/lock-table/lock-table.ts';
+import type { NodeVersion } from '../../src/peers/node-version.ts';
+import { silentLogger } from '../../src/support/log.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
+import { FakeClock } from '../support/fake-clock.ts';
+
+const DAY_MS = 24 * 3600 * 1000;
+
+/**
+ * Returns the level that n1 proposes `ms` after its start, if any. `other` overrides the version of a second member.
+ */
+function raisedLevelAfter(
+  ms: number,
+  appliedIndex: number,
+  table = new LockTable(),
+  level = LATEST_LEVEL,
+  other: Partial<NodeVersion> & { readonly laterMs?: number } = {},
+): number | undefined {
+  const clock = new FakeClock();
+  const own = { software: '0.2.0', level, sinceMs: clock.wallMs(), isEmbedded: false };
+  let proposed: Uint8Array | undefined;
+  const keeper = new LevelKeeper({
+    self: 'n1' as NodeId,
+    own,
+    clock,
+    log: silentLogger,
+    table,
+    firstIndexMin: FIRST_INDEX_MIN,
+    driver: {
+      status: () =>
+        ({
+          ...{ role: 'leader', isReady: true, appliedIndex },
+          configuration: { voters: ['n1'], outgoing: [], learners: ['n2'], learnersNext: [] },
+        }) as unknown as RaftStatus,
+      propose: (entry) => {
+        proposed = entry;
+        return { type: 'accepted' } as ProposeResult;
+      },
+      isConfigurationConfirmed: () => true,
+      formatInUse: () => 1,
+    },
+    transport: { versionOf: () => ({ ...own, sinceMs: own.sinceMs + (other.laterMs ?? 0), ...other }) },
+  });
+  clock.advance(ms);
+  keeper.tick();
+  const levels = Array.from({ length: level }, (_, position) => position + 2);
+  return levels.find((each) => isDeepStrictEqual(formatEntry(each), proposed));
+}
+
+const risesAfter = (...given: Parameters<typeof raisedLevelAfter>): boolean => raisedLevelAfter(...given) !== undefined;
+
+test('the level of a cluster created by 0.1 is raised only after a day, even if it is unused', () => {
+  expect(risesAfter(DAY_MS - 1, 11)).toBe(false);
+  expect(risesAfter(DAY_MS, 11)).toBe(true);
+});
+
+test('a new cluster is raised to the latest level once all initial members are connected, even if it is in use', () => {
+  const fixture = new TableFixture(undefined, 1);
+  fixture.open('a');
+  expect(fixture.table.isUntouched).toBe(false);
+  expect(risesAfter(0, FIRST_INDEX_MIN, fixture.table)).toBe(true);
+});
+
+test('a cluster that is no longer new waits a day before it raises its level', () => {
+  const table = new LockTable();
+  table.raiseLevel(LATEST_LEVEL, FIRST_INDEX_MIN, 1);
+  expect(risesAfter(DAY_MS - 1, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(false);
+  expect(risesAfter(DAY_MS, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(true);
+});
+
+test('the one-day wait starts when the last member was upgraded', () => {
+  expect(risesAfter(DAY_MS + 999, 11, undefined, undefined, { laterMs: 1000 })).toBe(false);
+  expect(risesAfter(DAY_MS + 1000, 11, undefined, undefined, { laterMs: 1000 })).toBe(true);
+});
+
+test('the level rises only as far as every member supports it', () => {
+  expect(raisedLevelAfter(DAY_MS, 11, undefined, 3, { level: 2 })).toBe(2);
+  expect(raisedLevelAfter(DAY_MS, 11, undefined, 2, { level: 3 })).toBe(2);
+});
+
+test('the level is not raised while any member is embedded or not upgraded', () => {
+  expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { isEmbedded: true })).toBe(false);
+  expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { level: 1 })).toBe(false);
+});
+
+test.each([
+  ['until its last member connects', 10, true],
+  ['for two seconds if a member is missing', 2000, false],
+])('the commands of a new cluster wait %s', (_, ms, connects) => {
+  const clock = new FakeClock();
+  const own = { software: '0.3.0', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
+  const configuration = { voters: ['n1', 'n2'], outgoing: [], learners: [], learnersNext: [] };
+  const status = { role: 'leader', isReady: true, appliedIndex: FIRST_INDEX_MIN, lastIndex: FIRST_INDEX_MIN };
+  let [format, isConnected] = [1, false];
+  const keeper = new LevelKeeper({
+    self: 'n1' as NodeId,
+    own,
+    clock,
+    log: silentLogger,
+    table: new LockTable(),
+    firstIndexMin: FIRST_INDEX_MIN,
+    driver: {
+      status: () => ({ ...status, configuration }) as unknown as RaftStatus,
+      propose: () => {
+        format = LATEST_LEVEL;
+        return { type: 'accepted' } as ProposeResult;
+      },
+      isConfigurationConfirmed: () => true,
+      formatInUse: () => format,
+    },
+    transport: { versionOf: () => (isConnected ? own : undefined) },
+  });
+  keeper.tick();
+  clock.advance(ms - 1);
+  expect(keeper.isAboutToRaise()).toBe(true);
+  clock.advance(1);
+  isConnected = connects;
+  keeper.tick();
+  expect([keeper.isAboutToRaise(), format]).toEqual([false, connects ? LATEST_LEVEL : 1]);
+});

@@ -1,0 +1,77 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { until } from '@lockd/testkit';
+import { afterEach, describe, expect, test } from 'vitest';
+import { upgradedSince } from '../../src/cluster/upgrade-record.ts';
+import { FIRST_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { askAdmin } from '../support/ask-admin.ts';
+import { TestNodes } from '../support/nodes.ts';
+import { RawClient } from '../support/raw-client.ts';
+
+let cluster: TestNodes | undefined;
+afterEach(async () => {
+  await cluster?.stop();
+  cluster = undefined;
+}, 30_000);
+
+const levels = (nodes: TestNodes): (number | undefined)[] =>
+  [...nodes.nodes.values()].map((node) => node.status().level);
+
+describe('the cluster level', () => {
+  test('a new cluster gets the latest level that all initial members support', async () => {
+    cluster = await TestNodes.start(3);
+    const nodes = cluster;
+    await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
+  });
+
+  test('stays pinned by --cluster-level, rises with finish-upgrade, and then excludes nodes that do not support it', async () => {
+    cluster = await TestNodes.start(3, { clusterLevel: FIRST_LEVEL });
+    const nodes = cluster;
+    const client = await RawClient.connect((await nodes.leader()).clientUrl);
+    await client.open('used');
+    const held = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
+    expect(held).toMatchObject({ ok: false, message: expect.stringMatching(/^--cluster-level pins n\d at level 1/) });
+    for (const name of ['n1', 'n2']) {
+      await nodes.stopNode(name);
+      await nodes.startNode(name, { clusterLevel: LATEST_LEVEL });
+    }
+    await until('n3 is seen', async () => {
+      const answer = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
+      return answer.ok ? undefined : answer['reason'] === 'not-upgraded' || undefined;
+    });
+    expect(levels(nodes)).toEqual([FIRST_LEVEL, FIRST_LEVEL, FIRST_LEVEL]);
+
+    await nodes.stopNode('n3');
+    await nodes.startNode('n3', { clusterLevel: LATEST_LEVEL });
+    await until('everybody is there', async () => {
+      const answer = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
+      return (answer.ok && answer['level'] === LATEST_LEVEL) || undefined;
+    });
+    await until('the level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
+
+    await nodes.stopNode('n3');
+    const late = await nodes.startNode('n3', { clusterLevel: FIRST_LEVEL });
+    const reason = await until('a refusal', () => late.status().reason ?? undefined);
+    expect(reason).toMatch(new RegExp(`the cluster is at level ${LATEST_LEVEL}.*start n3 without --cluster-level`));
+    client.close();
+  }, 60_000);
+});
+
+describe('the recorded time of an upgrade', () => {
+  test('is reset by a start of an earlier version, by a later level, and by a clock that went back', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'lockd-upgraded-'));
+    try {
+      expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
+      expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
+      // Start 7 was by a version that writes no record.
+      expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
+      expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);
+      // If the clock was set back, the elapsed time is unknown.
+      expect(await upgradedSince(directory, 3, 10, 500)).toBe(500);
+      expect(JSON.parse(readFileSync(join(directory, 'upgraded.json'), 'utf8'))).toMatchObject({ level: 3 });
+    } finally {
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+});

@@ -1,0 +1,66 @@
+import type { Member, NodeStatus } from '@lockd/client/protocol';
+import { expect, test } from 'vitest';
+import { troubleIn, verdictOf } from '../../src/dashboard/browser/health.ts';
+import type { DashboardStatus } from '../../src/dashboard/dashboard-status.ts';
+import { condition } from '../../src/support/conditions.ts';
+
+const voters = (count: number): Member[] =>
+  Array.from({ length: count }, (_, at) => ({ name: `n${at + 1}`, client: null, role: 'voter' }));
+const HEALTHY = { name: 'n1', role: 'follower', reason: null, leader: 'n2', members: voters(3), peers: ['n2', 'n3'] };
+const VIEW = { name: 'n3', isConnected: true, version: null, lag: null, roundTripMs: null };
+const FULL = { name: 'n3', role: 'follower', reason: 'the disk is full' } as const;
+
+test.each<[string, Partial<DashboardStatus>, string, string]>([
+  ['all voters', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
+  ['one voter', { leader: 'n1', members: voters(1), peers: [] }, 'Healthy', 'the only voter'],
+  ['two voters', { members: voters(2) }, 'Healthy', 'Any failure of a voter may stop'],
+  ['two of three', { peers: ['n2'] }, 'Degraded', 'n1 cannot reach n3. n2 is the leader. Any further failure'],
+  ['four of five', { members: voters(5), peers: ['n2', 'n3', 'n4'] }, 'Degraded', '1 of its 4 reachable voters'],
+  ['a stalled disk', { reason: 'the disk is stalled' }, 'Needs attention', 'n1: the disk is stalled.'],
+  ['a warning', { warnings: ['another cluster'] }, 'Needs attention', 'Warning: another cluster.'],
+  [
+    'a member whose disk is full',
+    { memberViews: [{ ...VIEW, conditions: [condition('disk-full', 'no space')] }] },
+    'Degraded',
+    'Any further failure',
+  ],
+  ['a member without a list of conditions', { conditions: [], memberViews: [VIEW] }, 'Healthy', 'tolerates'],
+  ['an election', { leader: null }, 'No leader', 'until an election succeeds'],
+  ['a minority', { leader: null, peers: [] }, 'No leader', 'reaches 1 of 3 voters, and a quorum needs 2'],
+  ['a damaged node', { role: 'damaged', reason: 'bad block' }, 'n1 is not serving (damaged)', 'bad block'],
+  [
+    'a problem of another node',
+    { others: [FULL, { ...FULL, name: 'n4' }] },
+    'Needs attention',
+    'n3, n4: the disk is full.',
+  ],
+  [
+    'instances without a cluster',
+    { role: 'client', reason: 'no cluster', others: [] },
+    'No reachable node is serving',
+    'n1: no cluster.',
+  ],
+])('the dashboard shows the right health verdict for %s', (_, change, headline, text) => {
+  const verdict = verdictOf({ ...HEALTHY, ...change } as NodeStatus);
+  expect([verdict.headline, verdict.sentences.join(' ')]).toEqual([headline, expect.stringContaining(text)]);
+});
+
+test('the chart counts the new refusals of all members, and ignores counter resets after a restart', () => {
+  const sample = (pid: number, lostCount: number, ...counts: (number | undefined)[]) => ({
+    atMs: 0,
+    status: {
+      name: 'n1',
+      pid,
+      isReady: true,
+      lostCount,
+      memberViews: counts.map((refusedCount, name) => ({ name, refusedCount })),
+    } as unknown as NodeStatus,
+  });
+  const samples = [sample(1, 9, 50, 70), sample(1, 10, 52, 73), sample(1, 10, 52, undefined), sample(2, 90, 0, 74)];
+  expect(troubleIn(samples).map(({ refused, lost }) => [refused, lost])).toEqual([
+    [0, 0],
+    [5, 1],
+    [0, 0],
+    [1, 0],
+  ]);
+});

@@ -1,0 +1,159 @@
+import { describe, expect, test } from 'vitest';
+import { conclude, type DiscoveryResult } from '../../../src/embed/discovery/discovery-result.ts';
+import type { ProbeResults } from '../../../src/embed/discovery/prober.ts';
+import type { ClusterRecord, Report } from '../../../src/embed/discovery/protocol.ts';
+import { diagnose, type Situation, splitWarnings } from '../../../src/embed/member/diagnosis.ts';
+
+/**
+ * `x` and `y` are unrelated. `x1` and `x2` were both created to replace `x`, and `x3` replaces `x1`. `z` replaces a
+ * successor of `x1` that was created when no instance had a record of the family of `x1`.
+ */
+const CLUSTERS: Readonly<Record<string, ClusterRecord>> = {
+  x: { id: 'x', family: 'x', firstIndex: 10, replaces: null },
+  y: { id: 'y', family: 'y', firstIndex: 15, replaces: null },
+  x1: { id: 'x1', family: 'x', firstIndex: 20, replaces: 'x' },
+  x2: { id: 'x2', family: 'x', firstIndex: 30, replaces: 'x' },
+  x3: { id: 'x3', family: 'x', firstIndex: 40, replaces: 'x1' },
+  z: { id: 'z', family: 'x1', firstIndex: 60, replaces: 'gone' },
+};
+
+/** Reads `x* y y? -`: an instance of `x` with a leader, one of `y` without, one that remembers `y`, and one that knows none. */
+function probeOf(text: string, more: Partial<ProbeResults> = {}): ProbeResults {
+  const reports = text.split(' ').map((word) => ({
+    cluster: CLUSTERS[word.replace(/[*?]/, '')] ?? null,
+    isRemembered: word.endsWith('?'),
+    leader: word.endsWith('*') ? `wss://${word}` : null,
+    term: 2,
+    leaderlessMs: 40_000,
+  }));
+  return {
+    discoveryProblem: undefined,
+    discovered: [],
+    unreachable: [],
+    reports: reports as unknown as Report[],
+    ...more,
+  };
+}
+
+const shown = (result: DiscoveryResult): string =>
+  `${result.type}${'cluster' in result ? ` ${result.cluster.id}` : ''}`;
+
+test.each([
+  ['-', '- -', 'no-cluster'],
+  ['-', '- x x*', 'leader x'],
+  ['-', '- x y*', 'leader y'],
+  // The instance's own report, if it has only a record of its cluster and no node.
+  ['-', 'x y*', 'leader y'],
+  ['-', 'x -', 'leaderless x'],
+  ['-', '- x', 'leaderless x'],
+  ['-', '- x* y*', 'unknown'],
+  ['-', '- x* x1*', 'leader x1'],
+  ['-', '- x* x1', 'leaderless x1'],
+  ['x', 'x y*', 'leaderless x'],
+  ['x', 'x* y*', 'leader x'],
+  ['x', 'x* x1', 'leaderless x1'],
+  ['x', 'x x1* x2', 'leader x1'],
+  ['x', 'x x3*', 'leader x3'],
+  ['x1', 'x1 x*', 'leaderless x1'],
+  ['x1', 'x1 x2*', 'leader x2'],
+  ['x1', 'x1* x2', 'leader x1'],
+  ['x1', 'x1* x2*', 'leader x2'],
+  ['x2', 'x2* x1*', 'leader x2'],
+  ['x', 'x* x3*', 'leader x3'],
+  ['x1', 'x1* z*', 'leader z'],
+])('for an instance of cluster %s that discovers %s, the result is %s', (own, found, expected) => {
+  expect(shown(conclude(CLUSTERS[own], probeOf(found)))).toBe(expected);
+});
+
+test('a member reports a second cluster that has a leader', () => {
+  expect(splitWarnings(conclude(CLUSTERS['x'], probeOf('x* y*')))).toEqual([expect.stringContaining('(x, y)')]);
+  expect(splitWarnings(conclude(CLUSTERS['x'], probeOf('x* y')))).toEqual([]);
+});
+
+describe('the state of an instance without a leader', () => {
+  const stateAfter = (own: string, probe: ProbeResults, more: Partial<Situation> = {}) =>
+    diagnose({
+      result: conclude(CLUSTERS[own], probe),
+      noClusterMs: 3000,
+      listedMs: 3000,
+      leaderlessMs: Number.POSITIVE_INFINITY,
+      unreachable: probe.unreachable,
+      initCommand: 'lockd init --peers dns:shop',
+      ...more,
+    } as Situation);
+  const failing = (isRefused: boolean) => ({ unreachable: [{ client: 'wss://a:1', reason: 'why', isRefused }] });
+  const rejecting = { unreachable: [{ client: 'wss://a:1', reason: 'secret', isRefused: false, mayBeNode: true }] };
+
+  test.each([
+    [
+      'refused connections',
+      '-',
+      probeOf('-', failing(true)),
+      {},
+      'uninitialized',
+      /with: lockd init --peers dns:shop$/,
+    ],
+    ['a short search', '-', probeOf('-'), { listedMs: 2999 }, 'pending', /lockd init/],
+    [
+      'discovery results that omit the instance',
+      '-',
+      probeOf('-'),
+      { noClusterMs: 59_999, listedMs: 0 },
+      'pending',
+      /does not list/,
+    ],
+    [
+      '60 s of results that omit the instance',
+      '-',
+      probeOf('-'),
+      { noClusterMs: 60_000, listedMs: 0 },
+      'uninitialized',
+      /lockd init/,
+    ],
+    ['a timeout', '-', probeOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
+    ['empty discovery', '-', probeOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
+    ['a lost quorum', '-', probeOf('- x'), {}, 'no-quorum', /dns:shop --replaces x$/],
+    [
+      'a restart while another machine does not respond',
+      '-',
+      probeOf('x? x?', failing(false)),
+      {},
+      'no-quorum',
+      /--replaces x$/,
+    ],
+    ['a restart with another secret', '-', probeOf('x? x?', rejecting), {}, 'pending', /\(secret\) cannot be reached$/],
+    [
+      'a restart without discovery',
+      '-',
+      probeOf('x?', { discoveryProblem: 'no address' }),
+      {},
+      'pending',
+      /no address/,
+    ],
+    [
+      'a lost quorum while another machine has another secret',
+      '-',
+      probeOf('x? x', rejecting),
+      {},
+      'no-quorum',
+      /--replaces x$/,
+    ],
+    ['an election', 'x', probeOf('x'), { leaderlessMs: 29_999 }, 'pending', /x has no leader/],
+    ['a stale disk', 'x', probeOf('x y*'), { dataDir: '/data' }, 'no-quorum', /join cluster y .* delete \/data$/],
+  ])('has the expected state and reason after %s', (_, own, probe, more, state, reason) => {
+    expect(stateAfter(own, probe, more)).toEqual({ state, reason: expect.stringMatching(reason) });
+  });
+});
+
+test.each<[Partial<Situation>, string, RegExp]>([
+  [{ joinStatus: 'caught-up' }, 'ready', /^$/],
+  [{ joinStatus: 'full' }, 'ready', /^$/],
+  [{ joinStatus: 'caught-up', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
+  [{ joinStatus: 'removed', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
+  [{ joinStatus: 'waiting', portProblem: 'no response' }, 'pending', /peer port at a:101 \(no response\)/],
+  [{ joinStatus: 'waiting', phase: 'leaving' }, 'pending', /shutting down/],
+  [{ joinStatus: 'removed', phase: 'left', diskShortage: '1 MiB' }, 'ready', /^$/],
+])('an instance that has a leader and %o is %s', (given, state, reason) => {
+  const diagnosis = diagnose({ phase: 'staying', peerAddress: 'a:101', ...given } as Situation);
+  expect([diagnosis.state, diagnosis.reason ?? '']).toEqual([state, expect.stringMatching(reason)]);
+});

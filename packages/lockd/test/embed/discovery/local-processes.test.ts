@@ -1,0 +1,63 @@
+import { describe, expect, test } from 'vitest';
+import { LocalProcesses } from '../../../src/embed/discovery/local-processes.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+function setUp(isMember = false) {
+  const clock = new FakeClock();
+  const controller = {
+    isLeaving: false,
+    hasLeft: false,
+    setLeaving(isLeaving: boolean) {
+      controller.isLeaving = isLeaving;
+      controller.hasLeft &&= isLeaving;
+    },
+  };
+  const processes = new LocalProcesses({ clock, directoryId: 'id', isMember, controller });
+  const register = (connection: object, isLeaving: boolean, directoryId = 'id') =>
+    processes.answer({ directoryId, isLeaving }, connection);
+  return { clock, controller, processes, register };
+}
+
+describe('the instance of several local processes', () => {
+  const guest = {};
+
+  test('leaves only when all processes are leaving, and returns when a new one registers', () => {
+    const { controller, processes, register } = setUp();
+    register(guest, false);
+    expect(processes.registerHost(true)).toEqual({ phase: 'staying', processes: 2 });
+    expect(controller.isLeaving).toBe(false);
+    expect(register(guest, true)).toMatchObject({ phase: 'leaving' });
+    expect(controller.isLeaving).toBe(true);
+    controller.hasLeft = true;
+    expect(register(guest, true)).toMatchObject({ phase: 'left' });
+    expect(register({}, false)).toMatchObject({ phase: 'staying', processes: 3 });
+    expect(controller.isLeaving).toBe(false);
+  });
+
+  test('leaves when the last process that is not leaving is killed', () => {
+    const { controller, processes, register } = setUp();
+    register(guest, false);
+    processes.registerHost(true);
+    processes.onClosed(guest);
+    expect(controller.isLeaving).toBe(true);
+  });
+
+  test('refuses a process that has another data directory', () => {
+    const { processes, register } = setUp();
+    expect(register(guest, false, 'other')).toMatchObject({ ok: false });
+    expect(processes.registerHost(true)).toEqual({ phase: 'leaving', processes: 1 });
+  });
+
+  test.each([true, false])(
+    'waits after a takeover for the other processes to register (one registers: %s)',
+    (returns) => {
+      const { clock, controller, processes, register } = setUp(true);
+      expect(processes.registerHost(true).phase).toBe('leaving');
+      clock.advance(1200);
+      expect(controller.isLeaving).toBe(false);
+      if (returns) register(guest, false);
+      clock.advance(1000);
+      expect(controller.isLeaving).toBe(!returns);
+    },
+  );
+});

@@ -1,0 +1,44 @@
+import { EventEmitter } from 'node:events';
+import { expect, test, vi } from 'vitest';
+import { PeerPortChecks } from '../../../src/embed/discovery/peer-port-checks.ts';
+import type { FrameSocket } from '../../../src/support/frame-socket.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+function fixture() {
+  const clock = new FakeClock();
+  const sockets: (EventEmitter & { terminate: () => void })[] = [];
+  const checks = new PeerPortChecks(clock, () => {
+    sockets.push(Object.assign(new EventEmitter(), { terminate: vi.fn<() => void>() }));
+    return sockets.at(-1) as unknown as FrameSocket;
+  });
+  return { clock, sockets, checks };
+}
+
+test('a port counts as reachable once a connection has opened, until the result expires', () => {
+  const { clock, sockets, checks } = fixture();
+  expect([checks.check('a:1'), checks.check('a:1')]).toEqual([{ isReached: false }, { isReached: false }]);
+  sockets[0]?.emit('open');
+  sockets[0]?.emit('close');
+  expect(checks.check('a:1')).toEqual({ isReached: true });
+  expect(sockets).toHaveLength(1);
+  expect(sockets[0]?.terminate).toHaveBeenCalled();
+  clock.advance(2000);
+  expect(checks.check('a:1')).toEqual({ isReached: false });
+});
+
+test('the error of an unreachable port is still reported while it is dialled again', () => {
+  const { clock, sockets, checks } = fixture();
+  checks.check('a:1');
+  clock.advance(2000);
+  clock.advance(500);
+  expect(checks.check('a:1')).toEqual({ isReached: false, portProblem: 'no response' });
+  sockets[1]?.emit('error', new Error('refused'));
+  expect(checks.check('a:1')).toEqual({ isReached: false, portProblem: 'refused' });
+  expect(sockets).toHaveLength(2);
+});
+
+test('the number of connections is bounded', () => {
+  const { sockets, checks } = fixture();
+  for (let port = 0; port < 1000; port++) checks.check(`a:${port}`);
+  expect(sockets).toHaveLength(256);
+});

@@ -1,0 +1,199 @@
+import { once } from 'node:events';
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import type { ServerResponse } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { until } from '@lockd/testkit';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { ApiClient } from '../../../src/embed/kubernetes/api-client.ts';
+import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
+import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
+import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+const CLAIMS = { namespace: 'shop', serviceaccount: { name: 'web' }, pod: { name: 'a', uid: 'uid-a' } };
+const OWN = { name: 'a', selector: 'app=shop' };
+
+function mount(claims: object = CLAIMS): string {
+  const directory = mkdtempSync(join(tmpdir(), 'lockd-account-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const payload = Buffer.from(JSON.stringify({ 'kubernetes.io': claims })).toString('base64url');
+  writeFileSync(join(directory, 'token'), `header.${payload}.signature`);
+  writeFileSync(join(directory, 'ca.crt'), '');
+  return directory;
+}
+
+describe('readServiceAccount', () => {
+  const environment = { KUBERNETES_SERVICE_HOST: '::1', KUBERNETES_SERVICE_PORT: '6443' };
+
+  it('takes the pod from the token, and accepts an IPv6 server', () => {
+    expect(readServiceAccount(environment, mount())).toMatchObject({
+      server: { host: '::1', port: 6443 },
+      name: 'web',
+      pod: { namespace: 'shop', name: 'a', uid: 'uid-a' },
+    });
+  });
+
+  it('throws an error with the remedy outside a pod, without a token, and for a token without a pod', () => {
+    expect(() => readServiceAccount({}, mount())).toThrow('only inside a pod');
+    expect(() => readServiceAccount(environment, join(mount(), 'none'))).toThrow('automountServiceAccountToken: true');
+    expect(() => readServiceAccount(environment, mount({ ...CLAIMS, pod: undefined }))).toThrow('not bound to a pod');
+  });
+});
+
+type Reply = (response: ServerResponse) => void;
+
+const object = (name: string, more: object = {}) => ({ metadata: { name, uid: `uid-${name}` }, ...more });
+const listText = (items: object[], next?: string): string =>
+  JSON.stringify({ kind: 'PodList', metadata: { resourceVersion: '7', continue: next }, items });
+const page =
+  (items: object[], next?: string): Reply =>
+  (response) =>
+    response.end(listText(items, next));
+const failure =
+  (code: number, headers = {}, more = {}): Reply =>
+  (response) =>
+    response.writeHead(code, headers).end(JSON.stringify({ kind: 'Status', code, message: 'no', ...more }));
+const names = (pods: readonly Pod[]): string[] => pods.map(({ name }) => name);
+
+describe.skipIf(!canSign)('ApiClient', () => {
+  let authority: TestAuthority;
+  let pem: ReturnType<typeof pemIn>;
+  beforeAll(() => {
+    authority = new TestAuthority();
+    pem = pemIn(authority.sign('api'));
+  });
+  afterAll(() => authority.remove());
+
+  /** Starts a server that gives these replies in order, and none after them. */
+  async function serve(...replies: Reply[]) {
+    const requests: { query: Record<string, string>; token: string | undefined }[] = [];
+    const server = createServer(pem, ({ url, headers }, response) => {
+      const query = Object.fromEntries(new URL(url ?? '', 'https://api').searchParams);
+      requests.push({ query, token: headers.authorization });
+      replies.shift()?.(response);
+    }).listen(0, '127.0.0.1');
+    onTestFinished(() => server.close().closeAllConnections());
+    await once(server, 'listening');
+    const directory = mount();
+    copyFileSync(authority.ca, join(directory, 'ca.crt'));
+    const port = String((server.address() as AddressInfo).port);
+    const account = readServiceAccount(
+      { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: port },
+      directory,
+    );
+    const clock = new FakeClock();
+    return { api: new ApiClient(account, clock, () => 0), clock, requests, directory };
+  }
+
+  it('reads all pages, even empty and compressed ones, and never asks for a cached state', async () => {
+    const compressed: Reply = (response) =>
+      response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(listText([object('b')])));
+    const { api, requests } = await serve(page([object('a')], 'one'), page([], 'two'), compressed);
+    expect(names(await api.list({ selector: 'app in (a,b)' }))).toEqual(['a', 'b']);
+    expect(requests.map(({ query }) => [query['labelSelector'], query['continue'], query['resourceVersion']])).toEqual(
+      [undefined, 'one', 'two'].map((next) => ['app in (a,b)', next, undefined]),
+    );
+  });
+
+  it('starts again if a continue token has expired', async () => {
+    const expired = failure(410, {}, { metadata: { continue: 'inconsistent' } });
+    const { api, requests } = await serve(page([object('gone')], 'one'), expired, page([object('b')]));
+    expect(names(await api.list({}))).toEqual(['b']);
+    expect(requests[2]?.query).not.toHaveProperty('continue');
+  });
+
+  it.each<[string, Reply]>([
+    ['is not a list', (response) => response.end('{}')],
+    ['is cut off', (response) => response.write(listText([]).slice(0, -3), () => response.destroy())],
+    ['has an unreadable pod', page([{}])],
+    ['is a redirect', failure(302, { location: '/' })],
+  ])('rejects a response that %s', async (_, reply) => {
+    await expect((await serve(reply)).api.list({})).rejects.toThrow('Kubernetes API server at 127.0.0.1');
+  });
+
+  it('sends no request before Retry-After has passed', async () => {
+    const { api, clock, requests } = await serve(failure(429, { 'retry-after': '8' }), page([]));
+    await expect(api.list({})).rejects.toThrow('status 429');
+    clock.advance(7999);
+    await expect(api.list({})).rejects.toThrow('status 429');
+    expect(requests).toHaveLength(1);
+    clock.advance(1);
+    expect(await api.list({})).toEqual([]);
+  });
+
+  it('reads the token for each request', async () => {
+    const { api, clock, requests, directory } = await serve(failure(401), page([]));
+    await expect(api.list({})).rejects.toThrow('token has expired');
+    writeFileSync(join(directory, 'token'), 'rotated\n');
+    clock.advance(5000);
+    await api.list({});
+    expect(requests[1]?.token).toBe('Bearer rotated');
+  });
+
+  it('sends no token to a server that the CA has not signed', async () => {
+    const { api, requests, directory } = await serve(page([]));
+    const other = new TestAuthority();
+    copyFileSync(other.ca, join(directory, 'ca.crt'));
+    other.remove();
+    await expect(api.list({})).rejects.toThrow(/certificate/);
+    expect(requests).toEqual([]);
+  });
+
+  it('times out a list and a watch that get no response', async () => {
+    const { api, clock, requests } = await serve(
+      () => {},
+      page([object('a')]),
+      (response) => response.flushHeaders(),
+    );
+    const listing = api.list({});
+    await until('the list request', () => requests.length === 1);
+    clock.advance(10_000);
+    await expect(listing).rejects.toThrow('no response within 10 s');
+    clock.advance(5000);
+    const watching = api.watch(OWN, () => {}, new AbortController().signal);
+    await until('the watch request', () => requests.length === 3);
+    clock.advance(70_000);
+    await expect(watching).rejects.toThrow('no response within 70 s');
+  });
+
+  it('watches from the version of its list, and ends without an error when that has expired', async () => {
+    const terminating = { metadata: { name: 'a', uid: 'uid-a', deletionTimestamp: '2026-01-01T00:00:00Z' } };
+    const text = [
+      { type: 'MODIFIED', object: terminating },
+      { type: 'DELETED', object: terminating },
+      { type: 'ERROR', object: { code: 410 } },
+    ].reduce((lines, event) => `${lines}${JSON.stringify(event)}\n`, '');
+    const events: Reply = (response) => response.write(text.slice(0, 30), () => response.write(text.slice(30)));
+    const { api, requests } = await serve(page([object('a')]), events);
+    const seen: (boolean | undefined)[] = [];
+    await api.watch(OWN, (pod) => seen.push(pod?.isTerminating), new AbortController().signal);
+    expect(seen).toEqual([false, true, undefined]);
+    expect(requests[1]?.query).toMatchObject({ resourceVersion: '7', fieldSelector: 'metadata.name=a' });
+  });
+
+  it('counts a pod as started once a container or a sidecar has run', async () => {
+    const [waiting, running] = [{ state: { waiting: {} } }, { state: { running: {} } }];
+    const init = (restartPolicy?: string) => ({
+      spec: { initContainers: [{ name: 'i', restartPolicy }] },
+      status: { initContainerStatuses: [{ name: 'i', ...running }], containerStatuses: [waiting] },
+    });
+    const containers = (...containerStatuses: object[]) => ({ status: { phase: 'Pending', containerStatuses } });
+    const { api } = await serve(
+      page([
+        object('unscheduled'),
+        object('pulling', containers(waiting)),
+        object('initializing', init()),
+        object('sidecar', init('Always')),
+        object('one-of-two', containers(waiting, running)),
+        object('crash-loop', containers({ ...waiting, lastState: { terminated: {} } })),
+        object('rebooted', containers({ ...waiting, restartCount: 1 })),
+      ]),
+    );
+    const started = (await api.list({})).filter(({ hasStarted }) => hasStarted);
+    expect(names(started)).toEqual(['sidecar', 'one-of-two', 'crash-loop', 'rebooted']);
+  });
+});

@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import { familyOf } from '../../../src/embed/discovery/init.ts';
+import type { Report } from '../../../src/embed/discovery/protocol.ts';
+import { judge, objectionOfOutsider, rankOf } from '../../../src/embed/kubernetes/conditions.ts';
+import { failureDomainOf, type Pod } from '../../../src/embed/kubernetes/pod.ts';
+import { clientOf, OLD, pod, report, SELF, voter, voterIn } from './examples.ts';
+
+/** Pod a runs the instance. An address without a report refuses the connection. */
+function verdictOn(others: readonly Pod[], reports: readonly Report[]) {
+  const unreachable = others
+    .map(({ name }) => ({ client: clientOf(name), reason: 'connection refused', isRefused: true }))
+    .filter(({ client }) => !reports.some((each) => each.client === client));
+  return judge({ pods: [pod('a'), ...others], reports, unreachable }, SELF, clientOf);
+}
+
+describe('the conditions for a new cluster', () => {
+  it.each<[string, Pod, Report | undefined, string]>([
+    ['refuses the connection', pod('b'), undefined, 'does not respond at b:7101 (connection refused)'],
+    ['is terminating and silent', pod('b', { isTerminating: true }), undefined, 'is terminating'],
+    ['has lost its address', pod('b', { ip: undefined }), undefined, 'has no address'],
+    ['has an address that another pod reuses', pod('b'), report('b', {}, { uid: 'x' }), 'another pod has that address'],
+    ['shares its address with this pod', pod('b', { ip: 'a' }), undefined, 'another pod has that address'],
+    ['uses another selector', pod('b'), report('b', {}, { selector: 'tier=web' }), 'another selector (tier=web)'],
+    ['reports no pod, like version 0.3', pod('b'), report('b', { pod: undefined }), 'does not use'],
+    ['has no grace period', pod('b', { gracePeriodSeconds: 0 }), report('b'), 'terminationGracePeriodSeconds: 0'],
+  ])('are blocked by a started pod that %s', (_, other, answer, reason) => {
+    expect(verdictOn([other], [report('a'), ...(answer === undefined ? [] : [answer])])).toMatchObject({
+      type: 'blocked',
+      obstacles: [{ name: 'b', reason: expect.stringContaining(reason) }],
+    });
+  });
+
+  it('need no response from a pod that has never started or has ended', () => {
+    const others = [pod('b', { hasStarted: false }), pod('c', { hasEnded: true }), pod('d', { isTerminating: true })];
+    expect(verdictOn(others, [report('a'), report('d')])).toEqual({
+      type: 'clear',
+      waitMs: 0,
+      plan: { lost: undefined, family: familyOf(SELF), missingVoters: [] },
+    });
+  });
+
+  it("are blocked if the list lacks the instance's own pod", () => {
+    const observation = { pods: [pod('b')], reports: [report('b')], unreachable: [] };
+    expect(judge(observation, SELF, clientOf)).toMatchObject({ type: 'blocked', obstacles: [{ name: 'a' }] });
+  });
+
+  it('fail if a listed pod has a leader, whatever its version', () => {
+    for (const more of [{}, { pod: undefined }]) {
+      const led = voter('b', 0, { leader: clientOf('c'), ...more });
+      expect(verdictOn([pod('b')], [report('a'), led])).toEqual({ type: 'has-leader' });
+    }
+  });
+
+  it.each<[string, Report[], number]>([
+    ['a quorum of the voters is listed', [voter('a', 20_000), voter('b', 9000)], 21_000],
+    ['that quorum has had no leader for 30 s', [voter('a', 30_000), voter('b', 30_000)], 0],
+    ['the pods lack a quorum', [voter('a', 4000), report('b')], 1000],
+    ["a voter's pod has lost its data", [voter('a', 5000), voter('b', 5000, { name: null })], 0],
+    ['no log is left', [voter('a', 5000, { name: null, members: [] }), report('b')], 0],
+    ['no instance knows the voters', [voter('a', 5000, { members: [] }), report('b')], 25_000],
+  ])('include the right wait for an election if %s', (_, reports, waitMs) => {
+    expect(verdictOn([pod('b')], reports)).toMatchObject({ type: 'clear', waitMs, plan: { lost: OLD } });
+  });
+
+  it('select the latest cluster of a family for replacement, and list its missing voters', () => {
+    const later = { ...OLD, id: 'later', firstIndex: 300, replaces: OLD.id };
+    expect(verdictOn([pod('b')], [voter('a', 5000), voter('b', 5000, { cluster: later })])).toMatchObject({
+      type: 'clear',
+      plan: { lost: later, family: OLD.family, missingVoters: ['a', 'c'].map(voterIn) },
+    });
+  });
+
+  it('are blocked if the pods belong to unrelated clusters', () => {
+    const cluster = { ...OLD, id: 'other', family: 'other', firstIndex: 1 };
+    expect(verdictOn([pod('b')], [voter('a', 60_000), voter('b', 60_000, { cluster })])).toMatchObject({
+      obstacles: [{ name: 'b', reason: expect.stringContaining('unrelated') }],
+    });
+  });
+
+  it.each<[string, Report, boolean]>([
+    ['knows a cluster', voter('x', 60_000), true],
+    ['knows a cluster and reports no pod', voter('x', 0, { pod: undefined }), true],
+    ['is empty', report('x'), false],
+    ['is in another namespace', report('x', { cluster: OLD }, { namespace: 'preview' }), false],
+    ['creates a cluster for an earlier selector', report('x', {}, { selector: 'a=b', isInitializing: true }), true],
+    ['creates a cluster for a later selector', report('x', {}, { selector: 'b=c', isInitializing: true }), false],
+  ])('determine whether to block on an instance outside the selector that %s', (_, outsider, isBlocked) => {
+    expect(objectionOfOutsider(outsider, SELF) !== undefined).toBe(isBlocked);
+  });
+});
+
+it('the family is a stable hash of the namespace and the selector', () => {
+  expect(familyOf(SELF)).toBe('kubernetes-292215f8379dd96fb8d66912');
+  expect(familyOf({ ...SELF, namespace: 'preview' })).not.toBe(familyOf(SELF));
+});
+
+it('running pods that are not terminating are ranked by age', () => {
+  const pods = [
+    pod('young', { createdMs: 2 }),
+    pod('old', { createdMs: 1 }),
+    pod('leaving', { isTerminating: true }),
+    pod('pending', { hasStarted: false }),
+  ];
+  expect(pods.map(({ uid }) => rankOf(pods, uid))).toEqual([1, 0, undefined, undefined]);
+});
+
+it('the failure domain comes from the pod’s node and zone label', () => {
+  expect(failureDomainOf(pod('a'))).toBe('node');
+  expect(failureDomainOf(pod('a', { labels: { 'topology.kubernetes.io/zone': 'north' } }))).toBe('north/node');
+});

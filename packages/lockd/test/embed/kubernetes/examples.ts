@@ -1,0 +1,48 @@
+import type { ClusterRecord, Report } from '../../../src/embed/discovery/protocol.ts';
+import type { Pod, PodIdentity } from '../../../src/embed/kubernetes/pod.ts';
+
+export const SELF: PodIdentity = { namespace: 'shop', name: 'a', uid: 'uid-a', selector: 'app=shop' };
+export const OLD: ClusterRecord = { id: 'old', family: 'family', firstIndex: 100, replaces: null };
+
+/** A pod's name is also its address. */
+export const clientOf = (ip: string): string => `wss://${ip}:7101`;
+
+export function pod(name: string, more: Partial<Pod> = {}): Pod {
+  const state = { hasStarted: true, hasEnded: false, isTerminating: false, gracePeriodSeconds: 30 };
+  return { name, uid: `uid-${name}`, ip: name, node: 'node', labels: { app: 'shop' }, createdMs: 0, ...state, ...more };
+}
+
+/** The report of an empty instance in the pod with this name. */
+export function report(name: string, more: Partial<Report> = {}, ofPod: Partial<Report['pod']> = {}): Report {
+  const { namespace, selector } = SELF;
+  return {
+    id: `start-${name}`,
+    client: clientOf(name),
+    directory: '/data/member',
+    level: 3,
+    state: 'pending',
+    reason: null,
+    warnings: [],
+    cluster: null,
+    name: null,
+    leader: null,
+    term: 0,
+    leaderlessMs: 0,
+    members: [],
+    index: 0,
+    pod: { namespace, selector, uid: `uid-${name}`, sessionTtlMs: 6000, isInitializing: false, ...ofPod },
+    ...more,
+  };
+}
+
+/** The voter of `OLD` in the pod with this name. */
+export const voterIn = (name: string): { name: string; client: string } => ({
+  name: `${name}-0f`,
+  client: clientOf(name),
+});
+
+/** The report of a member of `OLD`, whose voters are in the pods a, b and c. */
+export function voter(name: string, leaderlessMs: number, more: Partial<Report> = {}): Report {
+  const members = ['a', 'b', 'c'].map((each) => ({ ...voterIn(each), role: 'voter' as const }));
+  return report(name, { cluster: OLD, name: voterIn(name).name, members, index: 200, leaderlessMs, ...more });
+}

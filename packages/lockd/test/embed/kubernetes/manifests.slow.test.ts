@@ -1,0 +1,210 @@
+/** Applies the manifests in deploy/ to a real API server. */
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ApiClient } from '../../../src/embed/kubernetes/api-client.ts';
+import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
+import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
+import { KubeApiServer, lacksKubernetes } from '../../support/kube-api-server.ts';
+
+type Labels = Readonly<Record<string, string>>;
+
+interface Selector {
+  readonly matchLabels?: Labels;
+  readonly matchExpressions?: readonly { readonly key: string }[];
+}
+
+interface PodTemplate {
+  readonly metadata: { readonly labels: Labels };
+  readonly spec: {
+    readonly serviceAccountName?: string;
+    readonly volumes?: readonly object[];
+    readonly topologySpreadConstraints?: readonly { readonly topologyKey: string; readonly labelSelector: Selector }[];
+    readonly containers: readonly [
+      {
+        readonly env: readonly { readonly name: string; readonly value?: string }[];
+        readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
+        readonly volumeMounts: readonly { readonly mountPath: string }[];
+      },
+    ];
+  };
+}
+
+/** The fields that these tests read, of all kinds. */
+interface ApiObject {
+  readonly kind: string;
+  readonly metadata: { readonly name: string };
+  readonly spec: {
+    readonly selector?: Labels & Selector;
+    readonly template?: PodTemplate;
+    readonly volumeClaimTemplates?: readonly { readonly metadata: { readonly name: string } }[];
+    readonly podMetricsEndpoints?: readonly [{ readonly port: string; readonly scheme?: string }];
+  };
+}
+
+const STANDALONE = 'kubernetes.yaml';
+const EMBEDDED = 'kubernetes-embedded.yaml';
+const WITH_VOLUMES = 'kubernetes-embedded-volumes.yaml';
+const MANIFESTS = [STANDALONE, EMBEDDED, WITH_VOLUMES];
+
+const lacksKubectl = process.env['CI_REQUIRE_ALL'] !== '1' && spawnSync('kubectl', ['--help']).error !== undefined;
+const isSkipped = lacksKubernetes || lacksKubectl;
+
+const pathOf = (path: string): string => fileURLToPath(new URL(`../../../../../${path}`, import.meta.url));
+const current = (name: string): string => readFileSync(pathOf(`deploy/${name}`), 'utf8');
+
+/** The manifest of release 0.3.0. */
+function released(name: string): string {
+  const archive = pathOf('jepsen-style-tests/releases/8708b40.tar.gz');
+  return execFileSync('tar', ['-xzOf', archive, `node_modules/lockd/deploy/${name}`], { encoding: 'utf8' });
+}
+
+function matches({ matchLabels = {}, matchExpressions = [] }: Selector, labels: Labels): boolean {
+  const hasValues = Object.entries(matchLabels).every(([key, value]) => labels[key] === value);
+  return hasValues && matchExpressions.every(({ key }) => key in labels);
+}
+
+function templateOf(objects: readonly ApiObject[]): PodTemplate {
+  return objects.find(({ spec }) => spec?.template !== undefined)?.spec.template as PodTemplate;
+}
+
+function variablesOf({ spec }: PodTemplate): Readonly<Record<string, string | undefined>> {
+  return Object.fromEntries(spec.containers[0].env.map(({ name, value }) => [name, value]));
+}
+
+describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', { timeout: 120_000 }, () => {
+  let server: KubeApiServer;
+  let namespaces = 0;
+  beforeAll(async () => {
+    server = await KubeApiServer.start();
+  }, 150_000);
+  afterAll(() => server?.stop());
+
+  async function kubectl(line: string, input = ''): Promise<string> {
+    const env = { PATH: process.env['PATH'], KUBECONFIG: server.kubeconfig, HOME: dirname(server.kubeconfig) };
+    const running = promisify(execFile)('kubectl', line.split(' '), { env });
+    running.child.stdin?.on('error', () => {}).end(input);
+    return (await running).stdout;
+  }
+
+  async function objectsIn(manifest: string): Promise<ApiObject[]> {
+    const printed = await kubectl('annotate --local -f - read=yes -o json', manifest);
+    return printed.split(/^(?=\{)/m).map((text) => JSON.parse(text) as ApiObject);
+  }
+
+  async function restrictedNamespace(): Promise<string> {
+    const name = `test-${(namespaces += 1)}`;
+    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
+    await server.request('POST', '/api/v1/namespaces', { metadata: { name, labels } });
+    await server.request('POST', `/api/v1/namespaces/${name}/serviceaccounts`, { metadata: { name: 'default' } });
+    return name;
+  }
+
+  /** Creates a pod as the manifest's controller would. */
+  async function createPod(namespace: string, manifest: string): ReturnType<KubeApiServer['request']> {
+    const objects = await objectsIn(manifest);
+    const { metadata, spec } = templateOf(objects);
+    const claims = objects
+      .flatMap((object) => object.spec?.volumeClaimTemplates ?? [])
+      .map(({ metadata: { name } }) => ({ name, persistentVolumeClaim: { claimName: name } }));
+    return server.request('POST', `/api/v1/namespaces/${namespace}/pods`, {
+      metadata: { ...metadata, name: 'first' },
+      spec: { ...spec, volumes: [...(spec.volumes ?? []), ...claims] },
+    });
+  }
+
+  test.each(MANIFESTS)('%s applies without warnings, and a restricted namespace admits its pod', async (name) => {
+    const namespace = await restrictedNamespace();
+    await kubectl(`apply -n ${namespace} --warnings-as-errors -f -`, current(name));
+    await expect(createPod(namespace, released(STANDALONE))).rejects.toThrow('violates PodSecurity');
+    await createPod(namespace, current(name));
+  });
+
+  test.each([STANDALONE, EMBEDDED])(
+    '%s can be applied over the manifest of 0.3, and keeps what the old pods need',
+    async (name) => {
+      const namespace = await restrictedNamespace();
+      const before = await kubectl(`apply -n ${namespace} -o name -f -`, released(name));
+      const after = await kubectl(`apply -n ${namespace} -o name -f -`, current(name));
+      // Tools that prune would delete an object that the new manifest lacks.
+      expect(after.split('\n')).toEqual(expect.arrayContaining(before.split('\n')));
+
+      const [old, objects] = [templateOf(await objectsIn(released(name))), await objectsIn(current(name))];
+      const service = objects.find(({ kind }) => kind === 'Service');
+      expect(old.metadata.labels).toMatchObject(service?.spec.selector as Labels);
+      const { LOCKD_PEERS: _, ...kept } = variablesOf(old);
+      expect(variablesOf(templateOf(objects))).toMatchObject(kept);
+    },
+  );
+
+  test.each(MANIFESTS)('the objects of %s select its pods, and one PodMonitor scrapes them', async (name) => {
+    const objects = await objectsIn(current(name));
+    const { metadata, spec } = templateOf(objects);
+    const selects = (selector: Selector | undefined): boolean =>
+      selector !== undefined && matches(selector, metadata.labels);
+    const selectorOf = (wanted: string) => objects.find(({ kind }) => kind === wanted)?.spec.selector;
+    expect(metadata.labels).toMatchObject(selectorOf('Service') as Labels);
+    expect(selects(selectorOf('PodDisruptionBudget'))).toBe(true);
+    const zones = spec.topologySpreadConstraints?.find(({ topologyKey }) => topologyKey.endsWith('/zone'));
+    expect(selects(zones?.labelSelector)).toBe(true);
+
+    const monitors = await objectsIn(current('kubernetes-pod-monitors.yaml'));
+    const scraped = monitors
+      .flatMap((monitor) => (selects(monitor.spec.selector) ? (monitor.spec.podMetricsEndpoints ?? []) : []))
+      .map(({ port, scheme = 'http' }) => [scheme, spec.containers[0].ports.find((each) => each.name === port)]);
+    expect(scraped).toMatchObject([[name === STANDALONE ? 'http' : 'https', { containerPort: 7101 }]]);
+  });
+
+  test('both embedded manifests run the same container, with its data on the volume', async () => {
+    const deployment = templateOf(await objectsIn(current(EMBEDDED)));
+    const objects = await objectsIn(current(WITH_VOLUMES));
+    const statefulSet = templateOf(objects);
+    const [container] = deployment.spec.containers;
+    expect({ ...statefulSet.spec.containers[0], env: [] }).toEqual({ ...container, env: [] });
+    for (const template of [deployment, statefulSet])
+      expect(variablesOf(template)['XDG_STATE_HOME']).toBe(container.volumeMounts[0]?.mountPath);
+    const service = objects.find(({ kind }) => kind === 'Service');
+    expect(variablesOf(statefulSet)['LOCKD_PEERS']).toBe(`dns:${service?.metadata.name}`);
+  });
+
+  test("the Deployment's Role lets an instance list and watch its pod, and grants nothing else", async () => {
+    const namespace = await restrictedNamespace();
+    await kubectl(`apply -n ${namespace} -f -`, current(EMBEDDED));
+    const template = templateOf(await objectsIn(current(EMBEDDED)));
+    const { serviceAccountName = 'default' } = template.spec;
+
+    const addedRights = async (within: string): Promise<string[]> => {
+      const rightsOf = async (account: string): Promise<string[]> => {
+        const table = await kubectl(
+          `auth can-i --list -n ${within} --as system:serviceaccount:${namespace}:${account}`,
+        );
+        return table.replaceAll(/ +/g, ' ').split('\n');
+      };
+      const common = await rightsOf('default');
+      return (await rightsOf(serviceAccountName)).filter((right) => !common.includes(right));
+    };
+    // The authorizer learns of a new binding asynchronously.
+    await expect.poll(() => addedRights(namespace), { timeout: 60_000 }).toEqual(['pods [] [] [list watch]']);
+    expect(await addedRights('default')).toEqual([]);
+
+    const { metadata } = await createPod(namespace, current(EMBEDDED));
+    const environment = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(server.port) };
+    const mount = await server.mountServiceAccount(namespace, serviceAccountName, metadata);
+    const api = new ApiClient(readServiceAccount(environment, mount));
+    const selector = /^kubernetes:(.+)/.exec(variablesOf(template)['LOCKD_PEERS'] ?? '')?.[1] ?? 'absent';
+    expect(await api.list({ selector })).toMatchObject([{ uid: metadata.uid }]);
+
+    const seen: (string | undefined)[] = [];
+    const watching = new AbortController();
+    const onPod = (pod: Pod | undefined): void => {
+      seen.push(pod?.uid);
+      if (pod === undefined) watching.abort();
+      else if (seen.length === 1) void server.request('DELETE', `/api/v1/namespaces/${namespace}/pods/${pod.name}`);
+    };
+    await api.watch({ selector, name: metadata.name }, onPod, watching.signal);
+    expect([seen[0], seen.at(-1)]).toEqual([metadata.uid, undefined]);
+  });
+});

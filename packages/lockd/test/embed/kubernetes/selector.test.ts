@@ -1,0 +1,43 @@
+import { describe, expect, it } from 'vitest';
+import { parsePeers } from '../../../src/embed/peers.ts';
+
+const parse = (given: unknown) => parsePeers(given, undefined, { peers: '`peers`', port: '`port`' }).peers;
+
+describe("peers: 'kubernetes:SELECTOR'", () => {
+  it.each([
+    ['kubernetes:app=shop', 'app=shop'],
+    [' Kubernetes: tier == web , app=shop ', 'app=shop,tier=web'],
+    ['kubernetes:app in (shop),app=shop', 'app=shop'],
+    [
+      'kubernetes:app.kubernetes.io/name in (b, a),track notin(x,canary)',
+      'app.kubernetes.io/name in (a,b),track notin (canary,x)',
+    ],
+    ['kubernetes:lockd,!job-name,env!=test', '!job-name,env!=test,lockd'],
+  ])('parses %s as %s', (given, selector) => {
+    expect(parse(given)).toEqual({ type: 'kubernetes', selector });
+    expect(parse(`kubernetes:${selector}`)).toEqual({ type: 'kubernetes', selector });
+  });
+
+  it.each([
+    ['kubernetes:', 'expected a label selector'],
+    ['kubernetes:app=', 'expected LABEL=VALUE'],
+    ['kubernetes:app=shop,', 'expected LABEL=VALUE'],
+    ['kubernetes:app: shop', 'expected LABEL=VALUE'],
+    ['kubernetes:app=$(APP)', 'expected LABEL=VALUE'],
+    ['kubernetes:app=shop&limit=1', 'expected LABEL=VALUE'],
+    ['kubernetes:app=shop:7101', 'has no port'],
+    ['kubernetes:app!=shop', 'must require a label'],
+    ['kubernetes:app=shop,pod-template-hash=5d4f', 'differs between revisions'],
+    ['kubernetes:controller-revision-hash=5d4f', 'differs between revisions'],
+    ['kubernetes:rollouts-pod-template-hash=5d4f', 'differs between revisions'],
+    ['kubernetes:statefulset.kubernetes.io/pod-name=shop-0', 'differs between revisions'],
+    ['k8s:app=shop', "write 'kubernetes:SELECTOR'"],
+    [['kubernetes:app=shop'], 'cannot be part of a list'],
+  ])('rejects %s', (given, message) => {
+    expect(() => parse(given)).toThrow(message);
+  });
+
+  it('does not apply to a host that is named kubernetes', () => {
+    expect(parse('kubernetes:8000,other')).toMatchObject({ addresses: [{ host: 'kubernetes', port: 8000 }, {}] });
+  });
+});

@@ -1,0 +1,93 @@
+import { EventEmitter } from 'node:events';
+import type { Report } from '../../../src/embed/discovery/protocol.ts';
+import { AutoInit } from '../../../src/embed/kubernetes/auto-init.ts';
+import type { Plan } from '../../../src/embed/kubernetes/conditions.ts';
+import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
+import type { FrameSocket } from '../../../src/support/frame-socket.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { clientOf, OLD, pod, SELF } from './examples.ts';
+
+/** A namespace with scripted instances. The code under test runs in pod a. */
+export class World {
+  readonly clock = new FakeClock();
+  readonly pods = new Map<string, Pod>();
+  readonly reports = new Map<string, Report>();
+  readonly sockets = new Map<string, EventEmitter>();
+  readonly requests: { op: string; client: string; args: Record<string, unknown>; atMs: number }[] = [];
+  /** Client URLs that drop connections. Others without a report refuse them. */
+  readonly silent = new Set<string>();
+  /** Client URLs that another connection has reserved. */
+  readonly reserved = new Set<string>();
+  /** Called before the API answers. */
+  onList = (_selector: string | undefined): void => {};
+  outcome: string | undefined;
+
+  constructor(...reports: Report[]) {
+    for (const each of reports) this.add(each);
+  }
+
+  add(instance: Report, more: Partial<Pod> = {}): void {
+    const name = new URL(instance.client).hostname;
+    this.pods.set(name, pod(name, more));
+    this.reports.set(instance.client, instance);
+  }
+
+  clientsOf(op: string): string[] {
+    return [...new Set(this.requests.flatMap((request) => (request.op === op ? request.client : [])))];
+  }
+
+  get bootstrap() {
+    return this.requests.find(({ op }) => op === 'bootstrap');
+  }
+
+  readonly list: PodApi['list'] = async ({ selector }) => {
+    this.onList(selector);
+    return [...this.pods.values()].filter(({ labels }) => selector === undefined || labels['app'] === 'shop');
+  };
+
+  /** Starts one attempt. */
+  start(plan: Plan): this {
+    const ignore = (): void => {};
+    const api = { list: this.list, watch: async () => {} };
+    const callbacks = { notify: ignore, onProgress: ignore, onOutsiders: ignore };
+    void new AutoInit(plan, { clock: this.clock, dial: this.dial, api, self: SELF, clientOf, ...callbacks })
+      .run()
+      .then(
+        () => 'done',
+        (error: unknown) => (error as Error).message,
+      )
+      .then((outcome) => (this.outcome = outcome));
+    return this;
+  }
+
+  async pass(ms: number): Promise<this> {
+    for (let passedMs = 0; passedMs < ms; passedMs += 250) {
+      await new Promise(setImmediate);
+      this.clock.advance(250);
+    }
+    await new Promise(setImmediate);
+    return this;
+  }
+
+  readonly dial = (client: string): FrameSocket => {
+    const socket = new EventEmitter();
+    const send = (frame: string): void => {
+      const [[type, id, op, args]] = JSON.parse(frame);
+      const instance = this.reports.get(client);
+      if (type !== 'admin' || instance === undefined) return;
+      this.requests.push({ op, client, args, atMs: this.clock.nowMs() });
+      if (op === 'reserve') this.sockets.set(client, socket);
+      if (op === 'bootstrap') this.reports.set(client, { ...instance, leader: client });
+      const summary = { index: instance.index, term: 1, pauseMs: 60_000, coveredTtlMs: 0, longestTtlMs: 0 };
+      const answer = op === 'quarantine' ? summary : op === 'bootstrap' ? { cluster: OLD } : instance;
+      const isRefused = op === 'reserve' && this.reserved.has(client);
+      const result = isRefused ? { ok: false, reason: 'reserved', message: 'in progress' } : { ok: true, ...answer };
+      queueMicrotask(() => socket.emit('message', JSON.stringify([['result', id, result]])));
+    };
+    queueMicrotask(() => {
+      if (this.reports.has(client)) socket.emit('open');
+      else if (!this.silent.has(client)) socket.emit('error', { code: 'ECONNREFUSED' });
+    });
+    return Object.assign(socket, { send, terminate: () => {} }) as unknown as FrameSocket;
+  };
+}

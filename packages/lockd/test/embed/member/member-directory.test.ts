@@ -1,0 +1,67 @@
+import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { lockDirectory } from '@lockd/raft/node';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { MemberDirectory } from '../../../src/embed/member/member-directory.ts';
+import { realClock } from '../../../src/support/clock.ts';
+
+const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
+let dataDir: string;
+let store: MemberDirectory;
+
+beforeEach(async () => {
+  dataDir = mkdtempSync(join(tmpdir(), 'lockd-member-'));
+  store = new MemberDirectory(dataDir, realClock);
+  await store.create({ name: 'old', cluster });
+});
+
+afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
+
+test('create() moves the old member to member.previous, and discard() deletes the new one', async () => {
+  await store.create({ name: 'new', cluster });
+  expect(await store.read()).toEqual({ name: 'new', cluster });
+  await store.discard();
+  expect(await store.read()).toBeUndefined();
+  expect(readdirSync(dataDir)).toEqual(['member.previous']);
+});
+
+test('the copy marker persists until a new member is created', async () => {
+  expect(await store.isCopy()).toBe(false);
+  await store.markCopy();
+  expect(await new MemberDirectory(dataDir, realClock).isCopy()).toBe(true);
+  await store.create({ name: 'new', cluster });
+  expect(await store.isCopy()).toBe(false);
+});
+
+test('the cluster record survives discard(), and its corruption is reported', async () => {
+  expect(await store.readCluster()).toBeUndefined();
+  await store.writeCluster(cluster);
+  await store.discard();
+  expect([await store.read(), await store.readCluster()]).toEqual([undefined, cluster]);
+  writeFileSync(join(dataDir, 'cluster.json'), '{');
+  await expect(store.readCluster()).rejects.toThrow('cluster.json is corrupt');
+});
+
+test('the old member stays if the new log cannot be written', async () => {
+  await expect(store.create({ name: 'new', cluster }, () => Promise.reject(new Error('full')))).rejects.toThrow('full');
+  expect(await store.read()).toMatchObject({ name: 'old' });
+});
+
+test('a crash before the last rename does not lose the new member', async () => {
+  renameSync(store.path, `${store.path}.next`);
+  expect(await store.read()).toMatchObject({ name: 'old' });
+});
+
+test('a corrupt member record is reported, not treated as an empty directory', async () => {
+  writeFileSync(join(store.path, 'member.json'), '{');
+  await expect(store.read()).rejects.toThrow('member.json is missing or corrupt');
+});
+
+test('the directory lock has one holder, and survives the corruption of its files', async () => {
+  const unlock = await lockDirectory(dataDir);
+  await expect(lockDirectory(dataDir)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' });
+  await unlock();
+  writeFileSync(join(dataDir, 'log', 'CURRENT'), '');
+  await (await lockDirectory(dataDir))();
+});

@@ -1,0 +1,136 @@
+import { describe, expect, test } from 'vitest';
+import type { Report } from '../../../src/embed/discovery/protocol.ts';
+import {
+  type Evidence,
+  forkWarnings,
+  isEvidence,
+  type SecondLeader,
+  secondLeaderAmong,
+  suspectsAmong,
+  verdictOn,
+} from '../../../src/embed/member/split-brain.ts';
+
+const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
+const successor = { id: 'x1', family: 'x', firstIndex: 20, replaces: 'x' };
+
+/** Parses `a sole leads copy i=50 t=2`: the member's name, its properties, and its last index and term. */
+function reportOf(id: string, text: string): Report {
+  const [name = '', ...words] = text.split(' ');
+  const number = (key: string, otherwise: number): number =>
+    Number(words.find((word) => word.startsWith(`${key}=`))?.slice(2) ?? otherwise);
+  const [isServing, isSoleVoter] = [words.includes('leads'), words.includes('sole')];
+  const hasLeader = isServing || words.includes('follows');
+  const index = number('i', 50);
+  const log = { index, isCopy: words.includes('copy'), isSoleVoter, hasLeader, isServing };
+  return {
+    ...{ id, client: id, directory: '/data', level: 3, state: 'ready', reason: null, warnings: [], leaderlessMs: 0 },
+    ...{ cluster, name, index, term: number('t', 2), leader: isServing ? id : hasLeader ? 'leader' : null },
+    members: [name, ...(isSoleVoter ? [] : ['y', 'z'])].map((each) => ({ name: each, client: null, role: 'voter' })),
+    log: words.includes('0.3') ? undefined : words.includes('closed') ? null : log,
+  };
+}
+
+function evidenceOf(other: Report, secondLeader?: SecondLeader): Evidence {
+  return { result: { type: 'leaderless', cluster, forMs: 0, rivals: [] }, reports: [other], secondLeader };
+}
+
+/** Returns which of two instances is quarantined after probes at these intervals. */
+function loser(first: string, second: string, intervalsMs: readonly number[] = []): string {
+  const yields = (own: Report, other: Report): boolean => {
+    let found: SecondLeader | undefined;
+    for (const passedMs of [0, ...intervalsMs]) found = secondLeaderAmong(own, [other], found, passedMs);
+    return own.log !== undefined && verdictOn(cluster, own, evidenceOf(other, found)) !== undefined;
+  };
+  const [one, other] = [reportOf('1', first), reportOf('2', second)];
+  return [yields(one, other) && 'first', yields(other, one) && 'second'].filter(Boolean).join() || 'neither';
+}
+
+test.each([
+  ['a sole leads copy i=90', 'a sole leads', 'first'],
+  ['a sole', 'a sole leads copy i=90', 'second'],
+  ['a sole leads t=9', 'a sole leads i=51', 'first'],
+  ['a sole copy', 'a sole leads copy', 'first'],
+  ['a sole', 'a sole', 'second'],
+  ['a sole leads', 'a follows copy', 'first'],
+  ['a sole leads copy i=90', 'a follows', 'first'],
+  ['a sole leads i=90', 'a leads copy', 'second'],
+  ['a sole i=90', 'a follows copy', 'second'],
+  ['a i=90', 'a follows', 'first'],
+  ['a', 'a follows copy', 'first'],
+  ['a', 'a copy i=51', 'first'],
+  ['a copy', 'a', 'first'],
+  ['a', 'a sole leads copy i=51', 'first'],
+  ['a follows copy', 'a follows', 'neither'],
+  ['a sole copy', 'a sole closed', 'neither'],
+  ['a sole copy', 'a sole leads 0.3', 'first'],
+  ['a sole leads i=51', 'a sole leads 0.3', 'neither'],
+])(
+  'of two instances that are the same member, "%s" and "%s", the quarantined one is: %s',
+  (first, second, expected) => {
+    expect(loser(first, second)).toBe(expected);
+  },
+);
+
+describe('the split-brain check between two members of one cluster', () => {
+  test.each([
+    ['a sole copy', 'b leads t=3', 'first'],
+    ['a sole leads', 'b leads t=3', 'first'],
+    ['a copy', 'b leads t=3', 'first'],
+    ['y copy', 'b leads t=3', 'neither'],
+    ['a', 'b leads t=3', 'neither'],
+    ['a leads', 'b leads t=3', 'neither'],
+    ['a sole leads copy t=3', 'b leads t=3', 'neither'],
+    ['a sole leads t=4', 'b leads t=3', 'neither'],
+    ['a sole leads', 'b follows t=3', 'neither'],
+  ])('between "%s" and "%s", the one that is quarantined immediately is: %s', (first, second, expected) => {
+    expect(loser(first, second)).toBe(expected);
+  });
+
+  const SECONDS = [1000, 1000, 1000, 1000, 1000];
+
+  test.each([
+    ['a sole leads t=4', 'b leads t=3', 'first'],
+    ['a sole leads copy i=90 t=4', 'b leads t=3', 'first'],
+    ['a sole leads i=90', 'b leads t=3', 'second'],
+    ['a leads', 'b leads i=51', 'first'],
+    ['a sole leads copy i=90', 'b sole leads', 'first'],
+    ['a follows', 'b leads', 'neither'],
+  ])('between "%s" and "%s", the one that is quarantined after 5 s is: %s', (first, second, expected) => {
+    expect(loser(first, second, SECONDS)).toBe(expected);
+  });
+
+  test('a leader is not quarantined because of a deposed leader that it probed before and after a long stall', () => {
+    expect(loser('a sole leads t=4', 'b leads t=3', [60_000])).toBe('neither');
+  });
+});
+
+test('a member whose cluster has a successor is quarantined', () => {
+  const result = { type: 'leader', cluster: successor, leader: 'new', rivals: [] } satisfies Evidence['result'];
+  const verdict = verdictOn(cluster, reportOf('1', 'a leads'), { result, reports: [], secondLeader: undefined });
+  expect(verdict).toEqual({ cause: 'replaced', reason: 'cluster x1 has replaced cluster x' });
+});
+
+test('the first member of a successor is not stopped by a probe from before its creation', () => {
+  const own = { ...reportOf('1', 'a sole'), cluster: successor };
+  expect(verdictOn(successor, own, evidenceOf(reportOf('2', 'b')))).toBeUndefined();
+});
+
+test('a caller’s report is evidence of a split brain only if it is from a successor, the same member or a second leader', () => {
+  const own = reportOf('1', 'a leads');
+  const stranger = { ...reportOf('2', 'a leads'), cluster: { ...successor, family: 'y', replaces: 'y' } };
+  const callers = [{ ...stranger, cluster: successor }, reportOf('2', 'a'), reportOf('2', 'b leads')];
+  expect(callers.map((caller) => isEvidence(own, caller))).toEqual([true, true, true]);
+  expect([own, stranger, reportOf('2', 'b follows')].filter((caller) => isEvidence(own, caller))).toEqual([]);
+});
+
+test('a caller’s report is evidence if its cluster replaces this one but has another family', () => {
+  const own = { ...reportOf('1', 'a leads'), cluster: successor };
+  const caller = { ...reportOf('2', 'b leads'), cluster: { id: 'x2', family: 'x1', firstIndex: 30, replaces: 'x1' } };
+  expect([isEvidence(own, caller), isEvidence(caller, own)]).toEqual([true, false]);
+});
+
+test('a copy that is not quarantined is probed again, and named in a warning', () => {
+  const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads 0.3')];
+  expect(suspectsAmong(own, [copy, reportOf('3', 'b follows')])).toEqual(['2', 'leader']);
+  expect(forkWarnings(own, evidenceOf(copy))).toEqual([expect.stringContaining('at 2 runs a copy')]);
+});

@@ -1,0 +1,94 @@
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { neighbouringPorts } from '@lockd/testkit';
+import { build } from 'esbuild';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { PACKAGE } from '../../support/embedded.ts';
+
+const PERMISSION = process.allowedNodeEnvironmentFlags.has('--permission')
+  ? '--permission'
+  : '--experimental-permission';
+let directory: string;
+let port: number;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'lockd-environments-'));
+  port = await neighbouringPorts(101);
+  return () => rmSync(directory, { recursive: true, force: true });
+});
+
+/** Writes a program that calls `embed` for each kind of `peers`, and prints the outcomes. */
+function writeProgram(kinds: readonly string[] = ['this-machine', '127.0.0.1']): string {
+  const program = `
+    import { embed } from ${JSON.stringify(fileURLToPath(PACKAGE))};
+    (async () => {
+      for (const peers of ${JSON.stringify(kinds)})
+        await embed({ peers, port: ${port}, secret: 's'.repeat(32), dataDir: 'data-' + peers })
+          .then((locks) => locks.close())
+          .then(() => console.log('started'), (error) => console.log(error.message));
+    })();`;
+  writeFileSync(join(directory, 'program.mjs'), program);
+  return 'program.mjs';
+}
+
+async function linesOf(args: readonly string[], nodeOptions = ''): Promise<string[]> {
+  const options = { cwd: directory, env: { NODE_OPTIONS: nodeOptions } };
+  return (await promisify(execFile)(process.execPath, args, options)).stdout.trim().split('\n');
+}
+
+describe('the thread of embed()', () => {
+  test.each([
+    [
+      'in any spelling',
+      '-r "./pre load.cjs" --import="./pre load.cjs" --max-old-space-size=300 --tls-min-v1.2',
+      ' --tls-min-v1.2',
+    ],
+    ['beside a flag that threads refuse', '--use-openssl-ca --require "./pre load.cjs" --max-old-space-size=300', ''],
+  ])('skips the preloads of NODE_OPTIONS %s, and keeps the heap flag', async (_, nodeOptions, kept) => {
+    const preload = `
+      const threads = require('node:worker_threads');
+      if (!threads.isMainThread) throw new Error('the preload ran again');
+      threads.Worker = class extends threads.Worker {
+        constructor(file, options) {
+          super(file, options);
+          console.log(options.env.NODE_OPTIONS);
+        }
+      };`;
+    writeFileSync(join(directory, 'pre load.cjs'), preload);
+    const lines = await linesOf([writeProgram(['this-machine'])], nodeOptions);
+    expect(lines).toEqual([`--max-old-space-size=300${kept}`, 'started']);
+  });
+});
+
+describe('environments in which embed() cannot run', () => {
+  test.each([
+    ['cjs', 'bundle.cjs'],
+    ['esm', 'bundle.mjs'],
+  ] as const)('the error in a single-file %s bundle advises marking lockd as external', async (format, outfile) => {
+    const entryPoints = [writeProgram()];
+    await build({
+      absWorkingDir: directory,
+      entryPoints,
+      outfile,
+      format,
+      bundle: true,
+      platform: 'node',
+      alias: { lockd: fileURLToPath(PACKAGE) },
+      logLevel: 'error',
+    });
+    const advice = expect.stringContaining('if the application is bundled, mark lockd as external');
+    expect(await linesOf([outfile])).toEqual([advice, advice]);
+  });
+
+  test.each([[[]], [['--allow-fs-write=*']], [['--allow-fs-write=*', '--allow-worker']]])(
+    'the error under the permission model with %j names that model as the cause',
+    async (grants) => {
+      const advice = expect.stringContaining('cannot run a node under the permission model');
+      expect(await linesOf([PERMISSION, '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);
+    },
+  );
+});

@@ -1,0 +1,20 @@
+import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
+import { expect, onTestFinished, test } from 'vitest';
+import { createNode, type NodeConfiguration } from '../../../src/index.ts';
+import { configurations } from '../../support/embedded.ts';
+
+test('the local client of a node that is not admitted gets the reason and the remedy', async () => {
+  const { members, remove } = await configurations(2);
+  const [first, second] = members as [NodeConfiguration, NodeConfiguration];
+  const seeds = new Map([...first.initialCluster].slice(0, 1));
+  const member = await createNode({ ...first, initialCluster: seeds }, { thread: 'caller' });
+  const newcomer = await createNode({ ...second, initialCluster: new Map(), join: seeds }, { thread: 'caller' });
+  onTestFinished(() => Promise.all([member.stop(), newcomer.stop()]).then(remove));
+  await until('the refusal', async () => (await newcomer.status()).reason?.includes('not a member'));
+
+  await expect(connect({ transport: newcomer.localTransport(), connectTimeout: '4s' })).rejects.toMatchObject({
+    code: 'LOCKD_NO_QUORUM',
+    message: expect.stringMatching(/n2 is not serving \(joining\).*lockd member add n2/),
+  });
+});
