@@ -4,13 +4,13 @@ import type { RaftNode } from '../core/raft-node.ts';
 import type { Clock } from './clock.ts';
 import type { StateMachine } from './state-machine.ts';
 
-/** Gives committed entries to the state machine, for a bounded time in each turn. */
+/** Applies committed entries to the state machine, for a bounded time in each iteration of the node's main loop. */
 export class ApplyLoop {
   readonly #clock: Clock;
   readonly #stateMachine: StateMachine;
   readonly #turnMs: number;
   readonly #queue: ApplyQueue;
-  /** Returns true if the node must stop. */
+  /** Called after each batch of entries is applied. Returns true if the node must stop. */
   readonly #onApplied: (run: EntryRun) => boolean;
   #index: LogIndex = ZERO_INDEX;
   #term: Term = ZERO_TERM;
@@ -19,12 +19,12 @@ export class ApplyLoop {
     readonly clock: Clock;
     readonly stateMachine: StateMachine;
     /**
-     * `turnMs` bounds the time spent in one turn. `sliceBytes` bounds the bytes applied between two readings of the
-     * clock.
+     * `turnMs` bounds the time spent in one call of `run`. `sliceBytes` bounds the bytes applied between two checks of
+     * the clock.
      */
     readonly turnMs: number;
     readonly sliceBytes: number;
-    /** Called with each piece after the state machine has applied it. Returns true if the node must stop. */
+    /** Called with each batch of entries after it is applied. Returns true if the node must stop. */
     readonly onApplied: (run: EntryRun) => boolean;
   }) {
     this.#clock = options.clock;
@@ -34,7 +34,7 @@ export class ApplyLoop {
     this.#onApplied = options.onApplied;
   }
 
-  /** The last entry that the state machine has. */
+  /** Index of the last entry that the state machine has applied. */
   get index(): LogIndex {
     return this.#index;
   }
@@ -56,7 +56,7 @@ export class ApplyLoop {
     this.#queue.clear();
   }
 
-  /** Records that the state machine was restored to its state after this entry. */
+  /** Records that the state machine was restored from a snapshot that ends at this index and term. */
   restoredAt(index: LogIndex, term: Term): void {
     this.#index = index;
     this.#term = term;
@@ -81,10 +81,13 @@ export class ApplyLoop {
   }
 }
 
-/** A short entry can be expensive, for example if it releases 1,000 locks. So pieces are bounded in entries too. */
+/**
+ * The most entries applied between two checks of the clock. A byte limit is not enough, because a short entry can be
+ * expensive, for example if it releases 1,000 locks.
+ */
 const PIECE_ENTRIES = 8;
 
-/** Committed entries on their way to the state machine, handed out in pieces of bounded size. */
+/** A queue of committed entries that are not applied yet. `take` returns them in batches of bounded size. */
 class ApplyQueue {
   readonly #pieceBytes: number;
   #runs: EntryRun[] = [];
@@ -113,7 +116,7 @@ class ApplyQueue {
       this.#runs.shift();
       return run;
     }
-    // Binary search for the last entry that ends within the piece.
+    // Binary search for the last entry that fits into `pieceBytes`.
     const limit = run.start + this.#pieceBytes;
     let low = 0;
     let high = Math.min(run.count, PIECE_ENTRIES) - 1;

@@ -1,6 +1,6 @@
 /**
- * The driver's source of time and event loop turns. The simulator has its own. `realClock` is the only code in this
- * package that uses the real ones.
+ * The driver's source of time, timers and event loop callbacks. The simulator injects a fake clock. `realClock` is the
+ * only code in this package that uses Node's own.
  */
 export interface Clock {
   /** Monotonic time in whole milliseconds. */

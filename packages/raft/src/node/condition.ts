@@ -1,7 +1,7 @@
 import type { NodeCondition } from './driver-api.ts';
 import type { TurnReporter } from './turn-report.ts';
 
-/** The node's condition, besides its role in Raft, and the reason for it. Reports each change once. */
+/** Tracks the node's operational state (such as `serving` or `disk-full`) and its reason. Reports each change once. */
 export class Condition {
   readonly #reporter: TurnReporter;
   #current: NodeCondition = 'joining';
@@ -32,12 +32,12 @@ export class Condition {
     this.#reporter.add({ conditions: [{ condition, reason }] });
   }
 
-  /** Updates the reason without a report, for a figure in it that keeps changing. */
+  /** Updates the reason without reporting a change. For reasons that contain a changing figure, such as free space. */
   updateReason(reason: string): void {
     this.#reason = reason;
   }
 
-  /** Sets the condition to `stopped` without a report, because the caller itself stops the node. */
+  /** Sets the condition to `stopped`. Reports no change, because the application itself asked the node to stop. */
   close(): void {
     this.#current = 'stopped';
   }

@@ -4,43 +4,50 @@ import type { MemberProgress, ProposeResult, RaftStatus, Refusal } from '../core
 import type { MemberAddress } from '../members/registry.ts';
 
 /**
- * The condition of a node, besides its role in Raft. Only in `serving`, `disk-full` and `removed` does it vote and
- * acknowledge entries. `removed` means that another member has reported the removal.
+ * The operational state of a node, independent of its Raft role. The node votes and acknowledges entries only in
+ * `serving`, `disk-full` and `removed`. `removed` means that another member has reported this node's removal.
  */
 export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'removed' | 'quarantined' | 'stopped';
 
-/** A disk is reported as stalled after this many milliseconds at the earliest. Busy disks pause for less. */
+/** A log write must be pending for this long before the disk is reported as stalled. Busy disks pause for less. */
 export const STALL_REPORT_MS = 2000;
 
 /**
- * Callbacks from the driver's turn, after the turn's inputs were processed. They must not throw, or call back into
- * `step`.
+ * Callbacks that the driver makes in each turn (an iteration of its main loop), after it has processed the turn's
+ * inputs. They must not throw, or call back into `step`.
  */
 export interface DriverEvents {
-  /** Reads and renewals up to `round` are confirmed, and the state machine has applied `index`. Only on a ready leader. */
+  /**
+   * A quorum has confirmed leadership for all reads and lease renewals up to `round`, and their read index is applied.
+   * Only called on a leader that is ready to serve.
+   */
   onReadsConfirmed(round: ReadRound): void;
-  /** Role, term, leader, readiness or the configuration in force changed. Unconfirmed rounds of an earlier term will never be confirmed. */
+  /**
+   * The role, term, leader, readiness or active configuration changed. Read rounds of an earlier term that are still
+   * unconfirmed will never be confirmed.
+   */
   onStatusChanged(status: RaftStatus): void;
   onConditionChanged(condition: NodeCondition, reason: string | undefined): void;
-  /** What `instanceOf` and `addressOf` answer may have changed. */
+  /** The member registry changed, so `instanceOf` and `addressOf` may return different results. */
   onRegistryChanged?(): void;
   /**
-   * The first call of every turn. Commands that are proposed here are stored and sent in this turn. `onTurnEnd`
-   * follows, so messages that can wait for it need no flush of their own.
+   * Called at the start of every iteration of the driver's main loop. Commands proposed in this callback are stored and
+   * sent in the same iteration. `onTurnEnd` always follows, so outgoing messages can be flushed there.
    */
   onTurnBegin?(): void;
   /**
-   * The last call of every turn: flush frames to clients here. Also called once if the storage fails outside a turn.
+   * Called at the end of every iteration of the driver's main loop: flush frames to clients here. Also called once if
+   * the storage fails between iterations.
    */
   onTurnEnd(): void;
 }
 
 /** What the driver has made durable since it was opened. */
 export interface WriteCounters {
-  /** Number of writes. Each one is one record or a few, and one sync. */
+  /** Number of log writes. Each write stores one or a few database records, and costs one fsync. */
   writes: number;
   entries: number;
-  /** Size of the entries alone, kind bytes included. */
+  /** Total size of the written entries, including each entry's kind byte but no storage overhead. */
   entryBytes: number;
 }
 
@@ -49,7 +56,7 @@ export interface SnapshotCounters {
   made: number;
   /** Number of snapshots restored, both at the start and after receiving one from a leader. */
   restored: number;
-  /** Longest piece of work at a time, in milliseconds, while making a snapshot and while restoring one. */
+  /** Longest time for which making a snapshot, or restoring one, has blocked the event loop. In milliseconds. */
   longestSliceMs: number;
   longestRestoreSliceMs: number;
   /** Duration in milliseconds, and size in bytes, of the last snapshot made. */
@@ -58,16 +65,20 @@ export interface SnapshotCounters {
 }
 
 /**
- * A running node. Everything that is called in one turn of the event loop is proposed, stored and sent together at
- * its end (group commit); an idle node adds no delay.
+ * A running Raft node. All proposals of one event loop iteration are stored and sent together at the end of that
+ * iteration (group commit), so an idle node adds no delay.
  */
 export interface RaftDriver {
   /**
-   * Proposes entries for the log, each with its kind byte. The caller must not use the buffer afterwards. The answer
-   * comes at once, the commit later or never. `awaitedBy` names a member that is notified of the commit at once.
+   * Proposes entries for the log, each starting with its kind byte. The caller must not use the buffer afterwards.
+   * Returns at once; accepted entries are committed later or never. `awaitedBy` names a member that is notified of the
+   * commit immediately.
    */
   propose(bytes: Uint8Array, start: number, ends: Uint32Array, awaitedBy?: NodeId): ProposeResult;
-  /** Requests a round that starts after this call. A read may proceed once `onReadsConfirmed` reports this round or a later one. */
+  /**
+   * Requests a ReadIndex round (a leadership check by heartbeats) that starts after this call. A read may proceed once
+   * `onReadsConfirmed` reports the returned round or a later one.
+   */
   requestRead(): { readonly type: 'round'; readonly round: ReadRound } | Refusal;
   proposeConfiguration(changes: readonly ConfigurationChange[]): ProposeResult;
   transferLeadership(to: NodeId | undefined): void;
@@ -76,22 +87,19 @@ export interface RaftDriver {
   addressOf(node: NodeId): MemberAddress | undefined;
   /** Returns the id of the data directory that is registered under the member's name. */
   instanceOf(node: NodeId): string | undefined;
-  /** Whether this data directory belonged to a member that has left the cluster. */
+  /** Whether the data directory with this id belonged to a member that has left the cluster. */
   hasRemoved(instanceId: string): boolean;
   /** Returns the member's replication progress, or undefined if this node is not the leader. */
   progressOf(node: NodeId): MemberProgress | undefined;
-  /**
-   * Whether the configuration in force can no longer be taken back. Then members that it leaves out are not needed any
-   * more.
-   */
+  /** Whether the active configuration can no longer be rolled back. Only then may removed members be shut down. */
   isConfigurationConfirmed(): boolean;
-  /** Schedules the work of this turn, for callers that changed something that `onTurnEnd` should see. */
+  /** Schedules an iteration of the driver's main loop. Call it after changing state that `onTurnEnd` must process. */
   wake(): void;
   /** Age of the log write in flight, in milliseconds. 0 if there is none. */
   readonly pendingWriteMs: number;
   /**
-   * Whether the log write in flight is older than `STALL_REPORT_MS` and than `diskStallMs`. A leader sees the same of
-   * other members in `progressOf`.
+   * Whether the log write in flight is older than both `STALL_REPORT_MS` and `diskStallMs`. On a leader, `progressOf`
+   * reports stalled disks of the other members.
    */
   readonly isDiskStalled: boolean;
   /** Whether the condition is `disk-full`, or the free space is below `minFreeBytes` in another condition, such as `joining`. */
@@ -100,7 +108,7 @@ export interface RaftDriver {
   readonly freeBytes: number | undefined;
   readonly writeCounters: Readonly<WriteCounters>;
   readonly snapshotCounters: Readonly<SnapshotCounters>;
-  /** Bytes of the log's records on the disk, without what the database needs for itself. */
+  /** Size of the log's records on disk in bytes, excluding the database's own overhead. */
   logBytes(): number;
   /** Makes a snapshot of this node's state now, whether or not one is due. */
   makeSnapshot(): void;

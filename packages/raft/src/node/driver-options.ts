@@ -16,7 +16,9 @@ export interface DriverOptions {
    * admits it.
    */
   readonly initialCluster: readonly NodeId[];
-  /** Names of nodes that an empty node asks besides `initialCluster`. Default none. */
+  /**
+   * Names of further nodes, besides `initialCluster`, that a node without data probes to join a cluster. Default none.
+   */
   readonly seeds?: readonly NodeId[];
   /**
    * Forces the bootstrap with only a majority of `initialCluster`. By default, all initial members must answer and have
@@ -30,33 +32,43 @@ export interface DriverOptions {
   /** Overrides of Raft's defaults (see `RaftOptions`). */
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'random' | 'termStartPayload' | 'isReplaced'>>;
   /**
-   * Returns the index at which the log of a new cluster begins, or a description of what prevents the bootstrap. It has to be above every index of every
-   * earlier cluster. Default: logs begin at entry 1.
+   * Returns the index at which the log of a new cluster begins, or a description of what prevents the bootstrap. The
+   * index must be above every index of every earlier cluster. Default: logs begin at entry 1.
    */
   readonly firstIndex?: (() => { readonly index: number } | { readonly problem: string }) | undefined;
-  /** Returns a random id for a new cluster. Unless `firstIndex` is given, the id in the first leader's first entry is final. */
+  /**
+   * Returns a random id for a new cluster. Without `firstIndex`, every candidate for first leader generates an id, and
+   * the cluster keeps the id in the first committed entry of a leader.
+   */
   readonly newClusterId: () => string;
-  /** Step down and report `disk-full` below this much free space, in bytes. Default 128 MiB. 0 switches it off. */
+  /** Below this much free disk space, in bytes, the node reports `disk-full`. Default 128 MiB. 0 disables the check. */
   readonly minFreeBytes?: number;
   /** How often free space is measured, in milliseconds. Default 1,000. */
   readonly freeSpaceIntervalMs?: number;
   /** A snapshot is made after at least this many bytes of log since the last one. Default 64 MiB. */
   readonly snapshotMinBytes?: number;
-  /** The log since the last snapshot must also be at least this many times as large as that snapshot. Default 1. */
+  /**
+   * A snapshot is made only if the log since the last snapshot is at least this many times as large as that snapshot.
+   * Default 1.
+   */
   readonly snapshotRatio?: number;
   /**
-   * A snapshot is read in slices of a few milliseconds or this many bytes, but of at least one chunk. Default 256 KiB.
+   * While a snapshot is made, the node yields to the event loop after this many bytes or a few milliseconds, but only
+   * between chunks. Default 256 KiB.
    */
   readonly snapshotSliceBytes?: number;
   /** Bytes of log kept before a snapshot for slow followers. Default 16 MiB. */
   readonly keepLogBytes?: number;
-  /** The longest time spent applying entries in one turn, in milliseconds. Default 5. */
+  /** The longest time spent applying entries in one event loop iteration, in milliseconds. Default 5. */
   readonly applyTurnMs?: number;
-  /** Apply at most this many bytes between two readings of the clock. Default 64 KiB. */
+  /** The most bytes of entries to apply before checking whether `applyTurnMs` has passed. Default 64 KiB. */
   readonly applySliceBytes?: number;
-  /** While a write takes longer, the node neither leads nor campaigns. Milliseconds; default `electionTimeoutMs`. */
+  /**
+   * While a log write has been pending for longer than this many milliseconds, the node neither leads nor campaigns.
+   * Default `electionTimeoutMs`.
+   */
   readonly diskStallMs?: number;
-  /** How long `stop` waits for a disk that does not answer. Milliseconds; default 5,000. */
+  /** How long `stop` waits for a disk that hangs, in milliseconds. Default 5,000. */
   readonly stopTimeoutMs?: number;
 }
 
@@ -64,7 +76,7 @@ export interface DriverOptions {
 export interface DriverObserver {
   /** A synced write to the log has started. Only one is in flight at a time. */
   writeBegan(): void;
-  /** The write is durable. Not called for a write that fails or is abandoned. */
+  /** The log write in flight is now durable. Not called for a write that fails or is abandoned. */
   writeEnded(): void;
   /** The driver's periodic timer has fired, `delayMs` later than it was due. */
   timerFired(delayMs: number, nowMs: number): void;
@@ -85,29 +97,32 @@ export interface DriverDependencies extends CommonDependencies {
 }
 
 export interface ManualDriverDependencies extends CommonDependencies {
-  /** Asks for a call of `turn` at the end of this turn of the event loop. */
+  /** Asks the driver's owner to call `turn` at the end of the current event loop iteration. */
   wake(): void;
 }
 
 /** What `openDriver` resolves to. Attach `handler` to the transport before it listens. */
 export interface OpenDriver extends RaftDriver {
   readonly handler: TransportHandler;
-  /** The identity that this node sends in the handshake. Undefined if its storage was too damaged to know (`damaged`). */
+  /** The identity that this node sends in the peer handshake. Undefined if the storage is too damaged to read it. */
   identity(): PeerIdentity | undefined;
   /**
-   * Id of the cluster. Undefined until the first leader's first entry is applied. Also undefined while this node is
-   * pending or quarantined, because no client may settle on a cluster that will not serve. `identity` always has it.
+   * Id of the cluster. Undefined until the first leader's first entry is applied. Also undefined while the node waits
+   * for `activate` or is quarantined, so that no client binds to a cluster that may never serve. `identity` reports the
+   * id in those states too.
    */
   clusterId(): string | undefined;
-  /** How this cluster continues a lost one. Undefined if it does not, and whenever `clusterId` is. */
+  /**
+   * Identifies the lost cluster that this cluster replaces. Undefined if there is none, or if `clusterId` is undefined.
+   */
   succession(): Succession | undefined;
-  /** The newest data format that any log entry introduces, committed or not. 1 if none does. */
+  /** The newest data format that any log entry introduces, committed or not. 1 if no entry introduces a format. */
   formatInUse(): number;
   /** Term of the log's last entry, committed or not. Undefined while no Raft node runs. */
   lastTerm(): number | undefined;
-  /** Whether there are accepted proposals that `lastIndex` will include only after the next turn. */
+  /** Whether there are accepted proposals that are not appended to the log yet, and so not counted in `lastIndex`. */
   hasNewProposals(): boolean;
-  /** Index of the newest snapshot on the disk, after which a start replays the log. 0 if there is none. */
+  /** Index of the newest snapshot on disk. A restart replays the log from there. 0 if there is no snapshot. */
   snapshotIndex(): number;
   /**
    * Whether this node cannot join because another data directory is registered under its name. An operator must replace
@@ -115,40 +130,41 @@ export interface OpenDriver extends RaftDriver {
    */
   isDisowned(): boolean;
   /**
-   * Whether this node is empty and waits for other members of `initialCluster` in order to bootstrap, and they have had
-   * time to answer.
+   * Whether this node has no data and is still waiting for other members of `initialCluster` to bootstrap, although
+   * they have had time to answer.
    */
   isFounding(): boolean;
   /** Whether peers must not treat this node as the member yet, because its directory may be a copy. */
   isApart(): boolean;
   /** Why the node is in its `condition()`, for the operator. */
   conditionReason(): string | undefined;
-  /** Ends the node, because its state differs from the others'. It does not serve until an operator has intervened. */
+  /** Stops the node because its state has diverged from the other members'. An operator must repair it. */
   endDiffering(reason: string): void;
   /**
-   * The facts that this node reports if two clusters conflict. Undefined while it is empty, and after it has stopped.
+   * The facts by which two conflicting clusters decide which of them keeps serving. Undefined while the node has no
+   * data, and after it has stopped.
    */
   standing(): Standing | undefined;
   /**
-   * Lets a pending node serve. The only voter of a recovered cluster (`LogBeginning.source`) is pending until its first campaign, so that the owner can first
-   * probe for another cluster. Does nothing on any other node.
+   * Lets the only voter of a recovered cluster (`LogBeginning.source`) campaign and serve. That node waits for this
+   * call so that the application can first check that no other cluster is running. Does nothing on any other node.
    */
   activate(): void;
   /**
-   * Ends the node before it returns: it no longer votes, commits or confirms reads. A marker in the data directory keeps
-   * it so at every later start, and the data stays. Resolves, once the storage is closed, to whether the marker is
-   * durable. Never rejects. A node that has ended already stays as it is.
+   * Stops the node synchronously: it no longer votes, commits or confirms reads. The data is kept, and a marker file
+   * keeps the node quarantined after restarts. Resolves, once the storage is closed, to whether the marker is durable.
+   * Never rejects. Does nothing to a node that has already stopped.
    */
   quarantine(quarantine: Quarantine): Promise<boolean>;
   /** Why the condition is `quarantined`. Undefined if it is not. */
   quarantined(): Quarantine | undefined;
 }
 
-/** A driver whose owner runs its turns. */
+/** A driver that schedules no work by itself: its owner runs the main loop by calling `turn`. */
 export interface ManualDriver extends OpenDriver {
   /**
-   * Takes one turn: steps what has arrived and was proposed since the last one, sends, writes and applies. To be called
-   * at the end of each turn of the event loop in which `wake` was called. Returns what happened.
+   * Runs one iteration of the main loop: processes new messages and proposals, then sends, writes and applies. Call it
+   * at the end of each event loop iteration in which `wake` was called. Returns the resulting state changes.
    */
   turn(): TurnReport;
 }

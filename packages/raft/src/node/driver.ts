@@ -186,7 +186,7 @@ class Driver implements ManualDriver {
     try {
       this.#loop.turn();
     } catch (error) {
-      // Do not send the messages that the node may still have.
+      // The node's state may be inconsistent after an exception, so stop it without sending its queued messages.
       this.#lifecycle.failFatally(error);
     }
     return this.#reporter.take();
@@ -249,7 +249,7 @@ class Driver implements ManualDriver {
     this.#loop.wake();
   }
 
-  // ------------------------------------------------------------------------------------------------ questions
+  // ------------------------------------------------------------------------------------------------ queries
 
   addressOf(node: NodeId): MemberAddress | undefined {
     return this.#members.registry.addressOf(node);
@@ -358,7 +358,7 @@ class Driver implements ManualDriver {
     return this.#stallMonitor.lastStall;
   }
 
-  // ------------------------------------------------------------------------------------------------ what happens
+  // ------------------------------------------------------------------------------------------------ events
 
   /** Handles entries that the state machine has applied. Returns true if the node must stop. */
   #onApplied(run: EntryRun): boolean {

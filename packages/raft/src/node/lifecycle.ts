@@ -25,7 +25,10 @@ import type { StallMonitor } from './stall-monitor.ts';
 import type { TurnLoop } from './turn-loop.ts';
 import type { TurnReporter } from './turn-report.ts';
 
-/** Delay before a node starts again if its log lacks entries that it acknowledged. Doubles each time. Milliseconds. */
+/**
+ * Initial delay, in milliseconds, before a node restarts because its log lacks entries that it has acknowledged.
+ * Doubles with each restart.
+ */
 const BEGIN_AGAIN_MS = 100;
 const BEGIN_AGAIN_MAX_MS = 60_000;
 const REPLAY_POLL_MS = 5;
@@ -82,7 +85,7 @@ export class Lifecycle {
     await this.#stopping;
   }
 
-  /** A write failed. It may or may not be on the disk, so the node must not continue. */
+  /** Stops the node after a storage error. A failed write may or may not be on disk, so continuing would be unsafe. */
   storageFailed(failure: Error): void {
     const { dependencies, epoch, reporter, condition, snapshots, intake, installation, space, loop } = this.#parts;
     if (condition.isFinal) return;
@@ -94,13 +97,13 @@ export class Lifecycle {
     const remedy = error instanceof StorageError ? ` ${error.remedy}` : '';
     const outcome = code === 'STORAGE_FULL' ? 'disk-full' : code === 'STORAGE_DAMAGED' ? 'damaged' : 'stopped';
     this.#closing = (async (): Promise<void> => {
-      // Stop these at once. Their writes would fail too, and end the node for good. None of them may reach the storage
-      // after it is opened again.
+      // Stop all snapshot work now. Its writes would fail too, which would stop the node permanently, and they must not
+      // reach the storage after it is reopened.
       await Promise.allSettled([this.#closing, intake.stop(), snapshots.stop(), installing]);
       await dependencies.storage.close().catch(() => undefined);
     })();
-    // What to do about damage depends on the cluster, so the caller adds that. The same holds for damage that is found
-    // at the start.
+    // Omit the remedy for damaged data: it depends on the cluster, so the application adds it, as it does for damage
+    // found at startup.
     condition.set(outcome, outcome === 'damaged' ? error.message : `${error.message}.${remedy}`);
     reporter.add({ status: loop.reported });
     if (outcome === 'disk-full') {
@@ -120,14 +123,14 @@ export class Lifecycle {
     if (!(error instanceof InvariantViolation)) this.#surface(error);
   }
 
-  /** Throws the error as an uncaught exception, after the turn has reported that the node stops. */
+  /** Throws the error as an uncaught exception, but only after the main loop has reported that the node is stopping. */
   #surface(error: Error): void {
     this.#parts.dependencies.clock.endOfTurn(() => {
       throw error;
     });
   }
 
-  /** Puts the node in doubt, because a peer reports that its directory is not the member's, or is an older copy. */
+  /** Stops the node from voting (puts it "in doubt"), because a peer reports that its data directory may be a copy. */
   putInDoubt(why: string): void {
     const { condition, copyDetector } = this.#parts;
     copyDetector.begin(why, false);
@@ -135,7 +138,7 @@ export class Lifecycle {
     this.#writeDoubt(true);
   }
 
-  /** Checks whether the doubt can end. */
+  /** Lets a node whose data directory may be a copy serve again, once `CopyDetector` has cleared it. */
   checkDoubt(): void {
     const { condition, copyDetector, loop } = this.#parts;
     const { node } = loop;
@@ -154,7 +157,7 @@ export class Lifecycle {
     loop.wake();
   }
 
-  /** Ends the pending state of a recovered node, which then leads at once. */
+  /** Lets the only voter of a recovered cluster serve. It campaigns, and so becomes leader, at once. */
   activate(): void {
     const { members, loop } = this.#parts;
     if (!members.isPending || loop.node === undefined) return;
@@ -169,12 +172,14 @@ export class Lifecycle {
     else condition.set('serving', undefined);
   }
 
-  /** Undefined unless the node is quarantined. */
+  /** Why the node is quarantined. Undefined if it is not. */
   get quarantined(): Quarantine | undefined {
     return this.#quarantine;
   }
 
-  /** Stops the node before it returns. Resolves, when the storage is closed, to whether the marker is durable. */
+  /**
+   * Stops the node synchronously. Resolves, once the storage is closed, to whether the quarantine marker is on disk.
+   */
   async quarantine(quarantine: Quarantine): Promise<boolean> {
     const { dependencies, condition } = this.#parts;
     const { storage } = dependencies;
@@ -191,8 +196,8 @@ export class Lifecycle {
   }
 
   /**
-   * Restarts the node in doubt, because the leader reports that it acknowledged more entries than its log has. The
-   * leader then brings it up to date.
+   * Restarts the node after the leader has reported that the node's log lacks entries that it acknowledged earlier. The
+   * node does not vote until the leader has brought it up to date.
    */
   beginAgain(reason: string): void {
     const { dependencies, epoch } = this.#parts;
@@ -213,20 +218,21 @@ export class Lifecycle {
     });
   }
 
-  /** Stops the node, because its committed entries differ from the leader's. It cannot repair that by itself. */
+  /** Stops the node, because its committed entries differ from the leader's. The node cannot repair that by itself. */
   endDiffering(reason: string): void {
     this.#endInDoubt('damaged', reason);
   }
 
   /**
-   * Ends the node. Its next start is in doubt. The directory is not marked as damaged, because the only evidence is another node's report.
+   * Stops the node, and makes its next start treat the data directory as a possible copy. The directory is not marked
+   * as damaged, because the only evidence is another node's report.
    */
   #endInDoubt(outcome: 'damaged' | 'joining', reason: string): void {
     const { storage } = this.#parts.dependencies;
     this.#end(outcome, reason, () => storage.setDoubt?.(true) ?? storage.markDamaged(reason));
   }
 
-  /** Ends the node, calls `mark` to record that in the data directory, and closes the storage. */
+  /** Stops the node, calls `mark` to record the cause in the data directory, and closes the storage. */
   #end(outcome: NodeCondition, reason: string, mark: () => Promise<void>): void {
     const { dependencies, reporter, condition, snapshots, intake, installation, loop } = this.#parts;
     const { storage } = dependencies;
@@ -245,7 +251,7 @@ export class Lifecycle {
     })();
   }
 
-  /** Stops the node, and returns true, if the log gives its data directory to another member. */
+  /** Stops the node, and returns true, if the log registers its data directory under another member's name. */
   stopIfMisplaced(registry: Registry): boolean {
     const error = this.#parts.members.misplacedBy(registry);
     if (error === undefined) return false;
@@ -253,7 +259,7 @@ export class Lifecycle {
     return true;
   }
 
-  /** Decides what an empty node does, from the answers of the others. */
+  /** Decides from the peers' probe answers whether a node without data waits, joins a cluster or bootstraps one. */
   decideToJoin(): void {
     const { options, dependencies, epoch, condition, members, joining } = this.#parts;
     const recovered = members.own;
@@ -266,8 +272,8 @@ export class Lifecycle {
     joining.end();
     if (decision.type === 'admitted') {
       // Start without the initial configuration, even if this node is in it. The cluster may have replaced it long ago,
-      // and nodes that start again at the same time could elect each other by it. The current configuration comes with
-      // the log.
+      // and empty nodes that restart together could use it to elect a second leader. The leader replicates the current
+      // configuration with the log.
       this.#startNode(recovered);
       return;
     }
@@ -288,7 +294,7 @@ export class Lifecycle {
     this.#recovering = Promise.allSettled([this.#recovering, done]).then(() => undefined);
   }
 
-  /** Reads the storage and builds the node: at the start, and again after the disk was full. */
+  /** Reads the storage and builds the Raft node. Runs at startup, and at each restart within the process. */
   async #recover(): Promise<void> {
     const { dependencies, epoch, condition, members, joining, applyLoop, snapshots, intake } = this.#parts;
     const begun = epoch.advance();
@@ -309,7 +315,8 @@ export class Lifecycle {
     const snapshotBytes = await snapshots.restore();
     if (begun !== epoch.current) return;
     if (this.stopIfMisplaced(members.registry)) return;
-    // Check entries that may not be committed too: a leader registers only directories that it has seen itself.
+    // Check uncommitted entries too. They are valid evidence, because a leader registers a data directory only under
+    // the name that it connected with.
     const written = new Registry();
     for (const run of recovered.runs) written.apply(run);
     if (this.stopIfMisplaced(written)) return;
@@ -381,10 +388,10 @@ export class Lifecycle {
   #founded(recovered: Recovered, voters: readonly NodeId[]): void {
     const { options, raftOptions, probes, stallMonitor } = this.#parts;
     this.#startNode(recovered);
-    // A single node gets here before the stall monitor was started.
+    // A single-node cluster bootstraps during recovery, before `start` has started the stall monitor.
     stallMonitor.start();
     if (recovered.snapshot !== undefined) probes.announceBeginning();
-    // One node campaigns at once: with random timeouts a new cluster would wait for up to two of them.
+    // The first voter campaigns at once. Otherwise a new cluster would have no leader for up to two election timeouts.
     if (voters[0] === options.id) this.#campaignFirst(voters.length === 1 ? 0 : raftOptions.heartbeatMs);
   }
 
@@ -403,8 +410,8 @@ export class Lifecycle {
   }
 
   /**
-   * Campaigns until the new cluster has had a candidate. The first attempts may come before the other nodes have
-   * bootstrapped.
+   * Repeats the first campaign of a new cluster until an election has begun. Early attempts fail if the other nodes
+   * have not bootstrapped yet.
    */
   #campaignFirst(delayMs: number): void {
     const { raftOptions, dependencies, epoch, loop } = this.#parts;
@@ -417,7 +424,7 @@ export class Lifecycle {
     });
   }
 
-  /** Recovers as after a crash, once a device that was full has room again. */
+  /** Runs crash recovery once a disk that was full has free space again. */
   async #recoverWithRoom(): Promise<void> {
     const { dependencies, condition } = this.#parts;
     const { stateMachine } = dependencies;
@@ -458,7 +465,7 @@ export class Lifecycle {
       await this.#closing;
       await dependencies.storage.close();
     })();
-    // A write that hangs must not keep the process alive. It leaves the disk as a crash would.
+    // Wait at most `stopTimeoutMs`, so that a hung write cannot block shutdown. Abandoning it is as safe as a crash.
     let cancel = (): void => {};
     const late = new Promise<void>((resolve) => {
       cancel = dependencies.clock.after(options.stopTimeoutMs, resolve);
@@ -486,9 +493,7 @@ export class Lifecycle {
   }
 }
 
-/**
- * Returns the first error. A storage that has failed refuses all later calls, and gives the first error as their cause.
- */
+/** Returns the original storage error. A failed storage rejects all later calls, with the original as their `cause`. */
 function firstFailure(error: Error): Error {
   const isRefusal = error instanceof StorageError && error.code === 'STORAGE_CLOSED';
   return isRefusal && error.cause instanceof StorageError ? error.cause : error;

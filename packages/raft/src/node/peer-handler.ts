@@ -26,9 +26,11 @@ export interface PeerHandlerOptions {
 /** Handles what the transport receives from other nodes. The methods are bound, so they can be passed as callbacks. */
 export class PeerHandler implements TransportHandler {
   readonly #parts: PeerHandlerOptions;
-  /** The peer whose refusal of a link is given as the condition's reason. */
+  /**
+   * The peer that refused this node's connection, while that refusal is shown as the reason of the node's condition.
+   */
   #refusedBy: NodeId | undefined;
-  /** The last start of each peer that connected while in doubt about its directory. */
+  /** For each peer that reported that its data directory may be a copy: the id of the process start that did so. */
   readonly #startsInDoubt = new Map<NodeId, string | undefined>();
 
   constructor(parts: PeerHandlerOptions) {
@@ -38,10 +40,10 @@ export class PeerHandler implements TransportHandler {
   readonly onMessage = (message: Message): void => {
     const { condition, members, copyDetector, loop } = this.#parts;
     if (!copyDetector.accepts(message) || members.isForeign(message.from)) return;
-    // The driver creates this message locally once it has a whole snapshot. One from a peer would have no content to
-    // install.
+    // Ignore a `snapshot-request` from a peer: it would have no content to install. The driver creates this message
+    // locally once it has received a whole snapshot.
     if (message.type === 'snapshot-request') return;
-    // If a leader sends to this node, it is a member after all.
+    // A current leader sends only to members, so the report that this node was removed was stale.
     if (condition.current === 'removed' && isFromLeader(message) && message.term >= loop.status().term)
       condition.set('serving', undefined);
     loop.input({ type: 'receive', message });
@@ -106,7 +108,7 @@ export class PeerHandler implements TransportHandler {
     if (configuration.voters.length > 0 && !configuration.voters.includes(peer)) return;
     loop.wake();
     if (joining.isUnderWay) {
-      // While joining, the node has a reason to wait already, and the next check would overwrite this one.
+      // Pass the refusal to `Joining`, which sets the condition's reason and would overwrite one that is set here.
       joining.refused(peer, reason, nowMs);
       return;
     }
@@ -117,8 +119,8 @@ export class PeerHandler implements TransportHandler {
       : isOlder
         ? `${peer} has been in contact with a newer copy of this data directory: ${reason}`
         : `${peer} refuses this node: ${reason}`;
-    // If this node leads, or is in contact with a leader, a majority accepts it as the member. Then the refusing peer
-    // must have seen a copy.
+    // If this node leads, or is in contact with a leader, a majority accepts its data directory as the genuine one. The
+    // refusing peer must then have been in contact with a copy.
     const isCertain = role === 'leader' || (isElsewhere ? leader !== undefined : copyDetector.isProven);
     if ((isElsewhere || isOlder) && !copyDetector.isOpen && !isCertain) lifecycle.putInDoubt(objection);
     if (copyDetector.isOpen) {
@@ -139,7 +141,8 @@ export class PeerHandler implements TransportHandler {
 
   #remember(peer: NodeId, identity: PeerIdentity): void {
     const { members, loop } = this.#parts;
-    // Do this once per start of the peer. Its later acknowledgements are reliable.
+    // A peer that may have lost data invalidates its earlier acknowledgements. Discard them only once per start of the
+    // peer, because those that it sends afterwards are reliable.
     if (identity.isInDoubt === true && this.#startsInDoubt.get(peer) !== identity.start) {
       this.#startsInDoubt.set(peer, identity.start);
       loop.input({ type: 'peer-doubted', peer });

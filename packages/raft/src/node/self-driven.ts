@@ -3,7 +3,7 @@ import type { DriverDependencies, DriverOptions, OpenDriver } from './driver-opt
 import type { TurnReport } from './turn-report.ts';
 import { TurnSchedule } from './turn-schedule.ts';
 
-/** Like `openManualDriver`, but the driver schedules its own turns, and reports through `events`. */
+/** Like `openManualDriver`, but the driver runs its own main loop, and reports changes through `events`. */
 export async function openDriver(options: DriverOptions, dependencies: DriverDependencies): Promise<OpenDriver> {
   const { events, ...others } = dependencies;
   const schedule = new TurnSchedule(others.clock);

@@ -3,7 +3,7 @@ import type { Epoch } from './epoch.ts';
 
 /** Interval of the checks for a stalled event loop or disk, in milliseconds. */
 const TICK_INTERVAL_MS = 50;
-/** A gap of at least this length between two ticks is a stall. */
+/** A gap of at least this many milliseconds between two periodic checks counts as a stall of the event loop. */
 const STALL_MIN_MS = 100;
 
 /** Runs the periodic checks that no message or deadline triggers, and detects stalls of the event loop. */
@@ -15,7 +15,7 @@ export class StallMonitor {
   #lastPollMs: number;
   #lastStall: { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
 
-  /** `onTick` also receives how much later than due the tick has come. */
+  /** `onTick` receives the current time, and the milliseconds by which the tick is late. */
   constructor(clock: Clock, epoch: Epoch, onTick: (nowMs: number, delayMs: number) => void) {
     this.#clock = clock;
     this.#epoch = epoch;
@@ -28,7 +28,7 @@ export class StallMonitor {
     return this.#lastStall;
   }
 
-  /** Ticks now and periodically, until `stop` or the end of the epoch. */
+  /** Calls `onTick` now and then periodically, until the monitor or the node is stopped. */
   start(): void {
     this.#cancel?.();
     const begun = this.#epoch.current;
@@ -49,7 +49,7 @@ export class StallMonitor {
     this.#cancel = undefined;
   }
 
-  /** Records that this node has now read everything that had arrived. */
+  /** Records that the event loop is running now. A long gap since the previous call is recorded as a stall. */
   notePoll(nowMs: number): void {
     const lengthMs = nowMs - this.#lastPollMs;
     this.#lastPollMs = nowMs;

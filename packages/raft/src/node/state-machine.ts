@@ -1,19 +1,19 @@
 import type { EntryRun } from '../core/entry-run.ts';
 
 /**
- * The state machine that the log is applied to. All calls are synchronous, in log order, in the driver's turn. `apply`
- * receives every committed entry of any kind (see ENTRY_KIND), and must not throw on any input.
+ * The state machine that the log is applied to. All calls are synchronous and in log order. `apply` receives every
+ * committed entry of any kind (see ENTRY_KIND), and must not throw on any input.
  */
 export interface StateMachine {
   apply(run: EntryRun): void;
   /**
    * Describes why the last `apply` stopped at an entry that only a later version can read. The node then stops, and its
-   * data stays as it is. Undefined where everything was applied.
+   * data stays as it is. Undefined if everything was applied.
    */
   readonly unreadable?: string | undefined;
-  /** Starts a snapshot of the current state. `next` yields slices of bounded work while `apply` continues. */
+  /** Starts a snapshot of the current state. The caller reads it chunk by chunk, and may call `apply` in between. */
   beginSnapshot(): SnapshotReader;
-  /** Starts a replacement of the whole state by a snapshot's content, fed in order. */
+  /** Starts replacing the whole state with a snapshot. The caller writes the snapshot's chunks in order. */
   beginRestore(): SnapshotWriter;
   /**
    * Resets the state to that before the first entry. Called when a node whose disk was full recovers in the same
@@ -23,18 +23,19 @@ export interface StateMachine {
 }
 
 export interface SnapshotReader {
-  /** The next chunk (at most about 256 KiB, at most a few milliseconds of work; better less), or undefined at the end. */
+  /**
+   * Returns the next chunk, or undefined at the end. Keep a chunk below about 256 KiB and a few milliseconds of work.
+   */
   next(): Uint8Array | undefined;
-  /** Ends the snapshot early. `next` is not called any more, so discard any saved copies. */
+  /** Abandons the snapshot. `next` is not called again, so any state that was copied for it can be freed. */
   cancel(): void;
 }
 
 export interface SnapshotWriter {
   write(chunk: Uint8Array): void;
   /**
-   * Called after all chunks are written. Does a part of the remaining work, for at most a few milliseconds. Returns
-   * true if none is left. If this method is missing or was not called until then, `finish` does all of the work at
-   * once.
+   * Called repeatedly after the last chunk is written. Does a few milliseconds of the remaining restore work, and
+   * returns true if none is left. `finish` does whatever work is still left, all at once.
    */
   settle?(): boolean;
   /** Switches to the restored state at once. Throws on content that is not a whole, valid snapshot. */

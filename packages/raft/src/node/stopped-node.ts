@@ -11,7 +11,7 @@ import { Registry } from '../members/registry.ts';
 import { restoreSnapshot } from '../snapshots/snapshot-restore.ts';
 import type { StateMachine } from './state-machine.ts';
 
-/** What a snapshot and the entries after it record about their cluster. */
+/** The result of replaying a log: the member registry, and the index and term of the last entry. */
 export interface ReplayedLog {
   readonly registry: Registry;
   readonly index: LogIndex;
@@ -19,8 +19,8 @@ export interface ReplayedLog {
 }
 
 /**
- * Puts an unused state machine into the state that a snapshot and the entries after it describe, committed or not. Closes the
- * snapshot. Throws on content that is no valid snapshot, or that only a later version reads.
+ * Restores the snapshot into a new state machine, and applies the entries after it, committed or not. Closes the
+ * snapshot. Throws if the snapshot is invalid, or if the data needs a later version.
  */
 export async function replayLog(
   snapshot: SnapshotSource | undefined,
@@ -40,7 +40,7 @@ export async function replayLog(
   });
   let { index, term } = snapshot?.metadata ?? { index: ZERO_INDEX, term: ZERO_TERM };
   for (const run of runs) {
-    // Blocks are dropped whole: the first one may begin before the snapshot.
+    // Compaction deletes only whole blocks of entries, so the log may still have entries that the snapshot covers.
     if (run.lastIndex <= index) continue;
     const fresh = run.firstIndex > index ? run : run.slice((index + 1) as LogIndex, run.lastIndex);
     registry.apply(fresh);
@@ -65,7 +65,7 @@ export function replayStoppedNode(
   return replayDisk(new LevelDisk(directory), latestFormat, stateMachine);
 }
 
-/** As `replayStoppedNode`, for a node that kept its log on this disk. */
+/** Like `replayStoppedNode`, but reads from the given `Disk` instead of a directory path. */
 export async function replayDisk(
   disk: Disk,
   latestFormat: number,

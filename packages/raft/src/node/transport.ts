@@ -25,32 +25,35 @@ export type SnapshotTransfer =
       readonly refused: boolean;
     };
 
-/** Identifies a peer beyond its name: its data directory, and how often that has been started. */
+/** Identifies a peer beyond its name: which data directory it uses, and which start of that directory this is. */
 export interface PeerIdentity {
   /** Random identity of the data directory, made when it was first used. */
   readonly instanceId: string;
-  /** Number of this start of the data directory: 1, 2, 3, … */
+  /** How often a node has been started on this data directory, including this start. */
   readonly incarnation: number;
   /**
-   * Random name of this start. If a directory was rolled back by one start, the next start has the same number again,
-   * but another `start`. Undefined from nodes that do not send it.
+   * Random id of this process start. It tells two starts apart that have the same `incarnation`, which happens if the
+   * directory was restored from an older copy. Undefined from nodes that do not send it.
    */
   readonly start?: string | undefined;
   /**
-   * Random names of earlier starts, newest first. If a start that a peer has seen is not among them, the directory is
-   * an older copy.
+   * Random ids of the data directory's earlier starts, newest first. If a peer has seen a start that is not listed, the
+   * directory is an older copy.
    */
   readonly earlierStarts?: readonly string[] | undefined;
   /** Id of the cluster. Undefined until the node has learned it from the log. */
   readonly clusterId: string | undefined;
-  /** Whether the peer may have lost what it acknowledged. It gives no vote until a leader has brought it up to date. */
+  /**
+   * Whether the peer may have lost entries that it acknowledged. It does not vote until a leader has updated its log.
+   */
   readonly isInDoubt?: boolean | undefined;
 }
 
 /**
- * How empty nodes find out whether they may bootstrap the cluster together, or are admitted by its leader.
- * - `empty`: the directory holds nothing.
- * - `fresh`: it holds the bootstrap configuration and nothing else: no vote given, no entry acknowledged.
+ * How much a node's data directory contains. Nodes without data exchange this to decide whether they may bootstrap a
+ * cluster together, or must wait for a leader to admit them.
+ * - `empty`: nothing.
+ * - `fresh`: only the bootstrap configuration. The node has not voted or acknowledged an entry.
  * - `used`: anything else.
  */
 export type JoinPhase = 'empty' | 'fresh' | 'used';
@@ -63,20 +66,21 @@ export interface JoinProbe {
   /** Hash of the initial cluster with which the sender was started. Undefined if there was none. */
   readonly bootstrapHash: string | undefined;
   /**
-   * Answers only. `admitted`: the sender leads, and the asker's instance is registered in the committed log.
-   * `another-instance`: another data directory is registered under the asker's name. `undecided`: anything else.
+   * Meaningful only in a `join-answer`. `admitted`: the sender is the leader, and the committed log registers the
+   * requester's data directory. `another-instance`: another data directory is registered under the requester's name.
+   * `undecided`: anything else.
    */
   readonly verdict: 'admitted' | 'another-instance' | 'undecided';
-  /** Where the sender's log ends. Undefined from nodes of the first versions. */
+  /** Index of the sender's last log entry. Undefined from older versions. */
   readonly lastIndex?: number | undefined;
   /** Term of the sender's last entry. Undefined from an empty node, and from versions before 0.3.0. */
   readonly lastTerm?: number | undefined;
   /** An operator has forced the sender to bootstrap the cluster without waiting for every initial member. */
   readonly isToldToFound?: boolean | undefined;
   /**
-   * The first index of the sender's log, if the log has nothing but its bootstrap snapshot. `phase` is then `used`,
-   * because the first versions would bootstrap another cluster with a `fresh` node. 0 if the sender has no log yet and
-   * can adopt a first index. Undefined if it cannot.
+   * The first index of the sender's log, if the log has only its bootstrap snapshot. Such a sender reports the phase
+   * `used`, because older versions would bootstrap a second cluster with a `fresh` node. 0 if the sender has no log yet
+   * and can adopt a peer's first index. Undefined if it cannot.
    */
   readonly beginning?: number | undefined;
 }
@@ -88,19 +92,21 @@ export type PeerPayload =
   | { readonly kind: 'probe'; readonly probe: JoinProbe };
 
 /**
- * Carries messages between nodes. It may lose, duplicate, delay and reorder them. The messages of one turn to one peer
- * travel in one frame. Sending never blocks: if its queue is full, a transport drops the message and calls
- * `onUnreachable`.
+ * Carries messages between nodes. It may lose, duplicate, delay and reorder them. Messages to one peer are batched into
+ * one frame per iteration of the node's main loop. Sending never blocks: if its queue is full, a transport drops the
+ * message and calls `onUnreachable`.
  */
 export interface Transport {
   send(message: Message): void;
-  /** Sends a message without entries at once, outside a turn and without causing one. */
+  /**
+   * Sends a message that carries no entries immediately, without waiting for `flush` or waking the node's main loop.
+   */
   sendNow(message: Message): void;
   sendSnapshot(to: NodeId, transfer: SnapshotTransfer): void;
   sendProbe(to: NodeId, probe: JoinProbe): void;
   /**
-   * Called after the sends of a turn, before its entries are applied. Messages that are sent outside a turn are not
-   * followed by this call, so a transport must flush them by itself.
+   * Called once the node's main loop has sent an iteration's messages, before it applies entries. No such call follows
+   * messages that are sent outside the loop, so a transport must flush those by itself.
    */
   flush?(): void;
 }
@@ -110,8 +116,8 @@ export type PeerVerdict =
   | { readonly accept: true }
   /**
    * `superseded` means that this node has seen a later start of the same directory. `removed` means that the directory
-   * belonged to a member that was removed. `rolled-back` is not sent any more: nodes of the first versions send it, and a node of these versions that receives
-   * it permanently marks its directory as damaged.
+   * belonged to a member that was removed. Only older versions send `rolled-back`. Do not send it: they permanently
+   * mark their directory as damaged when they receive it.
    */
   | {
       readonly accept: false;
@@ -119,7 +125,7 @@ export type PeerVerdict =
       readonly reason: string;
     };
 
-/** Methods that a transport calls. The driver queues the calls and acts at the end of the turn. */
+/** Callbacks from a transport to the driver, which processes them at the end of the event loop iteration. */
 export interface TransportHandler {
   onMessage(message: Message): void;
   onSnapshot(from: NodeId, transfer: SnapshotTransfer): void;
@@ -130,11 +136,14 @@ export interface TransportHandler {
   /** Called once per handshake. The transport closes a refused link after sending the peer the code and the reason. */
   onPeerIdentity(peer: NodeId, identity: PeerIdentity): PeerVerdict;
   /**
-   * A peer has closed the link, with the refusal of its `onPeerIdentity`. `superseded` and `rolled-back` put this node
-   * in doubt. So does `already-running`, which a transport sends if the peer has a live link to another start of the
-   * same directory. `removed` changes the node's condition until a leader sends to it.
+   * A peer has refused this node's handshake and closed the link. The codes `superseded`, `rolled-back` and
+   * `already-running` (the peer is connected to another process with the same directory) make this node suspect that
+   * its directory is a copy. `removed` sets the node's condition until a leader contacts it.
    */
   onRefused(peer: NodeId, code: string, reason: string): void;
-  /** A peer dials this member at this node's address. Only transports with addresses can detect that. */
+  /**
+   * A peer has dialed this node's address to reach this member, which is evidence that this node is not a stray copy.
+   * Only transports with addresses can detect that.
+   */
   onSought?(): void;
 }

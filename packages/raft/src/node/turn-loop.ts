@@ -29,7 +29,7 @@ export interface TurnLoopOptions {
   readonly intake: SnapshotIntake;
   readonly installation: SnapshotInstallation;
   readonly stallMonitor: StallMonitor;
-  /** Called in a turn without a node. It may start one, which then runs in this turn. */
+  /** Called in each loop iteration while no Raft node is running. A node that it starts runs in the same iteration. */
   readonly onIdleTurn: () => void;
   readonly storageFailed: (error: Error) => void;
   readonly failFatally: (error: unknown) => void;
@@ -48,8 +48,8 @@ interface PendingWrite {
 }
 
 /**
- * Runs one `RaftNode`. It collects the inputs of one event loop turn, steps them all in `turn`, and performs the
- * resulting work. Callbacks from an earlier epoch (before a stop, failure or recovery) are dropped.
+ * The main loop of one `RaftNode`. It collects the inputs of one event loop iteration, passes them all to the node in
+ * `turn`, and performs the resulting work. Callbacks from before a stop, failure or recovery are dropped.
  */
 export class TurnLoop {
   readonly writeCounters: WriteCounters = { writes: 0, entries: 0, entryBytes: 0 };
@@ -104,7 +104,7 @@ export class TurnLoop {
     return this.#node;
   }
 
-  /** Status at the end of the last turn. If no node runs, that of an idle follower. */
+  /** The Raft status at the end of the last loop iteration. An idle follower's status if no node is running. */
   get reported(): RaftStatus {
     return this.#reported;
   }
@@ -122,17 +122,17 @@ export class TurnLoop {
     return this.#write?.state === 'stalled';
   }
 
-  /** Status now. `reported` is the status at the end of the last turn. */
+  /** Returns the current Raft status, which may be newer than `reported`. */
   status(): RaftStatus {
     return this.#node?.status() ?? this.#reported;
   }
 
-  /** Makes `node` the running node. The caller must wake it. */
+  /** Makes `node` the running node. The caller must call `wake` afterwards. */
   start(node: RaftNode): void {
     this.#node = node;
   }
 
-  /** Drops the node and its queued inputs. The caller has ended its epoch. */
+  /** Drops the Raft node and its queued work. The caller must first advance the epoch, to disable pending callbacks. */
   halt(): void {
     this.#node = undefined;
     this.#timer.clear();
@@ -151,7 +151,9 @@ export class TurnLoop {
     };
   }
 
-  /** Gives the node an input at the end of this turn. Does nothing if no node runs. */
+  /**
+   * Queues an input for the Raft node until the end of this event loop iteration. Does nothing if no node is running.
+   */
   input(input: Input): void {
     const node = this.#node;
     if (node === undefined) return;
@@ -161,7 +163,10 @@ export class TurnLoop {
     this.wake();
   }
 
-  /** Processes an acknowledgement at once, because most need no turn. Returns whether this one does. */
+  /**
+   * Processes an acknowledgement immediately, because most cause no further work. Returns true if the main loop must
+   * run.
+   */
   #acknowledge(node: RaftNode, input: Input): boolean {
     try {
       const nowMs = this.#dependencies.clock.nowMs();
@@ -171,15 +176,18 @@ export class TurnLoop {
       this.#failFatally(error);
       return false;
     }
-    // A snapshot that is due waits until everything applied is durable here.
+    // Run the loop if a snapshot is due, too: the snapshot may have been waiting for these entries to become durable.
     return node.hasDuties || this.#snapshots.isDue;
   }
 
-  /** Sends a follower's responses after a write, if a turn would do nothing else. Returns whether it did. */
+  /**
+   * Sends a follower's responses directly after a log write, if the main loop has no other work. Returns true if it
+   * sent them.
+   */
   #respondWithoutTurn(node: RaftNode, nowMs: number): boolean {
     if (!node.hasOnlyMessages || this.#snapshots.isDue) return false;
     for (const message of node.takeReady()?.messages ?? []) this.#dependencies.transport.sendNow(message);
-    // The end of an overdue write lets the node campaign, which can bring its deadline forward.
+    // A node does not campaign while a write is overdue. Now that the write is done, its next deadline may be earlier.
     this.#timer.arm(node.nextDeadlineMs(), nowMs);
     return true;
   }
@@ -188,7 +196,7 @@ export class TurnLoop {
     if (this.#condition.current !== 'stopped') this.#dependencies.wake();
   }
 
-  /** Resolves when this node no longer leads, or after `timeoutMs`. */
+  /** Starts a leadership transfer. Resolves when this node no longer leads, or after `timeoutMs`. */
   async handOver(timeoutMs: number): Promise<void> {
     this.input({ type: 'transfer-leadership', to: undefined });
     await new Promise<void>((resolve) => {
@@ -203,8 +211,9 @@ export class TurnLoop {
   }
 
   /**
-   * Acts on a write that has taken longer than `diskStallMs`. The node does not campaign, and a leader abdicates:
-   * heartbeats must not outlive the ability to commit. A write that stays overdue is reported as a stalled disk.
+   * Handles a log write that has taken longer than `diskStallMs`. The node stops campaigning, and a leader steps down,
+   * because its heartbeats would prevent an election while it cannot commit. A write that stays overdue is reported as
+   * a stalled disk.
    */
   checkWrite(diskStallMs: number, nowMs: number): void {
     const write = this.#write;
@@ -213,12 +222,13 @@ export class TurnLoop {
       write.state = 'overdue';
       this.input({ type: 'write-overdue', write: write.id });
     } else if (write.state === 'overdue' && nowMs - write.sinceMs >= STALL_REPORT_MS) {
-      // Never at the first check: after a pause of the process, the write may be done and its callback not yet run.
+      // Report a stalled disk only at the second check. After a process pause, the write may be done although its
+      // callback has not run yet.
       write.state = 'stalled';
       this.#reporter.add({ isDiskStalled: true });
     }
     const { role, configuration } = this.status();
-    // If there is no other voter, a new election would only cost time.
+    // A sole voter stays leader, because no other node could take over.
     if (role === 'leader' && configuration.voters.length + configuration.outgoing.length > 1)
       this.input({ type: 'abdicate' });
   }
@@ -241,7 +251,7 @@ export class TurnLoop {
     // A snapshot can begin only when everything applied is durable here. If the other nodes' disks are faster and the
     // load continues, that requires pausing the apply loop for a while.
     const isHeldUp = this.#installation.underWay !== undefined || this.#snapshots.isDue;
-    // Applying may end the node.
+    // Applying an entry may stop the node, so check afterwards that it is still running.
     const hasApplied = this.#node === node && !isHeldUp && this.#applyLoop.run(node);
     if (hasApplied && this.#node === node) this.#carryOut(node, nowMs);
     if (this.#node !== node) return;
@@ -255,9 +265,9 @@ export class TurnLoop {
   }
 
   /**
-   * Whether the node won an election in this turn. A new leader sends its first entry, and nothing more until that is
-   * acknowledged. So the turn ends early, and commands that waited for a leader are sent together with the first entry
-   * in the next turn.
+   * Returns true if the node has just won an election, which ends this loop iteration early. A new leader sends one
+   * append and then waits for the response. Delaying that append by one iteration lets it include the commands that
+   * were waiting for a leader.
    */
   #isNewlyElected(node: RaftNode): boolean {
     if (this.#reported.role !== 'candidate') return false;
@@ -353,8 +363,8 @@ export class TurnLoop {
       before.configuration === status.configuration &&
       before.transferringTo === status.transferringTo;
     if (isSame) return;
-    // This node was elected, so the peer that reported it as removed was stale. No leader's message will clear the
-    // condition now, so clear it here.
+    // This node won an election, so the report of its removal was stale. Clear the condition here, because it is
+    // otherwise cleared only by a message from another leader.
     if (status.role === 'leader' && this.#condition.current === 'removed') this.#condition.set('serving', undefined);
     if (status.role !== 'leader') this.#snapshots.abandonSending();
     this.#onStatus?.(status);
@@ -407,8 +417,8 @@ class TickTimer {
     }
     const cancel = this.#clock.after(Math.max(0, dueMs - nowMs), () => {
       this.#timer = undefined;
-      // Timers run before the event loop reads the sockets. After a stall, the node would time out although heartbeats
-      // are waiting. So defer the tick until after one poll phase.
+      // Timers run before the event loop reads the sockets. After a stall, the node would start an election although
+      // heartbeats are waiting to be read. So defer the Raft tick until after the poll phase.
       this.#isTickDue = true;
       this.#onDue();
     });

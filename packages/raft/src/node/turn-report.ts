@@ -2,18 +2,21 @@ import type { ReadRound } from '../core/ids.ts';
 import type { RaftStatus } from '../core/options.ts';
 import type { NodeCondition } from './driver-api.ts';
 
-/** What happened in a turn of a driver, and since the turn before. */
+/** The state changes of a driver since its previous call of `turn`. */
 export interface TurnReport {
-  /** The conditions that the node has passed through. The last one is in force. */
+  /** The node's condition changes, oldest first. The last element is the current condition. */
   readonly conditions: readonly { readonly condition: NodeCondition; readonly reason: string | undefined }[];
-  /** Whether `instanceOf` and `addressOf` may answer differently now. */
+  /** Whether the member registry changed, so that `instanceOf` and `addressOf` may return different results. */
   readonly areMembersChanged: boolean;
   /**
-   * Set if role, term, leader, readiness or the configuration in force changed. Unconfirmed rounds of an earlier term
-   * will never be confirmed.
+   * Set if the role, term, leader, readiness or active configuration changed. Read rounds of an earlier term that are
+   * still unconfirmed will never be confirmed.
    */
   readonly status: RaftStatus | undefined;
-  /** Reads and renewals up to this round are confirmed, and what they must see is applied. Only on a ready leader. */
+  /**
+   * A quorum has confirmed leadership for all reads and lease renewals up to this round, and their read index is
+   * applied. Only set on a leader that is ready to serve.
+   */
   readonly confirmed: ReadRound | undefined;
   /** Set if `isDiskStalled` of the driver has changed. */
   readonly isDiskStalled?: boolean;
@@ -21,7 +24,7 @@ export interface TurnReport {
 
 const NOTHING: TurnReport = { conditions: [], areMembersChanged: false, status: undefined, confirmed: undefined };
 
-/** Collects the next report. Asks for a turn if something happens between two turns. */
+/** Collects state changes for the next `TurnReport`. Wakes the main loop if a change happens outside it. */
 export class TurnReporter {
   readonly #wake: () => void;
   #report: TurnReport = NOTHING;
@@ -41,7 +44,7 @@ export class TurnReporter {
     this.#isInTurn = true;
   }
 
-  /** Ends the turn, and returns everything since the last report. */
+  /** Returns and clears the collected changes. Called at the end of each iteration of the main loop. */
   take(): TurnReport {
     const report = this.#report;
     this.#report = NOTHING;

@@ -1,10 +1,10 @@
 import type { Clock } from './clock.ts';
 
-/** Schedules a node's turns: one at the end of each event loop iteration in which a turn was requested. */
+/** Schedules turns (iterations of a node's main loop): at most one per event loop iteration, and only on request. */
 export class TurnSchedule {
   readonly #clock: Pick<Clock, 'endOfTurn'>;
   #take: (() => void) | undefined;
-  /** Whether a turn is scheduled, or has begun and not yet called `begun`. */
+  /** Whether a loop iteration is scheduled, or is running but has not called `begun` yet. */
   #isDue = false;
   #isRunning = false;
 
@@ -12,28 +12,28 @@ export class TurnSchedule {
     this.#clock = clock;
   }
 
-  /** From now on calls `take` for each turn. The first turn is due at once. */
+  /** Sets `take` as the body of the main loop, and schedules its first iteration. */
   start(take: () => void): void {
     this.#take = take;
     this.#schedule();
   }
 
-  /** No more turns, also if one is scheduled. */
+  /** Stops the main loop. An iteration that is already scheduled does not run. */
   stop(): void {
     this.#take = undefined;
   }
 
-  /** There is work for Raft. */
+  /** Schedules an iteration of the main loop, unless one is already due. */
   wake(): void {
     if (!this.#isDue) this.#schedule();
   }
 
-  /** There is something to send. A turn that is running sends it at its end, so it needs no other one. */
+  /** Schedules an iteration to flush outgoing messages. A running iteration flushes at its end, so it suffices. */
   wakeToSend(): void {
     if (!this.#isDue && !this.#isRunning) this.#schedule();
   }
 
-  /** Called by the running turn before it steps Raft. A wake-up after this call schedules another turn. */
+  /** Called by the running loop iteration before it steps Raft. A later `wake` schedules another iteration. */
   begun(): void {
     this.#isDue = false;
   }
