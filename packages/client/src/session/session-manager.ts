@@ -305,7 +305,10 @@ export class SessionManager {
     session.isEndedByService = this.#isLinked && session.closing === undefined && session.state(now) !== 'lost';
     if (session === this.#current && !this.#host.isClosing) this.#lose('session-ended', now, true);
     else session.end('session-ended', closedError());
-    if (session.closing === undefined) this.#forget(session);
+    this.#forget(session);
+    // A `close` that is waiting for a retry is in no queue of the session, so `end` has not settled it.
+    const retry = this.#retrying.findIndex(({ operation }) => operation === session.closing);
+    if (retry >= 0) this.#retrying.splice(retry, 1)[0]?.operation.abandoned(closedError());
   }
 
   /**
@@ -382,7 +385,9 @@ export class SessionManager {
     }
     this.#host.connector.noteFailure(refusal.message);
     this.#afterRetryDelay(now, (later) => {
-      if (this.#isLinked && !session.isOver && !session.isAttached && session.attachSentMs === undefined)
+      // A lost session must be attached too, because only then can it be closed.
+      const isNeeded = !session.isOver || this.#closing.includes(session);
+      if (this.#isLinked && isNeeded && !session.isAttached && session.attachSentMs === undefined)
         this.attach(session, later);
     });
   }
