@@ -3,7 +3,7 @@ export interface Timed {
   readonly dueMs: number;
 }
 
-/** `cleanUp` does nothing if fewer entries than this have ended early. */
+/** `cleanUp` does nothing until more than this many deadlines in the heap have been cancelled. */
 const ENDED_KEPT = 1000;
 /** Entries that one call of `cleanUp` checks. This takes up to about 10 ms. */
 const CHECKED_AT_ONCE = 20_000;
@@ -56,7 +56,7 @@ export class DeadlineHeap<Entry extends Timed> {
       this.#unchecked = this.#entries;
       this.#entries = [];
     }
-    // A heap without its last entries is still a heap.
+    // Removing entries from the end of the array keeps the heap property.
     for (const entry of this.#unchecked.splice(-CHECKED_AT_ONCE)) if (isKept(entry)) this.add(entry);
   }
 
@@ -66,7 +66,7 @@ export class DeadlineHeap<Entry extends Timed> {
     this.#endedCount = 0;
   }
 
-  /** The heap that has the first entry. */
+  /** Whichever of `#entries` and `#unchecked` has the entry that is due first. */
   get #earlier(): Entry[] {
     if (this.#unchecked.length === 0) return this.#entries;
     const checkedMs = this.#entries[0]?.dueMs ?? Number.POSITIVE_INFINITY;
@@ -74,7 +74,7 @@ export class DeadlineHeap<Entry extends Timed> {
   }
 }
 
-/** Moves the last entry to its place. */
+/** Moves the last entry up until the heap property holds. */
 function siftUp(entries: Timed[]): void {
   let position = entries.length - 1;
   const entry = entries[position] as Timed;
@@ -88,7 +88,7 @@ function siftUp(entries: Timed[]): void {
   entries[position] = entry;
 }
 
-/** Moves the first entry to its place. */
+/** Moves the root entry down until the heap property holds. */
 function siftDown(entries: Timed[]): void {
   let position = 0;
   const entry = entries[position] as Timed;

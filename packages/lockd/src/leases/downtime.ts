@@ -33,11 +33,20 @@ export interface DowntimeDependencies {
   readonly leases: LeaseManager;
 }
 
-/** How far ahead a record allows the node to serve. It must be less than `STEP_MS`, or each record would lose time. */
+/**
+ * Time for which one write of the serving record (see serving-record.ts) allows the node to serve. It must be less than
+ * `STEP_MS`, or each write would lose elapsed time.
+ */
 const AHEAD_MS = 1000;
-/** Most steps or minutes in one proposal. This covers the longest lease and the longest `keep`. */
+/**
+ * Maximum number of `count-step` or `count-minute` commands in one proposal. This covers the longest lease and the
+ * longest `keep`.
+ */
 const MAX_COUNTS = 600_000;
-/** After a gap, more entries than this since the last snapshot cause a new one, so that later starts need not replay them. */
+/**
+ * If the log has more entries than this since the last snapshot after the node has caught up on its downtime, the node
+ * takes a snapshot, so that later starts need not replay them.
+ */
 const MAX_REPLAYED = 10_000;
 /** Pause after Raft has refused the expiries, as it does on a full disk. */
 const RETRY_MS = 50;
@@ -45,22 +54,26 @@ const RETRY_MS = 50;
 const COUNT_STEP = encodeCommand([OP.countStep]);
 const COUNT_MINUTE = encodeCommand([OP.countMinute]);
 
-/** The progress of ending what expired before this node became ready. */
+/** Progress in expiring the sessions, leases and waits whose deadlines passed before this node became ready. */
 interface CatchUp {
   /** When the node became ready, on the monotonic clock. */
   readonly readyMs: number;
-  /** No round begins before this time. */
+  /** The next batch of expiries is not proposed before this time. */
   notBeforeMs: number;
-  /** Whether the last round may have started deadlines, which must count from their stamps instead of from now. */
+  /**
+   * Whether the last batch of expiries may have started new deadlines, such as lock delays. They must be recomputed
+   * from their position in the log's time, instead of counting from now.
+   */
   needsRearm: boolean;
 }
 
 /**
- * Lets time pass while no node runs. It is for a node that is the only member for good, so that all leaders share the
- * clocks of one machine.
+ * Makes deadlines advance while no node is running. Only for a permanent single-node cluster, in which all leaders
+ * share the clocks of one machine.
  *
- * A node acknowledges only what its serving record covers. The next node measures the time since that record, and ends
- * what has expired before it takes any request. It then adds the missing steps and minutes to the log.
+ * A node acknowledges requests only up to the time that it has written to its serving record (see serving-record.ts).
+ * The next node measures the time since then, and expires what is overdue before it accepts any request. It then
+ * appends the missing `count-step` and `count-minute` commands, which represent elapsed time in the log.
  */
 export class Downtime {
   readonly #dependencies: DowntimeDependencies;
@@ -68,15 +81,18 @@ export class Downtime {
   #previousTerm: number | undefined;
   /** The term that this node leads. */
   #term: number | undefined;
-  /** The valid record of an earlier term. */
+  /** The serving record that a leader of an earlier term wrote, if it is valid. */
   #earlier: ServingRecord | undefined;
   /** Set once the leader is ready. */
   #timeline: Timeline | undefined;
   #catchUp: CatchUp | undefined;
-  /** Whether the file may have a record that counts for this term. */
+  /** Whether the file on disk may contain a serving record that is valid for this term. */
   #isRecorded = false;
   #isFailureLogged = false;
-  /** Index of the last entry that this class has proposed. Raft's `lastIndex` includes it only after the turn. */
+  /**
+   * Index of the last entry that this class has proposed. Raft's `lastIndex` includes it only after the current main
+   * loop iteration.
+   */
   #proposedIndex = 0;
   /** Whether to check the need for a snapshot once `#proposedIndex` is applied. */
   #maySnapshot = false;
@@ -91,8 +107,8 @@ export class Downtime {
   }
 
   /**
-   * Makes the record cover everything that has arrived. Returns false if requests and ordinary expiries must wait. Throws
-   * if an outdated record can be neither replaced nor deleted: the node must then stop.
+   * Extends the serving record so that it covers all requests that have arrived. Returns false if requests and ordinary
+   * expiries must wait. Throws if an outdated record can be neither replaced nor deleted: the node must then stop.
    */
   beginTurn(): boolean {
     const { driver, table } = this.#dependencies;
@@ -119,7 +135,8 @@ export class Downtime {
       minutes.lowestStamp = minutes.proposed;
       if (isOutdated) this.#advance(timeline, now);
     } else {
-      // Proposed commands will get the old stamps. If the machine has slept since, that time must never be counted.
+      // Commands that are already proposed will be stamped with the old step and minute counts. If the machine was
+      // suspended since, that time must never be counted, or their deadlines would expire early.
       steps.lowestStamp = Math.max(steps.lowestStamp, table.steps ?? 0);
       minutes.lowestStamp = Math.max(minutes.lowestStamp, table.minutes);
       if (isOutdated) this.#advance(timeline, now);
@@ -128,7 +145,9 @@ export class Downtime {
     return true;
   }
 
-  /** Records the renewals and attaches that this turn acknowledges. Throws like `beginTurn`. */
+  /**
+   * Saves the renewals and attaches that are about to be acknowledged in the serving record. Throws like `beginTurn`.
+   */
   beforeAnswers(): void {
     const { driver, table, turns } = this.#dependencies;
     if (this.#timeline?.hasNewSigns === true) this.#save(this.#timeline);
@@ -156,7 +175,8 @@ export class Downtime {
     if (record?.home !== machine.home() || previous === undefined || !record.terms.includes(previous)) return;
     if (isOtherHost(record.at, this.#read())) return;
     this.#earlier = record;
-    // If this process is killed before it serves, the record must still count, with or without that entry.
+    // If this process is killed before it serves, the serving record must remain valid, whether or not the first entry
+    // of the new term was written.
     this.#write({ ...record, terms: [previous, term] });
   }
 
@@ -173,7 +193,7 @@ export class Downtime {
     return timeline;
   }
 
-  /** Proposes one round of the expiries that were due when the node became ready. Returns true once all are applied. */
+  /** Proposes one batch of the expiries that were due when the node became ready. Returns true once all are applied. */
   #endOverdue(timeline: Timeline, catchUp: CatchUp, status: RaftStatus): boolean {
     const { clock, turns, table, leases } = this.#dependencies;
     const { readyMs } = catchUp;
@@ -183,8 +203,9 @@ export class Downtime {
     const proposals = leases.due(readyMs);
     if (proposals.length === 0) return (leases.nextDeadlineMs() ?? Number.POSITIVE_INFINITY) > readyMs;
 
-    // Waits end first, so that no lock is granted to a waiter whose time is over. They take no steps along, which would put
-    // off what the earlier expiries start. A wait whose end may grant a lock needs its steps, so it keeps its place.
+    // Expire waits first, so that no lock is granted to a waiter that has timed out. No `count-step` commands precede
+    // them, because those would delay the deadlines that earlier expiries start. A wait whose expiry may grant a lock
+    // to another waiter needs those commands, so it stays in deadline order.
     const endsFirst = ({ deadline }: Proposal): boolean =>
       deadline?.kind === 'wait' && !table.mayBlockOthers(deadline.session, deadline.handle);
     const first = new Set(proposals.filter(endsFirst));
@@ -194,7 +215,7 @@ export class Downtime {
     const commands = [...first].map(({ command }) => encodeCommand(command));
     for (const { command, deadline } of proposals.filter((proposal) => !first.has(proposal))) {
       if (deadline !== undefined && mayStartDeadline(deadline, hasWaiters) && table.steps !== undefined) {
-        // A lock delay or a grant that follows counts from this expiry, so the log must have the steps up to then.
+        // A resulting lock delay or grant counts from this expiry, so first advance the log's time to the expiry.
         addCounts(commands, steps, COUNT_STEP, timeline.machineTimeOf(deadline.dueMs) - STEP_MS);
         catchUp.needsRearm = true;
       }
@@ -211,7 +232,7 @@ export class Downtime {
     return false;
   }
 
-  /** Proposes the steps and minutes that are due, if a deadline needs them. */
+  /** Proposes the `count-step` and `count-minute` commands that are due, if any deadline depends on them. */
   #count({ steps, minutes }: Timeline, nowMs: number): void {
     const { table } = this.#dependencies;
     const count = (time: LogTime, command: Uint8Array): void => {
@@ -285,7 +306,7 @@ export class Downtime {
   }
 }
 
-/** Adds the counts that are due at `timeMs` to `commands`, and takes them as proposed. */
+/** Appends one `command` to `commands` for each step or minute that is due at `timeMs`, and updates `time.proposed`. */
 function addCounts(commands: Uint8Array[], time: LogTime, command: Uint8Array, timeMs: number): void {
   const count = Math.min(time.missingAt(timeMs), MAX_COUNTS);
   for (let added = 0; added < count; added++) commands.push(command);

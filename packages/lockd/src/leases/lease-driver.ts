@@ -18,22 +18,22 @@ export interface LeaseDriverDependencies {
   readonly route: { flushAll(): void };
 }
 
-/** Pause after a refused proposal, or if this node is behind the log. */
+/** Delay before expiries are retried, if Raft refused them or this node has not applied all committed entries. */
 const RETRY_MS = 50;
 
-/** Node cannot time more than 2^31 - 1 ms: it turns longer times into 1 ms. Records of `once` may last up to a year. */
+/** Node.js turns timer delays above 2^31 - 1 ms into 1 ms, and a `once` completion record may last up to a year. */
 const LONGEST_TIMER_MS = 24 * 3600 * 1000;
 
 /**
  * Passes the time and the leadership status to the lease manager. Proposes the expiries that it returns, at once and
- * only to this node's own Raft. They must not be kept or forwarded.
+ * only to this node's own Raft. Expiries must never be queued or forwarded to another leader.
  */
 export class LeaseDriver {
   readonly #dependencies: LeaseDriverDependencies;
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
   readonly #delayedMs: Counter;
   #notBeforeMs = 0;
-  /** When the timer fired whose deadlines `proposeExpiries` has not checked yet. */
+  /** When the deadline timer fired. Undefined once `proposeExpiries` has handled that firing. */
   #firedAtMs: number | undefined;
   #readyTerm: number | undefined;
 
@@ -63,7 +63,7 @@ export class LeaseDriver {
     this.arm();
   }
 
-  /** Sets the timer for the next deadline. To be called at the end of each turn. */
+  /** Sets the timer for the next deadline. Call this at the end of each main loop iteration. */
   arm(): void {
     const { leases, clock, turns } = this.#dependencies;
     const nextMs = leases.nextDeadlineMs();
@@ -72,8 +72,8 @@ export class LeaseDriver {
     if (this.#timer !== undefined && this.#timer.dueMs <= earliestMs) return;
     const dueMs = Math.min(earliestMs, clock.nowMs() + LONGEST_TIMER_MS);
     this.#timer?.cancel();
-    // Timers run before the event loop has read the sockets. So the sockets are read once before anything ends. Then
-    // renewals that arrived in time count, however long this process stood still. A dead client gains nothing from it.
+    // Node.js runs timers before it reads sockets. The timer therefore only wakes the main loop, which runs after the
+    // reads. A renewal that arrived in time then counts, however long this process was paused.
     const cancel = clock.after(Math.max(0, dueMs - clock.nowMs()), () => {
       this.#timer = undefined;
       this.#firedAtMs = clock.nowMs();
@@ -89,8 +89,8 @@ export class LeaseDriver {
   }
 
   /**
-   * Called at the beginning of each turn. Proposes the expiries that were due when the timer fired. Renewals that
-   * arrived later may still wait in a socket, however long this turn has taken.
+   * Proposes the expiries that were due when the timer fired. Later deadlines are left alone, because their renewals
+   * may still be unread in a socket. Call this at the start of each main loop iteration.
    */
   proposeExpiries(): void {
     const firedAtMs = this.#firedAtMs;
@@ -99,7 +99,8 @@ export class LeaseDriver {
     const { leases, clock, driver, route } = this.#dependencies;
     const { appliedIndex, commitIndex } = driver.status();
     if (appliedIndex !== commitIndex) {
-      // The client may have opened its session again, and another node that is ahead may have confirmed that.
+      // An entry that is committed but not applied here may have reopened the session, and another node may have
+      // confirmed that to the client. So expire nothing until this node has caught up.
       this.#notBeforeMs = clock.nowMs() + RETRY_MS;
       this.arm();
       return;
@@ -107,8 +108,8 @@ export class LeaseDriver {
     const proposals = leases.due(firedAtMs);
     if (proposals.length > 0) {
       this.#delayedMs.add(clock.nowMs() - firedAtMs);
-      // Commands that arrived in time and were read only now go first, such as an extension or an attach. The table
-      // then refuses the expiry.
+      // Propose buffered client commands, such as an extend or an attach, before the expiries. They arrived in time, so
+      // the lock table then rejects the expiry.
       route.flushAll();
       const entries = proposals.map((proposal) => encodeCommand(proposal.command));
       if (proposeEncoded(driver, entries).type !== 'accepted') {

@@ -21,11 +21,11 @@ import { RenewalQueue } from './renewal-queue.ts';
 import { isExtendedKeyed } from './timeline.ts';
 
 export interface LeaseOptions {
-  /** Number of proposals that one call of `due` returns. The next call continues. Default 1,000. */
+  /** Maximum number of proposals that one call of `due` returns. The next call returns the rest. Default 1,000. */
   readonly maxProposals: number;
   /**
-   * Renewals that wait for a round. Further ones get no acknowledgement. Default 1,000,000, one for each possible
-   * session.
+   * Maximum number of renewals that wait for a heartbeat round. Further renewals are not acknowledged. Default
+   * 1,000,000, one for each possible session.
    */
   readonly maxWaitingRenewals: number;
 }
@@ -35,17 +35,18 @@ export const DEFAULT_LEASE_OPTIONS: LeaseOptions = { maxProposals: 1000, maxWait
 /** Kinds of deadlines that continue under a new leader, instead of restarting at their full length. */
 const AGING = ['lease', 'max-hold', 'reserve', 'steal'] as const;
 
-/** Number of deadlines that are started, and number that are checked, in one call. This takes a few milliseconds. */
+/** Maximum number of deadlines that one call starts, and that it checks. This many take a few milliseconds. */
 const DEADLINES_AT_ONCE = 5000;
 
 /**
- * The leader's deadlines, on its monotonic clock. Time is an argument, in whole milliseconds, and no method waits. If a client relies on a deadline, it is one
- * sixth later than its nominal length (see `withGrace`). This holds for sessions, leases of single locks and `maxHold`, but not for waits and reservations.
+ * The leader's deadlines, on its monotonic clock. Time is an argument, in whole milliseconds, and no method waits. If a
+ * client relies on a deadline, it is one sixth later than its nominal length (see `withGrace`). This holds for
+ * sessions, leases of single locks and `maxHold`, but not for waits and reservations.
  *
- * Deadlines are started, renewals acknowledged and ends proposed only between `becameReady` and `lostLeadership`.
+ * Deadlines are started, renewals acknowledged and expiries proposed only between `becameReady` and `lostLeadership`.
  * Before each call of `due`, the node must have read everything that arrived before `nowMs`, because renewals that
- * waited in its sockets still count. The node must propose what `due` returns in the same turn, to its own Raft, and
- * never forward or keep it.
+ * waited in its sockets still count. The node must propose what `due` returns in the same main loop iteration, to its
+ * own Raft, and never forward or keep it.
  */
 export class LeaseManager {
   readonly heldBackRenewals: Counter;
@@ -80,15 +81,15 @@ export class LeaseManager {
   readonly #allHeaps: readonly DeadlineHeap<Deadline>[] = Object.values(this.#heaps);
   readonly #renewals = new RenewalQueue();
   /**
-   * Renewals that can be acknowledged because the proposed end of their session was refused. The next `takeAcks`
-   * returns them.
+   * Renewals that are ready to be acknowledged, for example because the proposed expiry of their session was rejected.
+   * The next `takeAcks` returns them.
    */
   #freed: RenewalAck[] = [];
   /** `workRounds` of the table when `continue-work` was last proposed. */
   #workProposedAt = -1;
   /** When to propose the next `count-minute`. */
   #minuteEndsMs = 0;
-  /** When to propose the next time step, and `steps` of the table when the last one was proposed. */
+  /** When to propose the next `count-step`, and the table's `steps` when the last `count-step` was proposed. */
   #stepEndsMs = 0;
   #stepProposedAt = -1;
 
@@ -123,12 +124,12 @@ export class LeaseManager {
   }
 
   /**
-   * This node leads `term`, has applied its first entry, and accepts clients. Sessions and waits start again at their
-   * full length, because this node has no record of the renewals that the last leader received. The table has the
-   * remaining time of other deadlines.
+   * Call this when this node leads `term`, has applied the term's first entry, and accepts clients. Sessions and waits
+   * start again at their full length, because this node has no record of the renewals that the last leader received.
+   * The table has the remaining time of other deadlines.
    *
-   * With `starts`, every deadline continues from its start instead, and the caller counts the steps and minutes in the
-   * log.
+   * If `starts` is given, every deadline continues from its original start time instead, and the caller proposes the
+   * `count-step` and `count-minute` commands.
    */
   becameReady(term: number, nowMs: number, table: LeaseTable, starts?: DeadlineStarts): void {
     this.lostLeadership();
@@ -151,8 +152,8 @@ export class LeaseManager {
   }
 
   /**
-   * Starts some of the deadlines. Starting a million at once would take so long that the others elect another leader.
-   * Deadlines that start later end later.
+   * Starts the next batch of deadlines after an election. Starting a million at once would delay heartbeats until the
+   * followers elect another leader. A deadline that starts later also expires later, which is safe.
    */
   #armSome(nowMs: number): void {
     this.#visitedAtMs = nowMs;
@@ -187,20 +188,21 @@ export class LeaseManager {
   }
 
   /**
-   * While leadership is being handed over, this node proposes no end and acknowledges no renewal, because its successor
-   * may count already. Renewals stay. If the transfer fails, they need a new round.
+   * During a leadership transfer, this node proposes no expiry and acknowledges no renewal, because the next leader may
+   * already have started its own deadlines. Pending renewals are kept. If the transfer fails, they need a new heartbeat
+   * round.
    */
   setTransferring(isTransferring: boolean): void {
     this.#isTransferring = isTransferring;
     if (isTransferring) this.#renewals.forgetRounds();
   }
 
-  // Applying the log calls the next methods, like those of TableSink. They do nothing unless this node is ready,
-  // because `becameReady` reads the table.
+  // The following methods mirror those of `TableSink`, and are called while log entries are applied. They do nothing
+  // unless this node is a ready leader, because `becameReady` reads all deadlines from the lock table.
 
   sessionOpened(session: number, ttlMs: number, nowMs: number): void {
     if (this.#term === undefined) return;
-    // A repeated `open` is reported again. It counts like a renewal, because the client counts from sending it.
+    // A retried `open` counts as a renewal, because the client measures its TTL from when it sent the retry.
     if (!this.#heard(session, nowMs)) this.#arm(session, ttlMs, nowMs);
   }
 
@@ -220,8 +222,8 @@ export class LeaseManager {
   }
 
   /**
-   * The log shows that the client is alive. This counts like a renewal, and the table will refuse any end that was
-   * proposed before.
+   * Call this when a log entry shows that the session's client is alive. It counts as a renewal, and the lock table
+   * will reject any expiry that was proposed earlier.
    */
   sessionHeard(session: number, nowMs: number): void {
     this.#heard(session, nowMs);
@@ -229,18 +231,20 @@ export class LeaseManager {
     if (lease?.isExpiryProposed === true) this.#revive(lease);
   }
 
-  /** The proposed end was refused or not accepted. All renewals that arrived in the meantime count. */
+  /**
+   * Resumes a session's lease after the lock table or Raft rejected its expiry. Renewals that arrived meanwhile count.
+   */
   #revive(lease: SessionLease): void {
     lease.isExpiryProposed = false;
     lease.expiresMs = lease.heardUntilMs;
-    // The session's entry left the heap when its end was proposed.
+    // The session's entry left the heap when its expiry was proposed.
     this.#heaps.session.add({ kind: 'session', dueMs: lease.expiresMs, lease });
     if (lease.heldBack !== undefined) this.#freed.push(...lease.heldBack);
     lease.heldBack = undefined;
   }
 
   sessionEnded(session: number): void {
-    // The entry in the heap is removed when it is due. Waiting renewals get no acknowledgement.
+    // The session's heap entry is removed only when it is due. Its pending renewals are never acknowledged.
     if (this.#sessions.delete(session)) this.#heaps.session.noteEnded();
   }
 
@@ -283,10 +287,10 @@ export class LeaseManager {
   // Renewals.
 
   /**
-   * Handles a client's renewal, which `origin` has forwarded. Moves the session's deadline now, unless its end has been
-   * proposed. The acknowledgement needs a round that starts after this call (see `roundFor`). Returns false if there will
-   * be no acknowledgement: this node is not ready, the session has ended or is bound to a closed connection, or too many
-   * renewals wait.
+   * Handles a client's renewal, which `origin` has forwarded. Moves the session's deadline now, unless its expiry has
+   * been proposed. The acknowledgement needs a heartbeat round that starts after this call (see `roundFor`). Returns
+   * false if there will be no acknowledgement: this node is not ready, the session has ended or is bound to a closed
+   * connection, or too many renewals wait.
    */
   renewalArrived(session: number, stamp: number, nowMs: number, origin?: NodeId): boolean {
     const table = this.#table;
@@ -297,19 +301,23 @@ export class LeaseManager {
     return true;
   }
 
-  /** Whether there are renewals for which no round has been started. */
+  /** Whether any renewal still needs a heartbeat round to confirm this node's leadership. */
   get wantsRound(): boolean {
     return this.#term !== undefined && !this.#isTransferring && this.#renewals.hasUnassigned;
   }
 
-  /** Assigns `round` to all renewals that have arrived so far. It must start after this call. Rounds ascend. */
+  /**
+   * Assigns the heartbeat round `round` to all renewals that have arrived so far. The round must start after this call,
+   * and round numbers must increase.
+   */
   roundFor(round: number): void {
     if (this.#term !== undefined && !this.#isTransferring) this.#renewals.assign(round);
   }
 
   /**
-   * A quorum has confirmed this leader in `round`, and this node has applied everything up to that round's read index.
-   * Returns the renewals to acknowledge. If the expiry of a session was proposed, its renewals wait for the outcome.
+   * Call this when a quorum has confirmed this leader in the heartbeat round `round`, and this node has applied
+   * everything up to that round's read index. Returns the renewals to acknowledge. If the expiry of a session was
+   * proposed, its renewals wait for the outcome.
    */
   confirmed(round: number): RenewalAck[] {
     if (this.#term === undefined || this.#isTransferring) return [];
@@ -332,7 +340,7 @@ export class LeaseManager {
     if (this.#freed.length === 0 || this.#isTransferring) return [];
     const acks = this.#freed;
     this.#freed = [];
-    // After a renewal was freed, the expiry of its session may have been proposed again.
+    // The session's expiry may have been proposed again since the renewal became ready to acknowledge.
     const sent = acks.filter((ack) => {
       const lease = this.#sessions.get(ack.session);
       if (lease === undefined) return false;
@@ -345,7 +353,7 @@ export class LeaseManager {
     return sent;
   }
 
-  // Ends.
+  // Expiries.
 
   /** Time at which `due` must be called, on the same clock. Undefined if there is nothing to wait for. */
   nextDeadlineMs(): number | undefined {
@@ -359,7 +367,10 @@ export class LeaseManager {
     return this.#wantsSteps ? Math.min(dueMs, this.#stepEndsMs) : dueMs;
   }
 
-  /** Checks the deadlines that are due, and returns what this node must propose in this turn to its own Raft. */
+  /**
+   * Returns the commands for the deadlines that are due. The caller must propose them to its own Raft in the same main
+   * loop iteration.
+   */
   due(nowMs: number): Proposal[] {
     const table = this.#table;
     const term = this.#term;
@@ -398,7 +409,7 @@ export class LeaseManager {
     return proposals;
   }
 
-  /** Raft did not accept the proposal, so its deadline is due again. */
+  /** Call this if Raft did not accept the proposal. Its deadline becomes due again. */
   withdraw(proposal: Proposal): void {
     if (this.#term === undefined) return;
     const deadline = proposal.deadline;
@@ -416,14 +427,20 @@ export class LeaseManager {
     return this.#table?.hasWorkLeft === true && this.#table.workRounds !== this.#workProposedAt;
   }
 
-  /** Whether to propose a time step: a deadline may have an age to pass on, and the last step is applied. */
+  /**
+   * Whether to propose `count-step`, which records elapsed time in the log: a deadline may be running that the next
+   * leader must continue, and the previous `count-step` is applied.
+   */
   get #wantsSteps(): boolean {
     const steps = this.#table?.steps;
     if (steps === undefined || steps === this.#stepProposedAt) return false;
     return this.#table?.hasInnerMinHold === true || AGING.some((kind) => this.#heaps[kind].size > 0);
   }
 
-  /** Whether a lease, a reservation or a re-entry's `minHold` is still valid. Forgets invalid ones at the front of the heaps. */
+  /**
+   * Whether any lease, reservation or re-entry `minHold` is still running. Also drops cancelled deadlines from the
+   * front of the heaps.
+   */
   get countsDown(): boolean {
     if (this.#table?.hasInnerMinHold === true) return true;
     return AGING.some((kind) => {
@@ -442,7 +459,7 @@ export class LeaseManager {
     const attachment = table.attachmentOf(lease.session);
     if (attachment === undefined) return undefined;
     if (lease.expiresMs > nowMs) {
-      // The session was renewed. A renewal moves only the lease, not its entry in the heap.
+      // The session was renewed. Renewals do not update the heap, so reinsert the entry with the new expiry time.
       this.#heaps.session.add({ kind: 'session', dueMs: lease.expiresMs, lease });
       return undefined;
     }
@@ -451,8 +468,8 @@ export class LeaseManager {
   }
 
   /**
-   * The client is alive, so its lease starts again, unless its end was proposed. Returns false if there is no such
-   * session.
+   * Restarts the session's lease after activity of its client, unless its expiry was proposed. Returns false if the
+   * session has no lease.
    */
   #heard(session: number, nowMs: number): boolean {
     this.#starts?.onHeard(session);
@@ -476,7 +493,9 @@ export class LeaseManager {
     return next;
   }
 
-  /** Most waits end long before their deadline. Their entries must not pile up until then. */
+  /**
+   * Removes cancelled deadlines. Most waits end long before their timeout, and their entries would otherwise pile up.
+   */
   #cleanUp(): void {
     for (const heap of this.#allHeaps) heap.cleanUp(this.#isCurrent);
   }

@@ -3,7 +3,7 @@ import type { DeadlineVisitor } from '../lock-table/apply/deadlines.ts';
 import type { Command } from '../lock-table/commands/definitions.ts';
 import type { DeadlineKind } from '../lock-table/state/sink.ts';
 
-/** The part of the applied state that deadlines need. `LockTable` implements it. */
+/** The part of the lock table that the lease manager reads. `LockTable` implements it. */
 export interface LeaseTable {
   isAlive(session: number): boolean;
   isRenewable(session: number): boolean;
@@ -13,36 +13,44 @@ export interface LeaseTable {
   /** Returns the session's TTL in milliseconds, or undefined if the session is not alive. */
   ttlOf(session: number): number | undefined;
   /**
-   * Entries may be applied during the iteration. It may include sessions that were opened since. Sessions that ended
-   * since are marked as dead or missing.
+   * Iterates over the sessions. Log entries may be applied during the iteration: sessions that open meanwhile may be
+   * included, and sessions that end meanwhile are skipped or have `isDead` set.
    */
   sessions(): Iterator<{ readonly id: number; readonly ttlMs: number; readonly isDead: boolean }>;
-  /** Like `sessions`. Each step visits a few of the current deadlines. */
+  /**
+   * Calls `visit` for the current deadlines, a few in each iteration step. Log entries may be applied between steps.
+   */
   deadlines(visit: DeadlineVisitor): Iterator<void>;
   readonly hasWorkLeft: boolean;
   /**
-   * Whether there are records of `once`. They may last up to a year, longer than any leader, so the leader counts
-   * minutes for them in the log.
+   * Whether any `once` completion records exist. They may last up to a year, longer than any leader, so leaders record
+   * elapsed minutes in the log for them.
    */
   readonly hasCompletions: boolean;
   /** Number of minutes that leaders have counted in the log. */
   readonly minutes: number;
-  /** Number of 2-second steps that leaders have counted in the log. Undefined if the cluster level has none. */
+  /**
+   * Number of 2-second time steps that leaders have recorded in the log. Undefined if the cluster level does not
+   * support time steps.
+   */
   readonly steps: number | undefined;
-  /** Whether the `minHold` of a re-entry may still be running. It has no deadline, but needs steps. */
+  /**
+   * Whether the `minHold` of a re-entrant acquire may still be running. It has no deadline of its own, but needs
+   * elapsed time to be recorded in the log.
+   */
   readonly hasInnerMinHold: boolean;
   /** Number of `continue-work` commands that this replica has applied. */
   readonly workRounds: number;
 }
 
 /**
- * When the deadlines of earlier leaders began. Only a node that is the sole member for good can know this (see downtime.ts).
- * Results are on the leader's monotonic clock, and never too early. They may lie in the future.
+ * Start times of the deadlines that earlier leaders began. Only the node of a permanent single-node cluster knows them
+ * (see downtime.ts). Results are on the leader's monotonic clock. They are never too early, and may be in the future.
  */
 export interface DeadlineStarts {
-  /** Returns the time of the session's last sign of life. */
+  /** Returns when the session's client last opened, attached or renewed it. */
   lastHeardMs(session: number): number;
-  /** Takes the arguments of a `DeadlineVisitor`. */
+  /** Returns when a deadline started. The arguments are those that a `DeadlineVisitor` receives. */
   startMs(
     kind: DeadlineKind,
     session: number,
@@ -51,27 +59,33 @@ export interface DeadlineStarts {
     lengthMs: number,
     since: number,
   ): number;
-  /** Called for each sign of life, before it is acknowledged. */
+  /** Called for each open, attach or renewal of a session, before it is acknowledged. */
   onHeard(session: number): void;
-  /** Called when a wait begins, and when a keyed lease is extended. The log has no time for either. */
+  /** Called when a wait begins, and when a keyed lease is extended. The log does not record when either happened. */
   onUnstamped(session: number, handle: number, generation: number): void;
 }
 
 export interface SessionLease {
   readonly session: number;
-  /** Time from a sign of life to the expiry of the session. Milliseconds. */
+  /**
+   * Time from the last renewal to the expiry of the session, in milliseconds: the TTL plus the grace for clock drift.
+   */
   readonly keptMs: number;
   /** When the session ends unless it is renewed. */
   expiresMs: number;
-  /** When the session would end if no end had been proposed. Valid again if the proposal fails. */
+  /** When the session would expire if no expiry had been proposed. `expiresMs` is set to this if the proposal fails. */
   heardUntilMs: number;
-  /** Whether the session's end was proposed. Until the outcome is known, no renewal is acknowledged. */
+  /** Whether the session's expiry was proposed. Until the outcome is known, no renewal is acknowledged. */
   isExpiryProposed: boolean;
-  /** Confirmed renewals that wait until the outcome of the proposed end is known. */
+  /**
+   * Confirmed renewals whose acknowledgement is delayed until the outcome of the session's proposed expiry is known.
+   */
   heldBack: RenewalAck[] | undefined;
 }
 
-/** An entry of a heap. A session has one entry, which is moved only when it is due. */
+/**
+ * An entry of a deadline heap. A session has one entry, which renewals do not move: it is reinserted when it is due.
+ */
 export type Deadline = SessionDeadline | GrantDeadline;
 
 export interface SessionDeadline {
@@ -89,14 +103,17 @@ export interface GrantDeadline {
   readonly generation: number;
 }
 
-/** A command for the log. The leader that gets a proposal must propose it at once, or withdraw it. */
+/** A command that the leader must either propose to Raft at once, or pass to `LeaseManager.withdraw`. */
 export interface Proposal {
   readonly command: Command;
   /** Undefined if the proposal is not about a deadline. */
   readonly deadline: Deadline | undefined;
 }
 
-/** Sent to the client as `renewed`. Its lease begins when it sent the renewal with this stamp. */
+/**
+ * The acknowledgement of a renewal, sent as `renewed`. The client counts its TTL from when it sent the renewal with
+ * this `stamp`.
+ */
 export interface RenewalAck {
   readonly session: number;
   readonly stamp: number;

@@ -1,10 +1,13 @@
 import type { RenewalAck } from './lease-types.ts';
 
-/** Renewals that wait for a round which starts after their arrival. */
+/** Session renewals that wait for a heartbeat round, started after their arrival, to confirm this node's leadership. */
 export class RenewalQueue {
   /** In order of arrival. */
   #waiting: RenewalAck[] = [];
-  /** The first `#assigned` renewals have a round. `#rounds` has the end position of each round's renewals. */
+  /**
+   * The first `#assigned` renewals of `#waiting` belong to a heartbeat round. `#rounds` has the position in `#waiting`
+   * at which each round's renewals end.
+   */
   #assigned = 0;
   #rounds: { readonly round: number; readonly end: number }[] = [];
 
@@ -20,14 +23,14 @@ export class RenewalQueue {
     this.#waiting.push(renewal);
   }
 
-  /** Assigns this round to all renewals without one. Rounds ascend. */
+  /** Assigns the heartbeat round `round` to all renewals that have no round yet. Round numbers must increase. */
   assign(round: number): void {
     if (!this.hasUnassigned) return;
     this.#assigned = this.#waiting.length;
     this.#rounds.push({ round, end: this.#assigned });
   }
 
-  /** Takes the renewals of `round` and of all earlier rounds. */
+  /** Removes and returns the renewals of the heartbeat round `round` and of all earlier rounds. */
   take(round: number): RenewalAck[] {
     let end = 0;
     let rounds = 0;
@@ -44,7 +47,7 @@ export class RenewalQueue {
     return taken;
   }
 
-  /** Rounds in progress no longer count, so all renewals wait for a new one. */
+  /** Discards the heartbeat rounds in progress, so that all renewals wait for a new round. */
   forgetRounds(): void {
     this.#assigned = 0;
     this.#rounds = [];

@@ -1,12 +1,13 @@
 /**
- * The file in which the node of `'this-machine'` records until when it may serve.
+ * The serving record: a file in which the node of `embed({ peers: 'this-machine' })` stores the time until which it may
+ * acknowledge requests.
  *
- * Its times are in *machine time*: milliseconds that continue from one node of a directory to the next. Machine time can
- * fall behind real time, but between any two readings it never advances by more, apart from `uncertaintyMs`.
+ * Its times are in *machine time*: a millisecond clock that continues across the processes that use one data directory.
+ * Machine time can run slower than real time, but never faster, apart from `uncertaintyMs`.
  */
 import { createHash } from 'node:crypto';
 
-/** The clocks and the file that outlast a process. */
+/** Access to the machine's clocks and to the serving record's file, which all outlast a process. */
 export interface Machine {
   /** Identifies the host and this copy of the data directory. */
   home(): string;
@@ -14,7 +15,7 @@ export interface Machine {
   readonly bootId: string;
   /** Time since the boot, including suspension, rounded down to a multiple of `uptimeResolutionMs`. */
   uptimeMs(): number;
-  /** A divisor of 1,000. */
+  /** Granularity of `uptimeMs()`. It must be a divisor of 1,000. */
   readonly uptimeResolutionMs: number;
   /** Returns undefined if the file is missing or unreadable. */
   readRecord(): string | undefined;
@@ -27,7 +28,7 @@ export interface Machine {
   removeRecord(): void;
 }
 
-/** What the clocks of the machine show. */
+/** The values of the machine's wall clock and uptime at one instant. */
 export interface Reading {
   readonly bootId: string;
   readonly wallMs: number;
@@ -35,32 +36,32 @@ export interface Reading {
   readonly resolutionMs: number;
 }
 
-/** A reading with its machine time. */
+/** A clock reading together with its machine time, the clock that continues across restarts of the node. */
 export interface Moment extends Reading {
   readonly timeMs: number;
-  /** Uptime that is not credited yet. Without it, each reading would lose a rounding error. */
+  /** Uptime that has not been added to `timeMs` yet. Without this carry, each reading would lose a rounding error. */
   readonly carryMs: number;
 }
 
-/** The start of a wait, or the last extend of a keyed lease. */
+/** When a request began to wait, or when the lease of a keyed lock was last extended. */
 export type RecordedRequest = readonly [session: number, handle: number, generation: number, startMs: number];
 
 export interface ServingRecord {
   readonly home: string;
-  /** The record counts only if the log's last entry has one of these terms. */
+  /** The serving record is valid only if the log's last entry has one of these terms. */
   readonly terms: readonly number[];
   readonly at: Moment;
   /** The node has acknowledged nothing that arrived after this time. */
   readonly untilMs: number;
-  /** Times of step 0 and of minute 0 of the log: see `LogTime`. */
+  /** Machine times at which the log's step count and minute count were 0 (see `LogTime`). */
   readonly stepOriginMs: number;
   readonly minuteOriginMs: number;
-  /** Sessions and requests that are not listed count from `untilMs`. */
+  /** When each session was last renewed and each request began. For those not listed, `untilMs` is assumed. */
   readonly sessions: readonly (readonly [session: number, heardMs: number])[];
   readonly requests: readonly RecordedRequest[];
 }
 
-/** The checksum covers this, so a record of another format is invalid. */
+/** This string is part of the checksum's input, so a record in another format fails the check. */
 const FORMAT = 'lockd serving record';
 
 /** Returns a line with a checksum and JSON. */
@@ -69,7 +70,10 @@ export function encodeRecord(record: ServingRecord): string {
   return `${checksumOf(json)} ${json}\n`;
 }
 
-/** Decodes the first line. The rest is left from longer records. Returns undefined if the line is torn or damaged. */
+/**
+ * Decodes the first line of the file, and ignores leftovers of longer, earlier records after it. Returns undefined if
+ * the line is torn or damaged.
+ */
 export function decodeRecord(text: string): ServingRecord | undefined {
   const [, checksum, json] = /^(\w+) ([^\n]*)\n/.exec(text) ?? [];
   return json !== undefined && checksum === checksumOf(json) ? (JSON.parse(json) as ServingRecord) : undefined;
@@ -79,7 +83,10 @@ function checksumOf(json: string): string {
   return createHash('sha256').update(FORMAT).update(json).digest('hex').slice(0, 16);
 }
 
-/** Credits the smaller of two measures of the time since `earlier`: the wall clock, and the uptime. */
+/**
+ * Returns the machine time at `reading`. It advances from `earlier` by the elapsed wall-clock time or the elapsed
+ * uptime, whichever is smaller.
+ */
 export function momentAfter(earlier: Moment, reading: Reading): Moment {
   const isRebooted = reading.bootId !== earlier.bootId || reading.uptimeMs < earlier.uptimeMs;
   const byUptimeMs = isRebooted ? reading.uptimeMs : reading.uptimeMs - earlier.uptimeMs + earlier.carryMs;
@@ -94,12 +101,18 @@ export function isWithin(earlier: Reading, reading: Reading, lengthMs: number): 
   return elapsed.every((elapsedMs) => elapsedMs >= 0 && elapsedMs < lengthMs);
 }
 
-/** Whether another boot was already running at the time of `earlier`. It is then another host with the same name. */
+/**
+ * Whether `reading` has another boot ID, and that boot was already running at the time of `earlier`. The two readings
+ * are then from different hosts with the same name.
+ */
 export function isOtherHost(earlier: Reading, reading: Reading): boolean {
   return reading.bootId !== earlier.bootId && reading.uptimeMs > reading.wallMs - earlier.wallMs;
 }
 
-/** The most by which a jump of the wall clock can put machine time ahead: the carry, and the rounding of the uptime. */
+/**
+ * Upper bound for how far a jump of the wall clock can put machine time ahead of real time: one uptime resolution for
+ * `carryMs`, and one for rounding.
+ */
 export function uncertaintyMs({ resolutionMs }: Reading): number {
   return 2 * resolutionMs;
 }

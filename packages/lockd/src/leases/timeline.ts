@@ -5,22 +5,26 @@ import { STEP_MS, UNCERTAIN_STEPS } from '../lock-table/state/steps.ts';
 import type { DeadlineStarts, LeaseTable } from './lease-types.ts';
 import { type Moment, type RecordedRequest, type ServingRecord, uncertaintyMs } from './serving-record.ts';
 
-/** Most sessions, and most requests, that a record lists. The others count from the end of the last node. */
+/**
+ * Maximum number of sessions, and of requests, in a serving record. The deadlines of any others count from when the
+ * previous node stopped serving.
+ */
 const MAX_LISTED = 1000;
 
 /**
- * Relates the steps or the minutes in the log to machine time. The table stamps each deadline with the current count.
+ * Maps the log's count of time steps, or of minutes, to machine time (see serving-record.ts). The lock table stamps
+ * each deadline with the count at which it began.
  *
- * Count `n` is proposed no sooner than `timeOf(n)`, and a deadline with the stamp `n` began no later than `startOf(n)`. These
- * are the rules by which every leader counts, so the table and older versions read these counts correctly.
+ * Two rules hold: count `n` is proposed no sooner than `timeOf(n)`, and a deadline with the stamp `n` began no later
+ * than `startOf(n)`. Every leader follows these rules, so the table and older versions read the counts correctly.
  */
 export class LogTime {
   readonly #unitMs: number;
-  /** Time of count 0. It moves ahead by the time that is not counted. */
+  /** Machine time of count 0. It is moved forward to skip time that must not be counted. */
   originMs: number;
-  /** The count once all proposals are applied. */
+  /** The value that the lock table's count will have once all proposals are applied. */
   proposed: number;
-  /** No entry that has yet to be applied gets a lower stamp. */
+  /** Lower bound for the count with which the lock table will stamp the log entries that are not applied yet. */
   lowestStamp: number;
 
   /** `originMs` is corrected so that the time of the table's `count` lies between `earliestMs` and `nowMs`. */
@@ -39,14 +43,15 @@ export class LogTime {
     return this.timeOf(stamp + UNCERTAIN_STEPS);
   }
 
-  /** Number of counts that are due at `timeMs` and not proposed yet. */
+  /** Number of steps or minutes that have elapsed at `timeMs` and are not proposed yet. */
   missingAt(timeMs: number): number {
     return Math.max(0, Math.floor((timeMs - this.originMs) / this.#unitMs) - this.proposed);
   }
 
   /**
-   * Makes the rules hold for deadlines that begin up to `untilMs`. That loses no time while the count is up to date. If
-   * `isIdle`, no deadline needs the count, and the next one is put off until then.
+   * Moves `originMs` forward if necessary, so that `startOf` is correct for deadlines that begin up to `untilMs`. No
+   * time is skipped while the count is up to date. If `isIdle`, no deadline depends on the count, so the next increment
+   * is postponed until `untilMs`.
    */
   extendTo(untilMs: number, isIdle: boolean): void {
     const coveredMs = isIdle ? this.timeOf(this.lowestStamp + 1) : this.startOf(this.lowestStamp);
@@ -61,20 +66,20 @@ export class Timeline implements DeadlineStarts {
   at: Moment;
   untilMs: number;
   readonly #table: LeaseTable;
-  /** Converts machine time to the monotonic clock, rounding towards later. */
+  /** Added to a machine time to get monotonic time. It errs on the late side, so that nothing expires early. */
   readonly #offsetMs: number;
   readonly #heardMs = new Map<number, number>();
-  /** Listed sessions with a sign of life that no record has yet. */
+  /** Sessions in `#heardMs` that were renewed or attached since the serving record was last written. */
   readonly #newlyHeard = new Set<number>();
   readonly #requests = new Map<string, RecordedRequest>();
 
   /**
-   * Continues the record `earlier`. Without one, it credits nothing. `nowMs` is the monotonic time, read after the clocks
-   * of `at`.
+   * Continues the serving record `earlier`. If there is none, no downtime is counted. `nowMs` is the monotonic time,
+   * read after the clocks of `at`.
    */
   constructor(earlier: ServingRecord | undefined, at: Moment, nowMs: number, table: LeaseTable) {
-    // The record is not synced, so a reboot may have lost later versions of it. Those were all written before the boot.
-    // Nothing that the log does not prove may therefore count from an earlier time.
+    // The serving record is not fsynced, so a reboot may have lost newer versions of it, written at any time before the
+    // boot. So a start time that the log does not prove must not be earlier than the boot.
     const earliestMs = earlier === undefined ? at.timeMs : at.timeMs - at.uptimeMs;
     const { stepOriginMs = 0, minuteOriginMs = 0, untilMs = earliestMs, sessions = [], requests = [] } = earlier ?? {};
     this.steps = new LogTime(STEP_MS, table.steps ?? 0, stepOriginMs, earliestMs, at.timeMs);
@@ -90,12 +95,12 @@ export class Timeline implements DeadlineStarts {
     }
   }
 
-  /** Whether the last record understates the life of a session. */
+  /** Whether a session was renewed or attached since the serving record was last written. */
   get hasNewSigns(): boolean {
     return this.#newlyHeard.size > 0;
   }
 
-  /** Converts a deadline that was computed from a start back to machine time. */
+  /** Converts a deadline on the monotonic clock, computed from `startMs` or `lastHeardMs`, back to machine time. */
   machineTimeOf(dueMs: number): number {
     return dueMs - this.#offsetMs;
   }
@@ -117,8 +122,8 @@ export class Timeline implements DeadlineStarts {
     if (kind === 'wait') return this.#requestedMs(session, handle, generation) + this.#offsetMs;
     const startMs = (kind === 'once' ? this.minutes : this.steps).startOf(since);
     if (!isExtendedKeyed(kind, handle, generation)) return startMs + this.#offsetMs;
-    // The table does not stamp an extend that fits into the rest of the lease, and that rest never falls below the grace.
-    // So the whole grace must follow the last extend.
+    // If an extend fits into the remaining lease, the lock table does not record its time, and the remaining lease
+    // never falls below the grace for clock drift. So the lease must last for the full grace after the last extend.
     return Math.max(startMs, this.#requestedMs(session, handle, generation) - lengthMs) + this.#offsetMs;
   }
 
@@ -133,7 +138,7 @@ export class Timeline implements DeadlineStarts {
     if (!this.#requests.has(key)) this.#requests.set(key, [session, handle, generation, this.untilMs]);
   }
 
-  /** Returns the record as of now, and forgets the sessions and requests that have ended. */
+  /** Returns the current serving record, and drops the sessions and requests that have ended. */
   toRecord(term: number): Omit<ServingRecord, 'home'> {
     for (const session of this.#newlyHeard) this.#heardMs.set(session, this.untilMs);
     this.#newlyHeard.clear();

@@ -3,8 +3,8 @@ import type { Logger } from '../support/log.ts';
 import { STALL_REMEDY } from './remedies.ts';
 
 /**
- * Logs the node's condition and the reason, each reason only once. Otherwise two peers that refuse this node in turn
- * would write a line every second.
+ * Logs the node's condition and the reason, each reason only once. Otherwise two peers that refuse this node
+ * alternately would cause a log line every second.
  */
 export class ConditionLog {
   readonly #logger: Logger;
@@ -25,7 +25,7 @@ export class ConditionLog {
     this.#reasons.add(reason);
     if (condition === 'serving') this.#logger.info('serving', { condition, reason });
     else if (condition === 'joining') this.#logger.info('waiting to join the cluster', { condition, reason });
-    // This node still votes and acknowledges entries.
+    // A node with a full disk still votes and acknowledges entries, so do not log "not serving".
     else if (condition === 'disk-full') this.#logger.error('refusing new locks', { condition, reason });
     else if (condition === 'removed' && this.#isRemovalRoutine) this.#logger.info('not serving', { condition, reason });
     else this.#logger.error('not serving', { condition, reason });

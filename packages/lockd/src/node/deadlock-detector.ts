@@ -5,7 +5,10 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { type Proposer, proposeCommand } from '../support/proposer.ts';
 
-/** A deadlock is broken if it lasts this long. Many end sooner by themselves, because one of the waits has a short timeout. */
+/**
+ * The leader aborts a wait once its deadlock has lasted this long. Many deadlocks resolve sooner, because one of the
+ * waits has a short timeout.
+ */
 const MIN_AGE_MS = 3000;
 /** Pause between two searches. */
 const INTERVAL_MS = 1000;
@@ -22,7 +25,7 @@ export interface DeadlockDetectorDependencies {
 export class DeadlockDetector {
   readonly #dependencies: DeadlockDetectorDependencies;
   #nextMs = 0;
-  /** Time and index of the log at the last searches, the oldest first. */
+  /** Time and log index at which each recent search began, oldest first. */
   #marks: readonly { readonly atMs: number; readonly index: number }[] = [];
   #search: Iterator<Deadlock | undefined, void> | undefined;
   #hasFailed = false;
@@ -31,7 +34,7 @@ export class DeadlockDetector {
     this.#dependencies = dependencies;
   }
 
-  /** Begins a search if one is due, and runs one slice of it. Call this at the end of each turn. */
+  /** Begins a search if one is due, and runs one slice of it. Call this at the end of each main loop iteration. */
   tick(): void {
     const { clock, driver, log, turns } = this.#dependencies;
     this.#search ??= this.#beginSearch();
@@ -41,7 +44,7 @@ export class DeadlockDetector {
     try {
       if (role === 'leader' && isReady) step = this.#search.next();
     } catch (error) {
-      // The search changes no state. Without it, the waits of a deadlock end by their timeouts.
+      // A failed search is not fatal: it changes no state, and deadlocked waits still end when they time out.
       if (!this.#hasFailed) log.error('the deadlock search failed', { error: String(error) });
       this.#hasFailed = true;
     }

@@ -19,12 +19,13 @@ export interface DiskHandoverDependencies {
  * forever.
  */
 const PAUSE_MS = 60_000;
-/** Retry interval if no voter qualifies. This node is not notified when another one returns or frees space. */
+/** Retry interval if no voter qualifies. This node is not notified when another node comes back or frees disk space. */
 const RETRY_MS = 1000;
 
 /**
  * Transfers leadership if the leader's disk is almost full, because such a leader refuses all new locks. The free space
- * of the other nodes is unknown, so it tries them in turn. A new leader with a full disk does the same.
+ * of the other nodes is unknown, so the leader tries the voters one after another. A new leader with a full disk does
+ * the same.
  */
 export class DiskHandover {
   readonly #dependencies: DiskHandoverDependencies;

@@ -4,7 +4,7 @@ import type { Certificates } from '../security/certificates.ts';
 import type { Clock } from '../support/clock.ts';
 import { condition } from '../support/conditions.ts';
 
-/** Requests for the status cause at most one read of the files in this time. */
+/** Status requests re-read the certificate and auth token files at most once in this interval. */
 const MIN_CHECK_INTERVAL_MS = 1000;
 
 export interface ReloadedFiles {
@@ -15,8 +15,9 @@ export interface ReloadedFiles {
 }
 
 /**
- * Returns a function that lists the files with which a running node could not start again. Their reload is a minute apart, which is too late for
- * `lockd status --check` after a deploy. So the function reads them if `isAsked`.
+ * Returns a function that reports invalid certificate and auth token files, which would prevent a restart. The files
+ * are reloaded only once a minute, which is too late for `lockd status --check` after a deploy. So the function
+ * re-reads them if `isAsked` is true.
  */
 export function fileConditions(files: ReloadedFiles): (isAsked: boolean) => Condition[] {
   const { clock, clientTls, peerTls, clientTokens } = files;
@@ -28,7 +29,7 @@ export function fileConditions(files: ReloadedFiles): (isAsked: boolean) => Cond
     }
     const unusable = (flags: string): string =>
       `the files of ${flags} are missing or invalid, so the node could not restart: repair them`;
-    // Links that exist outlast their certificate.
+    // Established peer connections survive the expiry of their certificate, so check the expiry explicitly.
     const isExpired = peerTls?.problem(clock.wallMs()) !== undefined;
     return [
       clientTokens?.isInvalid === true && condition('token-file-invalid', unusable('--client-token-file')),

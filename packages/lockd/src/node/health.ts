@@ -46,18 +46,18 @@ export interface HealthDependencies {
     readonly refusals: Pick<Refusals, 'conditions' | 'count'>;
   };
   readonly sink: { readonly lostCount: number };
-  /** See `ServiceEnvironment`. */
+  /** Returns the problems with the certificate and auth token files (see `ServiceEnvironment`). */
   readonly fileConditions?: ((isAsked: boolean) => readonly Condition[]) | undefined;
   /** Process id to report in the status. */
   readonly pid: number;
   /** Returns an external problem, such as an expired certificate, or undefined. */
   readonly problem: (() => string | undefined) | undefined;
   readonly accessFile?: Pick<AccessFile, 'status' | 'hasQuotas'> | undefined;
-  /** Whether the node belongs to an embedded instance, which replaces it without an operator. */
+  /** Whether `embed()` runs this node, and so replaces it without an operator. */
   readonly hasSeats: boolean;
   /** The autopilot of an embedded instance. */
   readonly autopilot?: Pick<Autopilot, 'warnings'> | undefined;
-  /** Whether this node is the only member for good. */
+  /** Whether this is a permanent single-node cluster. */
   readonly isSingleNode?: boolean | undefined;
 }
 
@@ -71,7 +71,10 @@ const NO_QUOTAS = `the quotas of the access file are not enforced below cluster 
 const INVALID_ACCESS_FILE =
   "the access file is invalid, so the node could not restart. Its last valid version is in force: see the node's log";
 
-/** While the second condition lasts, the recent refusals of the first add nothing. */
+/**
+ * Maps the code for recent refusals to the code of the ongoing condition that causes them. If both apply, only the
+ * ongoing condition is reported.
+ */
 const LASTING_FORMS: Readonly<Record<string, ConditionCode>> = {
   'no-memory': 'table-full',
   'no-record-room': 'records-full',
@@ -139,7 +142,7 @@ export class Health implements StatusSource {
     return driver.condition() === 'stopped' ? `stopped: ${driver.conditionReason() ?? ''}` : undefined;
   }
 
-  /** Why this node cannot serve until an operator acts, or undefined. A restart does not help. */
+  /** Returns why this node cannot serve until an operator acts, or undefined. A restart does not help. */
   whyOut(): string | undefined {
     const { driver } = this.#dependencies;
     const condition = driver.condition();
@@ -182,7 +185,7 @@ export class Health implements StatusSource {
   /** Returns the encoded `HealthReport` for the peers. */
   report(): string {
     const { driver, gateway, accessFile } = this.#dependencies;
-    // An election and an ordinary start are over before the next report would correct this one.
+    // Leave out elections and normal startup: they are over long before the next report would reach the peers.
     const isStarting =
       driver.condition() === 'joining' && !driver.isFounding() && !driver.isDisowned() && !driver.isApart();
     const isBrief = ({ code }: Condition): boolean => code === 'no-leader' || (code === 'not-serving' && isStarting);
@@ -289,7 +292,10 @@ export class Health implements StatusSource {
     return `disk stalled: a log write has been pending for ${durationText(this.#dependencies.driver.pendingWriteMs)}`;
   }
 
-  /** Without these links, the cluster may be unable to lose another node. */
+  /**
+   * Returns a warning if peers cannot reach this node at its advertised address. Without those connections, the cluster
+   * may not survive the failure of another node.
+   */
   #wrongAddress(): string | undefined {
     const { configuration, transport, addresses } = this.#dependencies;
     const peers = transport.dialingWrongAddress();
@@ -298,7 +304,10 @@ export class Health implements StatusSource {
     return `${peers.join(', ')} cannot reach this node at ${own}: check the network and firewalls, or correct this address in the node's own --initial-cluster or --advertise-peer`;
   }
 
-  /** A node that never had a link has no known client address, so it cannot report the refusal itself. */
+  /**
+   * Lists the peers that this node refuses and whose client address is unknown. `lockd status` cannot query such a
+   * peer, so this node reports the refusal instead.
+   */
   #refusals(): string[] {
     const { transport, addresses } = this.#dependencies;
     const unknown = [...transport.refusals()].filter(([name]) => addresses.clientAddressOf(name) === undefined);

@@ -14,7 +14,10 @@ import type { Logger } from '../support/log.ts';
 import type { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 
-/** What is behind the ports. Without `httpApi`, the client port does not serve the HTTP API. */
+/**
+ * The handlers for the connections and requests on both ports. Without `httpApi`, the client port does not serve the
+ * HTTP API.
+ */
 export type Served = HttpViews &
   Pick<NodeService, 'acceptClient' | 'acceptPeer' | 'status'> &
   Partial<Pick<NodeService, 'httpApi'>>;
@@ -49,10 +52,13 @@ function boundOf(
   return { maxConnections, onTurnedAway: rejectionLog(log, clock, maxConnections) };
 }
 
-/** With a secret, only these paths work without a client certificate. */
+/** If the cluster uses a shared secret, only these paths work without a client certificate. */
 const PUBLIC_PATHS = /^\/(?:livez|readyz|metrics)(?:\?|$)/;
 
-/** `otherProtocol` is a subprotocol to accept besides those of clients. Rejects with a `ListenError`. */
+/**
+ * Opens the client port. `otherProtocol` is a WebSocket subprotocol to accept besides those of clients. Rejects with a
+ * `ListenError`.
+ */
 export function listenForClients(
   configuration: PolicySettings & Pick<NodeConfiguration, 'listenClient'>,
   { served, pem, log, clock }: Listening,
@@ -89,7 +95,7 @@ export function listenForClients(
 /** Clients that connect to the wrong port show this message to their user. */
 const PEERS_ONLY = 'this is the peer port; clients must use the client port';
 
-/** Rejects with a `ListenError`. */
+/** Opens the peer port. Rejects with a `ListenError`. */
 export function listenForPeers(
   { listenPeer, secret }: Pick<NodeConfiguration, 'listenPeer' | 'secret'>,
   { served, pem, log, clock }: Listening,
@@ -102,7 +108,7 @@ export function listenForPeers(
     what: 'peers',
     maxPayloadBytes: PEER_LIMITS.maxFrameBytes,
     onSocket: (socket, { origin }) => {
-      // Nodes send neither a subprotocol nor an origin.
+      // Peers send neither a subprotocol nor an Origin header, so a connection with either is a client or a browser.
       if (socket.protocol === '' && origin === undefined) served.acceptPeer(socket);
       else socket.on('error', () => {}).close(1002, PEERS_ONLY);
     },

@@ -35,7 +35,10 @@ import { tableBudgetBytes } from './table-budget.ts';
 
 /** How `embed` runs a node. It contains only data, because it is copied to the node's thread. */
 export interface NodeMode {
-  /** Makes the node the only member for good. It has no peer port, dials no peers, and bootstraps with this cluster ID. */
+  /**
+   * Makes this a permanent single-node cluster. The node has no peer port, dials no peers, and bootstraps with this
+   * cluster ID.
+   */
   readonly singleNode?: { readonly clusterId: string } | undefined;
 }
 
@@ -135,8 +138,8 @@ export class LockNode {
     });
     let client: Listener | undefined;
     try {
-      // For example, the directory belongs to another member. Throw instead of calling `onFatal`, because the caller
-      // has no node yet.
+      // The node stopped while opening, for example because the data directory belongs to another member. Throw instead
+      // of calling `onFatal`, because the caller has no node yet.
       if (service.driver.condition() === 'stopped')
         throw new NodeStartError(
           'data-directory',
@@ -302,7 +305,10 @@ function startError(error: unknown, configuration: NodeConfiguration): Error {
   return error instanceof Error ? error : new Error(String(error));
 }
 
-/** Chooses the first index of a new cluster, and logs what a bootstrap assumes. Unlike `recover`, it does not pause. */
+/**
+ * Chooses the first log index of a new cluster, and logs that no client may hold a lock from an earlier cluster. Unlike
+ * `lockd recover`, a bootstrap does not wait for such locks to expire.
+ */
 function bootstrapIndex(clock: Clock, log: Logger): ReturnType<typeof firstIndexAt> {
   const first = firstIndexAt(clock.wallMs());
   if ('index' in first)

@@ -89,7 +89,7 @@ export interface ServiceEnvironment {
    * now.
    */
   readonly upgradedSince?: (start: number) => Promise<number>;
-  /** Distinguishes logs created by the first release from later ones (see `LevelKeeper`). */
+  /** A log whose first index is below this value was created by the first release (see `LevelKeeper`). */
   readonly firstIndexMin?: number;
   /**
    * Interval between corruption checks, which compare the lock tables of all members, in milliseconds. Default: one
@@ -100,23 +100,38 @@ export interface ServiceEnvironment {
   readonly tableBudgetBytes?: number | undefined;
   /** Whether the node runs inside an application. */
   readonly isEmbedded?: boolean | undefined;
-  /** Whether the node belongs to an instance that joins and leaves by itself, so that the autopilot manages all members. */
+  /**
+   * Whether `embed()` runs this node as one of several instances that join and leave automatically. The autopilot then
+   * manages all members.
+   */
   readonly hasSeats?: boolean | undefined;
-  /** See `Welcome`. */
+  /** ID of the cluster family to which clients may switch from this cluster. It is sent in the `Welcome` message. */
   readonly nextFamily?: string | undefined;
-  /** `machine` or `zone/machine` of that instance. The autopilot spreads the voters over these. Default: unknown. */
+  /**
+   * Location of the embedded instance, as `machine` or `zone/machine`. The autopilot spreads the voters over failure
+   * domains. Default: unknown.
+   */
   readonly failureDomain?: string | undefined;
-  /** Whether this node is the only member for good. Default false. */
+  /** Whether this is a permanent single-node cluster. Default false. */
   readonly isSingleNode?: boolean | undefined;
-  /** Lets time pass while no node runs. Only for a node that is the only member for good. Default: that time does not count. */
+  /**
+   * If set, deadlines also advance while no node is running. Only for a permanent single-node cluster. Default:
+   * downtime does not count.
+   */
   readonly machine?: Machine | undefined;
-  /** Answers the `status` requests of clients, for an owner that knows more than the node. Default: the node's own status. */
+  /**
+   * Overrides the response to `status` requests, so that an embedded instance can add its own state. Default: the
+   * node's own status.
+   */
   readonly status?: () => NodeStatus;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal: (reason: string) => void;
   /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
   readonly problem?: () => string | undefined;
-  /** Returns what is wrong with the certificate and auth token files, so that the node could not start again. `isAsked` if a client waits for the result. */
+  /**
+   * Returns the problems with the certificate and auth token files that would prevent a restart. `isAsked` is true if a
+   * client waits for the result.
+   */
   readonly fileConditions?: (isAsked: boolean) => readonly Condition[];
   /** The accepted auth tokens, if some come from files. Default: those in the configuration. */
   readonly clientTokens?: ClientTokens | undefined;
@@ -137,7 +152,7 @@ export interface NodeParts {
   readonly metrics: MetricsRegistry;
   readonly timings: RaftTimings;
   readonly lockTimings: LockTimings;
-  /** Any part that has something to do calls `turns.wake`. */
+  /** Schedules the node's main loop. A part that has work to do calls `turns.wake`. */
   readonly turns: TurnSchedule;
   /** Raft, with the log on disk. */
   readonly driver: ManualDriver;
@@ -151,7 +166,7 @@ export interface NodeParts {
   readonly histories: ClusterHistory;
   readonly leases: LeaseManager;
   readonly leaseDriver: LeaseDriver;
-  /** Undefined unless the environment has a `machine`. */
+  /** Makes deadlines advance while no node is running. Undefined unless the environment has a `machine`. */
   readonly downtime: Downtime | undefined;
   /** The connections of clients. */
   readonly gateway: Gateway;
@@ -330,7 +345,7 @@ export async function openParts(
     clientTokens: environment.clientTokens ?? ClientTokens.of(configuration, clock, log),
     accessFile,
   });
-  // Set only now, because no client needs the events from replaying the log.
+  // Connect the lock table's events to the gateway only now, because no client needs those from replaying the log.
   sink.sessions = gateway.sessions;
   sink.keyed = gateway.keyed;
   sink.activity = activity;

@@ -103,7 +103,7 @@ export class NodeService {
     socket.close(1002, 'offer the subprotocol lockd.v1.json or lockd.v1.msgpack');
   }
 
-  /** Takes the requests of the HTTP API. */
+  /** The handler for requests to the HTTP API. */
   get httpApi(): HttpApi {
     return this.#parts.gateway.http;
   }
@@ -137,7 +137,7 @@ export class NodeService {
     return others.map(({ name, client }) => ({ name, client, isConnected: transport.isConnected(name as NodeId) }));
   }
 
-  /** The lock history of all members, for observers. Resolves to undefined if too many reads are in progress. */
+  /** Returns the lock history, merged from all members. Resolves to undefined if too many reads are in progress. */
   history(query: HistoryQuery): Promise<LockHistory | undefined> {
     const { gateway, histories } = this.#parts;
     return histories.collect(
@@ -146,17 +146,17 @@ export class NodeService {
     );
   }
 
-  /** The Raft driver, for observers. */
+  /** The Raft driver, for code that monitors the node. */
   get driver(): OpenDriver {
     return this.#parts.driver;
   }
 
-  /** Takes the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
+  /** Handles the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
   get seats(): Pick<EmbeddedMembers, 'join' | 'leave'> | undefined {
     return this.#parts.embeddedMembers;
   }
 
-  /** Takes the peer addresses at which members were found, by name. */
+  /** Call this with the peer addresses that discovery has found, by member name. */
   onDiscovered(members: ReadonlyMap<string, string>): void {
     this.#parts.addresses.onDiscovered(members);
   }
@@ -243,7 +243,7 @@ export class NodeService {
     try {
       await driver.stop();
     } finally {
-      // Also after a failed final write, so that the process can exit.
+      // Clean up even if the final write has failed, so that the process can exit.
       transport.stop(reason);
       turns.stop();
       gateway.audit.stop();

@@ -22,9 +22,9 @@ export class NodeSink implements TableSink, StateMachineEvents {
   keyed: KeyedRequests | undefined;
   timings: LockTimings | undefined;
   activity: Activity | undefined;
-  /** Time of the turn. Deadlines that begin in this turn count from it. */
+  /** Time at which the current batch of entries is applied. Deadlines that these entries start count from it. */
   nowMs = 0;
-  /** Holds that have ended without a release. */
+  /** Number of locks that their holder lost without releasing them. */
   lostCount = 0;
   readonly #grants: Counter;
   readonly #leases: LeaseManager;
@@ -160,6 +160,9 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.#leases.deadlineEnded(kind, session, handle);
   }
 
-  /** The lease manager checks the table itself when it computes its next deadline. */
+  /**
+   * Does nothing, because the lease manager checks the lock table for unfinished work when it computes its next
+   * deadline.
+   */
   workLeft(): void {}
 }

@@ -6,7 +6,7 @@ import type { Logger } from '../support/log.ts';
 /** File descriptors reserved for the log and its snapshots. Half as many are reserved for peers. */
 const RESERVED = 256;
 
-/** Numbers of connections that each port may have. */
+/** Maximum numbers of connections on the client port and the peer port. */
 export interface ConnectionShares {
   readonly clients: number;
   /** Connections beyond `clients`, for probes and operators. */

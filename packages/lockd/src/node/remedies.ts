@@ -1,46 +1,51 @@
 import { MIN_FREE_BYTES } from '@lockd/raft/system';
 import type { SeenCopy } from '../peers/peer-links.ts';
 
-/** For a cluster without a leader. Every other remedy needs one. */
+/** Advice for a cluster that has lost its quorum. Every other remedy in this file needs a leader. */
 export const QUORUM_LOSS_REMEDY =
   'If a majority of the voters have permanently lost their data, stop all nodes and bootstrap a new cluster from a surviving data directory or a backup: lockd recover --help';
 
-/** For a node whose log write does not finish. */
+/** Advice for a node whose log write does not finish. */
 export const STALL_REMEDY = 'Check the disk, and stop no other node until lockd status --check succeeds';
 
-/** For a node whose disk is full. */
+/** Returns the advice for a node whose disk is full. */
 export function spaceRemedy(dataDir: string): string {
   return `A node stops granting locks below ${MIN_FREE_BYTES / 2 ** 20} MiB of free space. Free up space on the device of ${dataDir}, or move that directory to a larger volume`;
 }
 
 /**
- * What to do with a node whose data directory must not be used any more. The other nodes have all of its data only
- * while a majority serves. Without a majority, this directory may have the last copy.
+ * Returns the advice for a node whose data directory must not be used any more. The other nodes have all of its data
+ * only while a majority serves. Without a majority, this directory may have the last copy.
  */
 export function damageRemedy(name: string, dataDir: string): string {
   return `While lockd status shows a leader, and ${name} runs nowhere else: stop this node, move ${dataDir} away, start it again, and run: lockd member replace ${name}. If there is no leader, leave the directory in place and restart the other nodes first. ${QUORUM_LOSS_REMEDY}`;
 }
 
-/** For the node of `embed({ peers: 'this-machine' })`, which has no other copy of its data. */
+/**
+ * Returns the advice for the damaged node of `embed({ peers: 'this-machine' })`, which has no other copy of its data.
+ */
 export function singleNodeRemedy(dataDir: string): string {
   return `Stop all processes of the application, move ${dataDir} away, and start them again. Its \`once\` records are lost`;
 }
 
-/** For a member that has started without its data. */
+/** Returns the advice for a member that has started without its data. */
 export function emptyRemedy(name: string, dataDir: string): string {
   return `${dataDir} was empty. If the data of ${name} is elsewhere, such as on an unmounted disk, restart it with that data. If the data is lost and lockd status shows a leader, run: lockd member replace ${name}`;
 }
 
-/** For a node whose data directory was copied or moved, until another node dials it at its new address. */
+/**
+ * Returns the advice for a node whose data directory was copied or moved. It applies until another node dials it at its
+ * new address.
+ */
 export function movedRemedy(name: string): string {
   return `If this is a copy, stop it. If ${name} was moved here, and runs nowhere else, start it with --moved, or run: lockd member add ${name} --peer HOST:PORT`;
 }
 
-/** For an empty node that waits for other members of the initial cluster. */
+/** Advice for an empty node that waits for other members of the initial cluster. */
 export const BOOTSTRAP_REMEDY =
   'Start the missing members. To bootstrap the cluster as soon as a majority of the members is running, restart one node with --found. Never use --found if the cluster has existed before';
 
-/** What a member reports about copies that have connected to it. */
+/** Describes a node that has connected with a copy of a member's data directory, and what to do about it. */
 export function describeCopy({ name, client, isOriginalThere }: SeenCopy): string {
   const where = client ?? 'an unknown address';
   return isOriginalThere

@@ -2,16 +2,19 @@ import { getHeapStatistics } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
 
 const MIB = 1024 * 1024;
-/** The heap limit includes the young generation, which holds no lasting state. This is its usual size. */
+/** Usual size of V8's young generation. The heap limit includes it, but it holds no long-lived state. */
 const YOUNG_BYTES = 48 * MIB;
-/** Code, connections, and the nonces of closed and expired sessions. */
+/** Heap reserved for code, connections, and the nonces of closed and expired sessions. */
 const BASE_BYTES = 32 * MIB;
-/** A node that installs a snapshot has two tables for a while, and the garbage collector needs room too. */
+/**
+ * Fraction of the heap for the lock table. A node that installs a snapshot has two tables for a while, and the garbage
+ * collector needs room too.
+ */
 const HEAP_SHARE = 1 / 3;
 const BUDGET_MIN_BYTES = 4 * MIB;
 const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size[= ]"?(\d+)/g;
 
-/** What limits the heap of a thread. */
+/** The settings that determine the heap limit of a thread. */
 export interface HeapLimits {
   /** `heap_size_limit` of V8. */
   readonly totalBytes: number;
@@ -31,7 +34,8 @@ function ownHeapLimits(): HeapLimits {
 
 /** Returns how many bytes of the heap the lock table may use. */
 export function tableBudgetBytes({ totalBytes, flags, workerOldMib }: HeapLimits = ownHeapLimits()): number {
-  // V8 does not report the limit of the old generation, and the young one can be much larger than usual.
+  // V8 reports only the total heap limit, and the young generation can be much larger than usual. So prefer the
+  // configured size of the old generation.
   const flagMib = Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1] ?? 0);
   const oldMib = flagMib || workerOldMib || Number.POSITIVE_INFINITY;
   const oldBytes = Math.min(oldMib * MIB, totalBytes - YOUNG_BYTES);

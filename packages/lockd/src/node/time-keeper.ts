@@ -16,14 +16,17 @@ export interface TimeKeeperDependencies {
 export class TimeKeeper {
   readonly #dependencies: TimeKeeperDependencies;
   #nextMs = 0;
-  /** When a session or a grant without a timestamp gets one of its own, unless an operation causes one earlier. */
+  /**
+   * Deadline for proposing a timestamp for a session or grant that has none yet. A later operation may trigger the
+   * timestamp sooner.
+   */
   #overdueMs: number | undefined;
 
   constructor(dependencies: TimeKeeperDependencies) {
     this.#dependencies = dependencies;
   }
 
-  /** Proposes a timestamp if one is due. Call this at the end of each turn. */
+  /** Proposes a timestamp if one is due. Call this at the end of each main loop iteration. */
   tick(): void {
     const { clock, table, driver } = this.#dependencies;
     this.#overdueMs = table.lacksTimeNote ? (this.#overdueMs ?? clock.nowMs() + INTERVAL_MS) : undefined;

@@ -3,8 +3,9 @@ import type { NodeCondition } from '@lockd/raft/node';
 import type { NodeParts } from './node-parts.ts';
 
 /**
- * One turn of a node. It runs at the end of each event loop iteration in which something called `turns.wake`. The
- * sockets have been read by then, so everything that arrived together is proposed, written, sent and answered together.
+ * One iteration of the node's main loop, called a turn. It runs at the end of each event loop iteration in which
+ * something called `turns.wake`. The sockets have been read by then, so everything that arrived together is proposed,
+ * written, sent and answered together.
  *
  * The order matters for speed, because each step includes the output of the steps before it. It also matters for
  * leases: a renewal or release that arrived in time enters the log before the expiry of its session.
@@ -12,8 +13,8 @@ import type { NodeParts } from './node-parts.ts';
 export function turn(node: NodeParts): void {
   const { turns, driver, gateway, leaseDriver, downtime, transport, timings } = node;
 
-  // Propose the clients' commands first, then the expiries of leases. Both wait while the node of 'this-machine' ends what
-  // expired before it started.
+  // Propose the clients' commands first, then the expiries of leases. A single node skips both until it has expired
+  // what became overdue while it was down.
   if (downtime === undefined || downtime.beginTurn()) {
     gateway.propose();
     leaseDriver.proposeExpiries();
@@ -26,29 +27,31 @@ export function turn(node: NodeParts): void {
   const { conditions, areMembersChanged, status, confirmed, isDiskStalled } = driver.turn();
   timings.endTurn(driver, beganMs);
 
-  // Membership and leadership, on which leases and command routing depend.
+  // Handle changes of membership and leadership, on which leases and command routing depend.
   if (areMembersChanged) node.addresses.refresh();
   for (const { condition, reason } of conditions) follow(node, condition, reason);
   if (status !== undefined) followLeader(node, status);
   if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled);
 
-  // Send to clients: renewals and reads that a heartbeat round has confirmed, and this turn's responses.
+  // Send to clients: renewals and reads that a heartbeat round has confirmed, and this iteration's responses.
   downtime?.beforeAnswers();
   if (confirmed !== undefined) gateway.onReadsConfirmed(confirmed);
   gateway.answer();
 
-  // The leader's periodic tasks, which propose entries for the next turn. Nodes that could not read those entries are
-  // disconnected first.
+  // Run the leader's periodic tasks, which propose entries for the next iteration. First disconnect peers whose version
+  // is too old to read those entries.
   transport.requireLevel(node.levels.requiredLevel);
   node.levels.tick();
   node.autopilot?.tick();
   node.comparison.tick();
   node.timeKeeper.tick();
-  // An abort may grant a lock, which must not count from before a gap that is not in the log yet.
+  // Breaking a deadlock may grant a lock. Wait until the log has recorded the node's downtime, or that downtime would
+  // be deducted from the new lease.
   if (downtime?.isCatchingUp !== true) node.deadlocks.tick();
   node.activity.tick(gateway.reads, driver.condition() === 'disk-full');
 
-  // Arm the next deadline, and send to the other nodes. While expiries must wait, a due one would fire again and again.
+  // Set the timer for the next deadline, and send to the other nodes. While the node catches up on its downtime,
+  // ordinary expiries are suspended, so an overdue timer would fire in a loop.
   if (downtime?.isCatchingUp !== true) leaseDriver.arm();
   transport.flush();
 }

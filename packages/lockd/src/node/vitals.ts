@@ -18,7 +18,10 @@ export interface VitalsDependencies {
   readonly refusedCount: () => number;
 }
 
-/** What this node measures of itself and of the other members, for `lockd status` and `/metrics`. */
+/**
+ * Health measurements of this node and of the other members, such as replication lag, for `lockd status` and
+ * `/metrics`.
+ */
 export class Vitals {
   readonly #dependencies: VitalsDependencies;
 
@@ -46,7 +49,7 @@ export class Vitals {
   status(members: readonly Member[]): Pick<NodeStatus, 'syncMs' | 'eventLoopDelayMs' | 'freeBytes' | 'memberViews'> {
     const { driver, timings } = this.#dependencies;
     const { recentMs } = timings.sync;
-    // A hung write has no duration yet.
+    // A hung write has no measured duration yet, so report how long it has been pending.
     const { pendingWriteMs } = driver;
     return {
       syncMs: pendingWriteMs > (recentMs ?? 0) + 1 ? pendingWriteMs : recentMs,
@@ -75,7 +78,7 @@ export class Vitals {
     const { role, commitIndex, stableIndex } = driver.status();
     if (role !== 'leader') return null;
     const storedIndex = name === self ? stableIndex : (driver.progressOf(name)?.matchIndex ?? 0);
-    // A member that has not answered this leader yet may have any part of the log.
+    // The lag is unknown for a member that has not responded to this leader yet.
     return storedIndex === 0 ? null : Math.max(0, commitIndex - storedIndex);
   }
 

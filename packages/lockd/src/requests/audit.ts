@@ -4,17 +4,20 @@ import { auditLoggerOf, type LogFields, type Logger } from '../support/log.ts';
 import { identityWords } from '../support/owner-text.ts';
 import type { Caller } from './responder.ts';
 
-/** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
+/** Client name that the `lockd` CLI sends in its `hello` message. `lockd run` sends another name. */
 const COMMAND_CLIENT = 'lockd-cli';
 
-/** Whether the caller may use the connections and the memory that are reserved for operators. Any client can send the command's name. */
+/**
+ * Whether the caller may use the connections and the memory that are reserved for operators. The client name is not
+ * verified: any client can claim to be the CLI.
+ */
 export function isOperator({ client, credential }: Caller): boolean {
   return client === COMMAND_CLIENT && credential?.mayOperate !== false;
 }
 
 /**
- * Lines for each kind of event and each credential. Further events are only counted, because an application may take locks by force all day. The limits
- * for operators only protect the disk.
+ * Maximum audit log lines per minute, for each kind of event and each credential. Further events are only counted,
+ * because an application may take locks by force all day. The limits for operators only protect the disk.
  */
 const LINES_A_MINUTE = { application: 100, operator: 10_000, cluster: 10_000, denied: 10 } as const;
 const MINUTE_MS = 60_000;
@@ -30,7 +33,7 @@ const CHANGES: ReadonlyMap<string, string> = new Map([
   ['make-snapshot', 'an operator started a snapshot'],
   ['backup-open', 'an operator started a backup'],
 ]);
-/** After one of these refusals the change may still happen. */
+/** Error reasons after which the requested cluster change may still take effect. */
 const INDETERMINATE_REASONS: ReadonlySet<unknown> = new Set(['unknown', 'stopping']);
 
 /** The caller's name and reason, as the caller supplied them. They are not verified. */
@@ -60,9 +63,9 @@ interface Budget {
 export class Audit {
   readonly #log: Logger;
   readonly #clock: Clock;
-  /** By kind and credential, so that a flood of one cannot hide the others. */
+  /** Rate limit state by kind of event and credential, so that a flood from one source cannot suppress other lines. */
   readonly #budgets = new Map<string, Budget>();
-  /** Logged operations without a result. The rate limit bounds them. */
+  /** Callbacks for logged operations whose result is still pending. The rate limit bounds their number. */
   readonly #awaited = new Map<string, (existed: boolean | undefined) => void>();
 
   constructor(log: Logger, clock: Clock) {
@@ -97,7 +100,7 @@ export class Audit {
     });
   }
 
-  /** Logs that a client removes the completion of `key`. Without a key, it resets the latch. */
+  /** Logs that a client removes the completion record of the job `key`, or resets a latch if `key` is undefined. */
   reset(lock: string, key: string | undefined, caller: Caller, statement: Statement, operation: Operation): void {
     const message = key === undefined ? 'a client resets a latch' : 'a client resets the completion of a job';
     const fields = { lock: originalName(lock), key: text(key) };
@@ -130,7 +133,7 @@ export class Audit {
     this.#record('cluster', change, caller, args, { member, outcome: isIndeterminate ? 'not known' : undefined });
   }
 
-  /** Returns false if the rate limit has dropped the line. */
+  /** Writes one audit log line. Returns false if the rate limit has dropped the line. */
   #record(
     kind: Kind,
     message: string,
@@ -191,7 +194,10 @@ export class Audit {
     };
   }
 
-  /** The line of a request is written before it is applied. This adds a second line unless it then finds its target. */
+  /**
+   * A request is logged before it is applied. This logs a second line if the request then had no effect, or if its
+   * result is unknown.
+   */
   #awaitResult([session, seq]: Operation, what: string, caller: Caller, fields: LogFields): void {
     const key = `${session}/${seq}`;
     if (this.#awaited.has(key)) return;
@@ -206,13 +212,13 @@ export class Audit {
     });
   }
 
-  /** Call this for each operation that the table answers. */
+  /** Call this with the result of each operation that the lock table applies. */
   answered(session: number, seq: number, value: unknown): void {
     if (this.#awaited.size > 0)
       this.#awaited.get(`${session}/${seq}`)?.((value as { existed?: boolean } | null)?.existed);
   }
 
-  /** Writes the lines that are still due. */
+  /** Logs the pending counts of dropped lines, and the operations whose result is still unknown. */
   stop(): void {
     for (const budget of this.#budgets.values()) budget.flush?.();
     for (const finish of this.#awaited.values()) finish(undefined);

@@ -4,13 +4,13 @@ import { type Command } from '../lock-table/commands/definitions.ts';
 
 /** The sender of commands. It is notified if one of them does not get into the log. */
 export interface CommandOwner {
-  /** If true, its commands are not sent any more. The client sends them again after it has attached. */
+  /** If true, this owner's queued commands are dropped. The client resends them after it has reattached its session. */
   readonly isStale: boolean;
-  /** The command with this `tag`, which `add` was given, is in no log. */
+  /** Called if the command that was passed to `add` with this `tag` was not appended to any log. */
   notProposed(tag: number, reason: 'no-leader' | 'invalid'): void;
 }
 
-/** Commands of one turn, encoded for `propose` or for forwarding to the leader. */
+/** Commands of one main loop iteration, encoded for `propose` or for forwarding to the leader. */
 export interface TakenBatch {
   readonly bytes: Uint8Array;
   readonly ends: Uint32Array;

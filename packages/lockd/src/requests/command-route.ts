@@ -8,15 +8,15 @@ import { CommandBatch, type CommandOwner, type TakenBatch, withoutStale } from '
 import { GroupCommit } from './group-commit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 
-/** What the route needs from the rest of the node. */
+/** What `CommandRoute` needs from the rest of the node. */
 export interface RouteDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   /** How long commands wait for a leader. */
   readonly timeoutMs: number;
-  /** If false, no command waits for others (see group-commit.ts). For tests whose clock may not advance. Default true. */
+  /** If false, group commit is disabled (see group-commit.ts). For tests whose clock may not advance. Default true. */
   readonly mayGather?: boolean | undefined;
-  /** While this returns true, the leader keeps commands instead of proposing them. */
+  /** While this returns true, the leader buffers commands instead of proposing them. */
   readonly mustWait?: (() => boolean) | undefined;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: {
@@ -26,7 +26,9 @@ export interface RouteDependencies {
   };
   readonly peers: AppSender;
   readonly metrics: MetricsRegistry;
-  /** Called when commands in flight may have been lost. Sessions that wait for an answer must attach again and ask. */
+  /**
+   * Called when commands in flight may have been lost. Sessions with pending operations must reattach and resend them.
+   */
   onMayBeLost(): void;
 }
 
@@ -39,8 +41,8 @@ interface Waiting {
 }
 
 /**
- * Brings commands into the log. If this node leads, it proposes them. If another node leads, it forwards them. If there
- * is no leader, it buffers them briefly. Commands keep their order. None is sent twice, or to a second leader.
+ * Routes commands to the Raft log. If this node leads, it proposes them. If another node leads, it forwards them. If
+ * there is no leader, it buffers them briefly. Commands keep their order. None is sent twice, or to a second leader.
  */
 export class CommandRoute {
   readonly #dependencies: RouteDependencies;
@@ -56,7 +58,7 @@ export class CommandRoute {
   #isLeader = false;
   #leader: NodeId | undefined;
   #term = 0;
-  /** Whether the leader has just refused forwarded commands. Perhaps it leads no more, and this node does not know yet. */
+  /** Whether forwarding is paused because the leader has just refused forwarded commands. It may have stepped down. */
   #isRefused = false;
   #batchNumber = 0;
   readonly #proposed: Counter;
@@ -89,12 +91,12 @@ export class CommandRoute {
     return this.#isLeader ? this.#dependencies.self : this.#leader;
   }
 
-  /** Queues a command. The next turn begins with a call of `flush`. */
+  /** Queues a command until `flush`, which runs at the start of the next main loop iteration. */
   add(command: Command, owner: CommandOwner | undefined, tag: number): void {
     this.#batch.add(command, owner, tag);
-    // Raft would refuse a larger batch as a whole, and a link would not carry it.
+    // Flush at the size limit: Raft would refuse a larger batch, and it would exceed the peer frame limit.
     if (this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) this.flush();
-    // Commands that wait for others need no turn until there are enough of them.
+    // While group commit delays the batch, wake the main loop only once the batch is full.
     if (!this.#isBatchTimerSet || this.#batch.count >= this.#groupCommit.fullCount) this.#dependencies.turns.wake();
   }
 
@@ -103,13 +105,13 @@ export class CommandRoute {
     if (this.#batch.count > 0 && !this.#isBatching()) this.#dispatch(this.#batch.take(), undefined, 0);
   }
 
-  /** Like `flush`, but no command waits for others. */
+  /** Like `flush`, but without the group commit delay. */
   flushAll(): void {
     this.#drain();
     if (this.#batch.count > 0) this.#dispatch(this.#batch.take(), undefined, 0);
   }
 
-  /** Whether commands of this node's clients keep waiting for others. Only on the leader. */
+  /** Whether group commit delays the current batch to collect more commands. Always false on a follower. */
   #isBatching(): boolean {
     if (this.#dependencies.mayGather === false) return false;
     if (!this.#isLeader || this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) return false;
@@ -129,14 +131,15 @@ export class CommandRoute {
   }
 
   /**
-   * The timer may have been set for earlier commands. So `flush` decides whether those that wait now have time left.
+   * Only wakes the main loop. The timer may have been set for an earlier batch, so `flush` decides whether the current
+   * batch is due.
    */
   #onBatchTimer(): void {
     this.#isBatchTimerSet = false;
     this.#dependencies.turns.wake();
   }
 
-  /** A turn has ended, so Raft may accept proposals again. */
+  /** Retries the buffered commands at the end of a main loop iteration, when Raft may accept proposals again. */
   onTurnEnd(): void {
     if (this.#waiting.length > 0) this.#drain();
   }
@@ -170,13 +173,12 @@ export class CommandRoute {
   }
 
   /**
-   * Handles a refusal of forwarded commands. Sessions that wait for an answer are asked to reattach, and do so at once.
-   * If their commands were forwarded as quickly, they would be refused again, in a loop that ends only when this node
-   * misses its leader. So forwarding pauses. Returns true if a pause begins: commands that are added now are sent after
-   * it.
+   * Handles the leader's refusal of forwarded commands, and pauses forwarding. Sessions with pending operations are
+   * asked to reattach, and do so at once. Without the pause, their commands would be forwarded and refused in a tight
+   * loop until this node detects the leader change. Returns true if a pause begins.
    */
   onForwardRefused(from: NodeId): boolean {
-    // The answer comes from an earlier leader. Sessions were notified when that one lost leadership.
+    // Ignore a refusal from a former leader. Sessions were already notified when the leader changed.
     if (from !== this.#leader) return false;
     this.#dependencies.onMayBeLost();
     if (this.#isRefused) return false;
@@ -253,7 +255,8 @@ export class CommandRoute {
 
   #onTimeout(): void {
     this.#isTimeoutSet = false;
-    // If this node leads, commands only wait for room. Keep them: releases and ends are never refused because of load.
+    // On the leader, commands wait only for Raft to accept more proposals. They never time out there, because releases
+    // and expiries must not be refused under load.
     const isOverdue = (waiting: Waiting): boolean =>
       !this.#isLeader && this.#dependencies.clock.nowMs() - waiting.sinceMs >= this.#dependencies.timeoutMs;
     while (this.#waiting.length > 0 && isOverdue(this.#waiting[0] as Waiting)) {

@@ -33,7 +33,7 @@ import {
 import type { Responder } from './responder.ts';
 import { isProblem } from './validation.ts';
 
-/** Unacknowledged operations that each session may have, however full the table is. */
+/** Number of unacknowledged responses that a session may always have, even if the lock table is full. */
 const FEW_ANSWERS = 8;
 const TOO_MANY_ANSWERS: Refusal = {
   cause: 'unacknowledged-answers',
@@ -42,17 +42,18 @@ const TOO_MANY_ANSWERS: Refusal = {
 };
 
 /**
- * Bytes to expect for the answer to an operation that adds no other state. The table keeps it until the client acknowledges it. `skipped` is the distance from
- * the previous operation: the table keeps a slot for each number in between.
+ * Estimates the bytes that the lock table needs to store the response to an operation that adds no other state. The
+ * table keeps a response until the client acknowledges it. `skipped` is the gap in sequence numbers since the previous
+ * operation: the table keeps a slot for each number in the gap.
  */
 function answerBytesOf(command: Command, unacknowledged: number, skipped: number): number {
-  // A refusal of this one quotes the name.
+  // The error response to `set-limit` contains the lock name.
   if (command[OPCODE] === OP.setLimit) return BYTES.refusal + 2 * LIMITS.maxNameBytes;
   if (unacknowledged <= FEW_ANSWERS) return 0;
   return BYTES.refusal + 2 * BYTES.pointer * Math.min(Math.max(skipped, 0), LIMITS.window);
 }
 
-/** Size of the record that a `complete` adds, at most. */
+/** Upper bound for the bytes of the job completion record that a `complete` command adds. 0 for other commands. */
 function completeBytes(command: Command): number {
   if (command[OPCODE] !== OP.complete) return 0;
   return completionBytes({ key: command[COMMAND.complete.key], keys: undefined }) + 2 * LIMITS.maxNameBytes;
@@ -106,12 +107,12 @@ export interface DispatcherDependencies extends Services {
 }
 
 /**
- * Runs the entries of the request table for every transport, and is the only place that checks rights. An operation is validated, authorized, admitted, audited
- * and proposed, in this order.
+ * Handles client requests from every transport as declared in request-table.ts, and is the only place that checks
+ * rights. An operation is validated, authorized, admitted, audited and proposed, in this order.
  */
 export class Dispatcher {
   readonly #dependencies: DispatcherDependencies;
-  /** Why requests for more locks are refused now, or undefined. */
+  /** Why new acquires are refused now, or undefined if they are accepted. */
   #overload: Refusal | undefined;
 
   constructor(dependencies: DispatcherDependencies) {
@@ -157,7 +158,7 @@ export class Dispatcher {
     responder.sendError(session, number, 'LOCKD_UNAUTHORIZED', denial, 'not-applied', false);
   }
 
-  /** Checks a request that is no operation. Returns false if it has refused the request. */
+  /** Checks the rights for a request that is not a session operation. Returns false if it has refused the request. */
   #authorize(responder: Responder, entry: Entry<ClientMessage>, message: ClientMessage): boolean {
     const { credential } = responder.caller;
     const denial = credential && this.#denial(credential, entry, message);
@@ -167,9 +168,12 @@ export class Dispatcher {
     return false;
   }
 
-  /** Checks an operation. Returns false if it has refused it. A final refusal of an acquire that is granted would leak the lock. */
+  /**
+   * Refuses a session operation if `denial` is set, and then returns false. The refusal is not final while an earlier
+   * copy may still be applied, because a lock granted to that copy would leak.
+   */
   #authorizeOperation(session: LocalSession, seq: number, denial: string | undefined): boolean {
-    // The table only repeats the answer to an operation that it has applied, whatever the command is now.
+    // A resent operation that was already applied may pass: the lock table only repeats its stored response.
     if (denial === undefined || !session.mayRefuse(seq)) return true;
     if (session.mayBeInFlight(seq)) {
       const text = 'an earlier copy of this operation may be in flight: send it again';
@@ -180,12 +184,12 @@ export class Dispatcher {
     return false;
   }
 
-  /** Call this in each turn, after its entries are applied. */
+  /** Recomputes whether new acquires are refused. Call this in each main loop iteration, after entries are applied. */
   updateOverload(): void {
     const { driver, route, self, quotas, records } = this.#dependencies;
     quotas.onApplied();
     records.onApplied();
-    // Keep the rest of the disk for commands that give locks back.
+    // Keep the remaining disk space for commands that release locks.
     if (driver.condition() === 'disk-full') {
       this.#overload = { cause: 'disk-full', message: `${self} has too little space on its disk: see lockd status` };
       return;
@@ -228,17 +232,17 @@ export class Dispatcher {
     const id = message[OPERATION.session];
     const seq = message[OPERATION.seq];
     const session = responder.sessions.get(id);
-    // The table checks only the epoch, which anybody can guess. So the client must first attach here, which proves that
-    // it knows the nonce.
+    // The lock table checks only the attachment's epoch, which is easy to guess. So the client must first attach the
+    // session on this connection, which proves that it knows the session's secret nonce.
     if (session?.isAttached !== true) {
       const text = `session ${id} is not attached to this connection`;
       responder.sendError(id, seq, 'LOCKD_SESSION_EXPIRED', text, 'not-applied', false);
       return;
     }
-    // The client will send the operation again after it has attached, behind those that may be lost.
+    // The client was asked to reattach. It will then resend this operation, after the earlier ones that may be lost.
     if (session.isStale) return;
-    // A session that was attached to another node does not begin at 1 here. Without this line, operations that it sends
-    // again would be refused as not applied, although they may have been: a release would end as LOCKD_NOT_HELD.
+    // A session that moved here from another node does not start at seq 1. Without this line, operations that it
+    // resends would be refused as not applied, although they may have been: a release would fail with LOCKD_NOT_HELD.
     if (session.sentSeq === 0) session.answeredSeq = seq - 1;
     const { credential } = responder.caller;
     const command = toCommand(entry, message, session.epoch, table.level, credential);
@@ -267,7 +271,8 @@ export class Dispatcher {
   #quotaRefusal({ caller }: Responder, command: Command): Refusal | undefined {
     if (caller.credential?.quota === undefined) return undefined;
     const { quotas, table, audit } = this.#dependencies;
-    // A forced release is how a credential at its quota frees leaked locks. Without a notice period, it adds no waiter.
+    // A forced release is exempt from the quota, because it is how a credential at its quota frees leaked locks.
+    // Without `stealAfterMs`, it adds no waiter.
     const options =
       isOperator(caller) && isForcedRelease(command, table) ? command[COMMAND.acquire.options] : undefined;
     if (options !== undefined && (options[OPTION.stealAfterMs] ?? 0) === 0) return undefined;
@@ -278,14 +283,18 @@ export class Dispatcher {
     return { cause: 'quota', message: problem };
   }
 
-  /** Applies the limits of load, records and memory, and the quota. Returns false if it has refused the operation. */
+  /**
+   * Checks the limits on load, job completion records and memory, and the quota. Returns false if it has refused the
+   * operation.
+   */
   #admit(session: LocalSession, seq: number, acked: number, command: Command): boolean {
     const { memory, records } = this.#dependencies;
     const { responder, sentSeq } = session;
-    // A lower number may be in the log already, or may never have been sent.
+    // An operation with a lower seq may already be in the log, or may never have been proposed.
     const isNew = seq > sentSeq;
     const overload = isNew ? this.#refusal(session, seq, command) : undefined;
-    // Its work is done, and would run again. Only a client that ignores its window has an `overload` here.
+    // Admit a `complete` for which room is reserved: its job has finished, and would run again after a refusal. Only a
+    // client that exceeds its window of pending operations has an `overload` here.
     if (overload === undefined && records.claimReserved(command)) return true;
     const stateBytes = commandBytes(command) + this.#ownerBytes(command);
     const bytes = stateBytes + completeBytes(command);
@@ -307,7 +316,8 @@ export class Dispatcher {
       this.#memoryRefusal(responder, command, bytes, ceiling) ??
       (answerBytes === 0 || memory.hasRoomForAnswers() ? undefined : TOO_MANY_ANSWERS);
     if (problem !== undefined && session.mayRefuse(seq)) {
-      // A client repeats a resent operation until the answer is final. With a full window, it could never send the releases that make room.
+      // A client retries a resent operation until it gets a final response. If its window of pending operations is
+      // full, it could never send the releases that free memory, so make the refusal final.
       const isFinal = overload === undefined && stateBytes > 0 && session.isWindowBlocked(seq, acked);
       session.noteRefused(seq);
       this.#note(responder, problem.cause);
@@ -321,14 +331,15 @@ export class Dispatcher {
       );
       return false;
     }
-    // The answer to a lower number does not move `answeredSeq`, so its bytes count until the next operation is answered.
+    // The response to a resent operation does not advance `answeredSeq`, so count its bytes until the next new
+    // operation is answered.
     if (bytes + answerBytes > 0) memory.notePending(session, isNew ? seq : sentSeq + 1, bytes + answerBytes);
     if (isAdding && recordCount > 0)
       records.notePending(credential, recordCount, () => session.mayBeInFlight(seq) && !session.isGone);
     return true;
   }
 
-  /** Size of the metadata and identity that a lock of the Redis adapter takes from its session, which it outlives. */
+  /** Size of the session's metadata and identity, which a Redis adapter lock copies because it outlives the session. */
   #ownerBytes(command: Command): number {
     if (command[OPCODE] !== OP.redisAcquire) return 0;
     const { table } = this.#dependencies;
@@ -336,13 +347,13 @@ export class Dispatcher {
     return textsBytes(table.metadataOf(session), BYTES.metadataEntry) + identityBytes(table.identityOf(session));
   }
 
-  /** Refuses a job or a latch for which there is no room. */
+  /** Refuses a job or a latch because the lock table has no room for its record. */
   #refuseRecords(session: LocalSession, seq: number, command: Command, refusal: RecordRefusal): void {
     const { cause, message } = refusal;
     const { responder } = session;
     const isLatch = command[OPCODE] === OP.countDown;
     const mayBeInFlight = session.mayBeInFlight(seq);
-    // The table itself reports its limit to a latch with this code.
+    // Use the same error code that the lock table returns when a latch exceeds the record limit.
     const code = isLatch && cause === 'count' && !mayBeInFlight ? 'LOCKD_LIMIT' : 'LOCKD_OVERLOADED';
     session.noteRefused(seq);
     this.#note(responder, causeOf(refusal));
@@ -351,7 +362,7 @@ export class Dispatcher {
     responder.sendError(session.session, seq, code, message, mayBeInFlight ? 'unknown' : 'not-applied', isRetryable);
   }
 
-  /** Returns why this operation should be sent again later, or undefined. The load of others delays only requests for more locks. */
+  /** Returns why this operation should be sent again later, or undefined. Overload of the node delays only acquires. */
   #refusal(session: LocalSession, seq: number, command: Command): Refusal | undefined {
     const op = command[OPCODE];
     const isAcquire = op === OP.acquire || op === OP.acquireAll || op === OP.redisAcquire;
@@ -369,7 +380,8 @@ export class Dispatcher {
 
   #optionsRefusal(name: string, options: Options): Refusal | undefined {
     const { table } = this.#dependencies;
-    // Nothing else bounds the reservations of shared grants. The bound is not in the table, because old logs must replay as they did.
+    // Nothing else limits the reservations that shared locks leave behind. The check is here and not in the lock table,
+    // because existing logs must replay with the same results.
     if (options[OPTION.mode] === MODE.shared && options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0) {
       const count = table.holderCount(name);
       if (count >= GATEWAY_LIMITS.maxReservedShares)

@@ -1,16 +1,19 @@
 import { GATEWAY_LIMITS } from './limits.ts';
 
-/** A batch is full with this share of the commands that were in flight. With many clients, one is always late. */
+/**
+ * A batch is full at this fraction of the commands that were recently in flight. It is below 1 because, with many
+ * clients, some client is always late.
+ */
 const FULL_SHARE = 0.85;
-/** If fewer commands than this are in flight, none waits for others. */
+/** With fewer commands in flight than this, commands are proposed without delay. */
 const FEWEST = 8;
-/** The size of the last batch counts for this long. */
+/** For this long, the size of the previous batch is used to predict the size of the next batch. */
 const REMEMBERED_MS = 20;
-/** Failures are counted up to this number. After `n` failures in a row, the next 2^n - 1 batches do not wait. */
+/** Cap for the backoff. After `n` batches in a row time out before they fill, the next 2^n - 1 are not delayed. */
 const MOST_FAILURES = 6;
 
 /**
- * Decides whether a leader's commands wait for others before they are proposed.
+ * Group commit: decides whether the leader delays commands to propose them in a larger batch.
  *
  * Clients that wait for answers fall into two halves: while the commands of one half are written, the other half gets
  * its answers and sends the next commands. A write costs each node about the same, whatever its size. So on busy
@@ -20,12 +23,12 @@ const MOST_FAILURES = 6;
  */
 export class GroupCommit {
   #sinceMs: number | undefined;
-  /** The largest known number of commands in flight at the same time since the last batch, which is included. */
+  /** Peak number of commands in flight since the previous batch was proposed, or that batch's size if it is larger. */
   #most = 0;
   #last = 0;
   #lastMs = 0;
   #failures = 0;
-  /** Number of batches that do not wait, before the next trial. */
+  /** Number of batches to propose without delay before group commit is tried again. */
   #backoffBatches = 0;
 
   /** Number of commands that make a full batch, or 0 if none wait. */

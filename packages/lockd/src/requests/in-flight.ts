@@ -1,8 +1,8 @@
-/** Sums what the requests that this node has admitted will add to the lock table, until the table counts that itself. */
+/** Sums the amounts that admitted requests will add to the lock table, from their admission until they are applied. */
 export class InFlight {
   #requests: { readonly amount: number; readonly isPending: () => boolean }[] = [];
   #total = 0;
-  /** The turn in which applied requests were last removed. */
+  /** Value of `turn` when applied requests were last removed from `#requests`. */
   #turn = -1;
 
   /** Counts `amount` while `isPending` returns true. `turn` must change whenever entries were applied. */

@@ -40,7 +40,7 @@ export interface KeyedDependencies {
   readonly reads: Reads;
   readonly memory: MemoryGuard;
   readonly quotas: Quotas;
-  /** How long a request waits for an answer from the log. */
+  /** How long a request waits for its command to be committed and applied. */
   readonly timeoutMs: number;
   /** Returns why a new lock cannot be acquired now, or undefined. */
   readonly refusalOf: (responder: Responder, command: Command, bytes: number) => string | undefined;
@@ -50,7 +50,10 @@ export interface KeyedDependencies {
   readonly onLimit: () => void;
 }
 
-/** Number of a request's attempts that are detached when its connection closes. Usually there is only one. */
+/**
+ * Maximum number of proposals of one request for which a detach is sent when its connection closes. Usually a request
+ * is proposed only once.
+ */
 const ATTEMPTS_KEPT = 4;
 const LEVEL_POLL_MS = 100;
 
@@ -61,7 +64,10 @@ interface Acquisition {
   readonly mode: number;
   readonly permits: number;
   readonly metadata: readonly string[];
-  /** Only for a client with a credential of the access file, whose quota the lock counts for. */
+  /**
+   * The owner's identity. Set only if the client has a credential in the access file, so that the lock counts toward
+   * that credential's quota.
+   */
   readonly identity: readonly string[] | undefined;
 }
 
@@ -81,29 +87,31 @@ interface Attempt extends CommandOwner {
   isStale: boolean;
 }
 
-/** A request without an answer. */
+/** A keyed request that has not been answered yet. */
 interface Pending extends Validated {
   readonly responder: Responder;
   readonly id: number;
   readonly arrivedMs: number;
   /** The latest attempts that may be in the log. Only the last one is answered. */
   attempts: Attempt[];
-  /** Id of the lock that it waits as, or 0. */
+  /** ID of the keyed lock for which this request is queued, or 0 if it is not waiting. */
   lock: number;
-  /** Whether a repeat has taken over the wait. */
+  /** Whether a later request with the same key has taken over this request's place in the queue. */
   isSuperseded: boolean;
-  /** What the memory guard counts for it. */
+  /** Bytes that `MemoryGuard` counts for this request until it is applied. */
   bytes: number;
-  /** Whether its timer bounds the wait for the log. Otherwise it bounds the wait for the lock. */
+  /** Whether the request's timer limits the wait for a commit. If false, the timer limits the wait for the lock. */
   isInFlight: boolean;
   cancelTimer: () => void;
 }
 
 /**
- * The requests for keyed locks at this node. They need no session. Each becomes a command, which is proposed again if it may have been lost.
+ * The requests for keyed locks at this node. They need no session. Each becomes a command, which is proposed again if
+ * it may have been lost.
  *
- * A client counts `validMs` from when it sent its request. After a wait, this node cannot know when the lease began. So it restarts the lease before it answers,
- * and lengthens it by a sixth of the time since the request arrived, for clock drift (docs/protocol.md, "Keyed locks").
+ * A client counts `validMs` from when it sent its request. After a wait, this node cannot know when the lease began. So
+ * the node restarts the lease before it answers, and lengthens the lease by a sixth of the time since the request
+ * arrived, for clock drift (docs/protocol.md, "Keyed locks").
  */
 export class KeyedRequests {
   readonly #dependencies: KeyedDependencies;
@@ -111,12 +119,17 @@ export class KeyedRequests {
   readonly #byAttempt = new Map<number, Pending>();
   /** Acquires that wait, by the id of their lock. Duplicates wait together. */
   readonly #byLock = new Map<number, Set<Pending>>();
-  /** Requests whose next attempt is proposed in the next turn. The table and the route must not be called from their own callbacks. */
+  /**
+   * Requests to propose again in the next main loop iteration. They are deferred because the lock table and
+   * `CommandRoute` must not be called from their own callbacks.
+   */
   readonly #due = new Set<Pending>();
-  /** See `inputEnded`. */
+  /** Connections whose client has sent a FIN (see `inputEnded`). */
   readonly #halfClosed = new WeakSet<Responder>();
   #count = 0;
-  /** Starts at a random number, so that the attempts of all nodes and of their restarts differ. */
+  /**
+   * Number of the latest proposal. It starts at a random value, so that numbers are unique across nodes and restarts.
+   */
   #lastAttempt: number | undefined;
 
   constructor(dependencies: KeyedDependencies) {
@@ -156,7 +169,11 @@ export class KeyedRequests {
     }
   }
 
-  /** This node may only be behind the log. A new cluster also needs a moment to raise its level, so the request waits until `deadlineMs`. */
+  /**
+   * Handles a keyed request while the cluster level appears too low for it. A linearizable read rules out that this
+   * node is only behind the log. A new cluster needs a moment to raise its level, so the request then waits until
+   * `deadlineMs`.
+   */
   #awaitLevel(responder: Responder, id: number, request: Validated, deadlineMs: number): void {
     const { table, reads, clock } = this.#dependencies;
     reads.add({
@@ -192,7 +209,7 @@ export class KeyedRequests {
     if (isFull) this.#dependencies.onOverloaded();
     let problem = isFull ? 'too many keyed requests are pending: wait for earlier ones' : undefined;
     let bytes = 0;
-    // A repeat adds nothing to the table, and its lock may depend on it.
+    // A retry with a known key is exempt from these limits: it adds no state, and may be needed to keep the lock.
     if (acquisition !== undefined && !table.hasKey(key)) {
       const command = commandOf(request, 0, 0);
       bytes = commandBytes(command);
@@ -226,7 +243,10 @@ export class KeyedRequests {
     this.#propose(pending, 0);
   }
 
-  /** Every transport must call this. The client's waiters are then skipped, and keep their places. */
+  /**
+   * Every transport must call this when a connection closes. The client's waiting acquires keep their places in the
+   * queue, but are skipped when the lock is granted.
+   */
   connectionClosed(responder: Responder): void {
     for (const pending of this.#byResponder.get(responder) ?? []) {
       // An extend or a release should take effect even if its client does not wait for the answer.
@@ -236,8 +256,8 @@ export class KeyedRequests {
   }
 
   /**
-   * The client has sent a FIN. It may still read, or it may have gone. So its acquires get the answer to a command that
-   * is already in flight, but they wait neither for the lock nor for a leader.
+   * Call this when the client has sent a FIN. It may still be reading, or it may be gone.  Its acquires get the result
+   * of a command that is already in flight, but wait neither for the lock nor for a leader.
    */
   inputEnded(responder: Responder): void {
     this.#halfClosed.add(responder);
@@ -250,10 +270,10 @@ export class KeyedRequests {
 
   // From the node ----------------------------------------------------------------------------------------------------
 
-  /** Called at the beginning of each turn. */
+  /** Proposes the requests that are due for a retry. Called at the start of each main loop iteration. */
   send(): void {
     const { clock, route } = this.#dependencies;
-    // A command that waits in the route for a leader would restart its wait too late.
+    // Without a leader the command would be buffered, and its remaining wait time would be outdated when applied.
     if (this.#due.size === 0 || route.leader === undefined) return;
     for (const pending of [...this.#due]) {
       if (route.waitingBytes > GATEWAY_LIMITS.overloadedBytes) return;
@@ -266,12 +286,15 @@ export class KeyedRequests {
     if (this.#due.size > 0) this.#dependencies.turns.wake();
   }
 
-  /** Commands may never be applied, or the next leader restarts waits at their full length. */
+  /**
+   * Retries all pending requests. Their commands may have been lost, and a new leader would restart their waits at the
+   * full length.
+   */
   notifyPossibleLoss(): void {
     for (const own of this.#byResponder.values()) for (const each of own) if (!each.isSuperseded) this.#retry(each);
   }
 
-  /** The table was replaced by a snapshot, so the events in between were never reported. */
+  /** Retries all pending requests after a snapshot has replaced the lock table, because events may have been missed. */
   stateReplaced(): void {
     for (const own of this.#byResponder.values()) for (const each of own) this.#retry(each);
   }
@@ -313,7 +336,7 @@ export class KeyedRequests {
     }
   }
 
-  /** Another request with the same key has changed the wait of `pending`. */
+  /** Updates the waiting request `pending` after another request with the same key got `answer`. */
   #onOtherAnswer(pending: Pending, answer: KeyedAnswer): void {
     if (answer.type === 'waiting') pending.isSuperseded = true;
     else if (answer.type === 'detached' || answer.type === 'timeout') this.#retry(pending);
@@ -333,7 +356,7 @@ export class KeyedRequests {
     const { random, route } = this.#dependencies;
     this.#due.delete(pending);
     this.#lastAttempt = (this.#lastAttempt ?? random(2 ** 26) * 2 ** 26 + random(2 ** 26)) + 1;
-    // Only the first copy of a release reports that it ended a hold, so all copies have one number.
+    // Only the first copy of a release is answered with `released: true`, so all copies share one attempt number.
     const number = (pending.leaseMs === 0 ? pending.attempts.at(-1)?.number : undefined) ?? this.#lastAttempt;
     const attempt: Attempt = {
       number,
@@ -379,7 +402,10 @@ export class KeyedRequests {
     pending.cancelTimer = clock.after(Math.max(0, restMs), () => this.#onWaitOver(pending));
   }
 
-  /** The outcome is unknown, because a grant may precede the detach. */
+  /**
+   * Fails a waiting acquire whose client has half-closed the connection. The outcome is reported as unknown, because
+   * the lock may be granted before the detach is applied.
+   */
   #endWait(pending: Pending): void {
     const message =
       'this acquire must wait, but the client has closed its side of the connection: send it again, and keep the connection open';
@@ -387,7 +413,10 @@ export class KeyedRequests {
     this.#detach(pending);
   }
 
-  /** The leader ends the wait, unless a repeat has restarted it. */
+  /**
+   * Called when a request's wait time is over. The leader normally ends the wait in the log. If a later request with
+   * the same key has restarted the wait, this node fails the earlier request itself.
+   */
   #onWaitOver(pending: Pending): void {
     if (!pending.isSuperseded) {
       this.#setTimeout(pending);
@@ -454,13 +483,13 @@ function commandOf({ key, leaseMs, acquisition }: Validated, attempt: number, wa
   const lengthMs = leaseMs + Math.ceil(waitedMs / 6);
   if (acquisition === undefined) return [OP.keyedExtend, key, attempt, lengthMs];
   const { names, waitMs, mode, permits, metadata, identity } = acquisition;
-  // With 0 the attempt would not end an earlier attempt's wait.
+  // Keep at least 1 ms: a command with `waitMs` 0 would not end the wait that an earlier attempt began.
   const restMs = waitMs === 0 ? 0 : Math.max(1, waitMs - waitedMs);
   const command = [OP.keyedAcquire, key, attempt, names, restMs, lengthMs, mode, permits, metadata] as const;
   return identity === undefined ? command : [...command, identity];
 }
 
-/** Throws `Invalid`. */
+/** Validates a keyed request. Throws `Invalid`. */
 function validated(message: KeyedMessage, { credential, address }: Caller): Validated {
   const names = keyedNamesOf(message[REQUEST['keyed-release'].names]);
   const key = keyHashOf(names, message[REQUEST['keyed-release'].key]);

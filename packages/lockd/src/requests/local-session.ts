@@ -2,12 +2,12 @@ import { LIMITS } from '@lockd/client/protocol';
 import type { CommandOwner } from './command-batch.ts';
 import type { Responder } from './responder.ts';
 
-/** Tag of an attach. The tag of an operation is its seq. */
+/** Tag with which an attach command is passed to `CommandRoute.add`. Operations use their sequence number instead. */
 export const ATTACH_TAG = 0;
 
 /** What a `LocalSession` needs from the gateway. */
 export interface LocalSessionOwner {
-  /** Called if the table will not answer the session's attach. */
+  /** Called if the session's attach command could not be proposed, so that the lock table will never answer it. */
   onAttachGivenUp(session: LocalSession): void;
   /** Whether the operation has been applied, so that a repetition would get its answer. */
   hasAnswer(session: number, seq: number): boolean;
@@ -16,35 +16,37 @@ export interface LocalSessionOwner {
 }
 
 /**
- * A session at one connection of this node, from the request to attach on. Tracks which of the client's operations are
- * in flight, so that the client can be notified if they may be lost.
+ * The attachment of a session to one client connection of this node, starting with the attach request. Tracks which of
+ * the client's operations are in flight, so that the client can be notified if they may be lost.
  */
 export class LocalSession implements CommandOwner {
   readonly session: number;
   /** The session's secret, which the client chose. */
   readonly nonce: string;
-  /** Number of this attachment. The table refuses commands of an older one. */
+  /** Counter that increases each time the session attaches. The lock table rejects commands with an older epoch. */
   readonly epoch: number;
   readonly responder: Responder;
-  /** Id under which the attach is answered. */
+  /** Request ID for the response to the attach. */
   readonly attachId: number;
   /** Whether the attach is applied. */
   isAttached = false;
   /** Epochs of earlier attaches from this connection that have no answer. They may still be applied. */
   earlier: readonly number[] = [];
-  /** Whether the client was asked to reattach. Nothing is accepted from this attachment any more. */
+  /** Whether the client was asked to reattach. If so, its operations are ignored until it has done so. */
   isStale = false;
-  /** Highest seq that the client has sent, and highest that was answered, both since this attachment. */
+  /**
+   * Highest sequence number that the client has sent, and highest that was answered, since the session attached here.
+   */
   sentSeq = 0;
   answeredSeq = 0;
   /**
-   * Highest seq that was sent again after it, or a later one, was answered, and that has no new answer yet. 0 if there
-   * is none.
+   * Highest sequence number that the client resent although it was not above `answeredSeq`, and whose new response is
+   * pending. 0 if there is none.
    */
   #repeatedSeq = 0;
   /** Highest seq that this gateway has refused. */
   #refusedSeq = 0;
-  /** The newest renewal without an acknowledgement. */
+  /** Stamp of the newest renewal that has not been acknowledged, if any. */
   renewStamp: number | undefined;
   /** Time at which the renewal with `renewStamp` arrived, on this node's clock. */
   renewArrivedMs = 0;
@@ -82,7 +84,7 @@ export class LocalSession implements CommandOwner {
     return seq <= this.sentSeq && (seq > this.answeredSeq || seq <= this.#repeatedSeq);
   }
 
-  /** Whether this attachment gets no more answers. */
+  /** Whether this attachment gets no more responses: it is stale or replaced, or its connection has closed. */
   get isGone(): boolean {
     return this.isStale || this.responder.isClosed || this.responder.sessions.get(this.session) !== this;
   }
@@ -91,7 +93,10 @@ export class LocalSession implements CommandOwner {
     this.#refusedSeq = Math.max(this.#refusedSeq, seq);
   }
 
-  /** Whether the client sends `seq` again, and has no number left for another operation until it gets a final answer. */
+  /**
+   * Whether `seq` is a resent operation and the client's window of pending operations is full, so that the client can
+   * send nothing new until it gets a final response.
+   */
   isWindowBlocked(seq: number, acked: number): boolean {
     const highestSeq = Math.max(this.sentSeq, this.#refusedSeq);
     return seq <= highestSeq && highestSeq - acked >= LIMITS.window;
@@ -105,10 +110,10 @@ export class LocalSession implements CommandOwner {
   notProposed(tag: number, reason: 'no-leader' | 'invalid'): void {
     if (tag === ATTACH_TAG) {
       this.#owner.onAttachGivenUp(this);
-      // An attach from the hello has no id of its own.
+      // An attach that was part of the `hello` message has no request ID, so the error names the session instead.
       refuse(this.responder, this.attachId === 0 ? this.session : 0, this.attachId, reason);
     } else if (!this.mayRefuse(tag)) {
-      // An earlier attachment sent the operation before, and it was applied. Do not report that nothing happened.
+      // The operation may have been applied under an earlier attachment, so do not report it as not applied.
       this.#owner.reattach(this);
     } else {
       this.noteAnswered(tag);
@@ -117,15 +122,15 @@ export class LocalSession implements CommandOwner {
   }
 
   /**
-   * Whether it is certain that the operation has had no effect and never will. When this attachment is applied, no
-   * command of an earlier one can be applied any more, so the table knows. Before that, the outcome is unknown.
+   * Whether the operation `seq` can safely be reported as not applied. That is known only once this attach is applied,
+   * because the lock table then rejects all commands of earlier attachments.
    */
   mayRefuse(seq: number): boolean {
     return this.isAttached && !this.#owner.hasAnswer(this.session, seq);
   }
 }
 
-/** An `open` that has no answer yet. */
+/** A request to open a session that has not been answered yet. */
 export class PendingOpen implements CommandOwner {
   readonly id: number;
   readonly nonce: string;

@@ -2,7 +2,7 @@ import type { LockSearch, LockSearchResult, NameInfo } from '@lockd/client/proto
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { NameFilter } from '../security/credential.ts';
 
-/** The fields of a `list`, with names in the table's form. */
+/** The fields of a `list` request, with names converted by `storedName`. */
 export interface ListQuery {
   readonly prefix: string;
   readonly limit: number;

@@ -4,21 +4,24 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import type { LocalSession } from './local-session.ts';
 
-/** Multiples of the budget up to which a command is admitted. */
+/** Multiples of the lock table's memory budget up to which a command is admitted. */
 export const CEILING: Readonly<Record<'normal' | 'lenient' | 'operator', number>> = {
   normal: 1,
-  /** For operations whose refusal would hold up their client: repeated ones, jobs that are done, and completions without reserved room. */
+  /**
+   * For operations whose refusal would block their client: resent operations, acquires of jobs that have already run,
+   * and job completions without reserved room.
+   */
   lenient: 1 + 1 / 32,
-  /** For what an operator needs to free memory. */
+  /** For the requests that an operator needs to free memory, such as forced releases. */
   operator: 1 + 1 / 16,
 };
 
-/** Share of the budget that unacknowledged answers may take in a table that is full. */
+/** Fraction of the memory budget that unacknowledged responses may use when the lock table is full. */
 const ANSWERS_SHARE = 1 / 4;
 export const WARN_EVERY_MS = 60_000;
-/** Up to this many sessions are tracked without checking which of them have their answers. */
+/** Up to this many sessions are tracked before those without pending commands are pruned. */
 const FEW_SESSIONS = 64;
-/** More than a session or a lock needs, unless it has large metadata. */
+/** Upper estimate for the bytes of one session or lock, unless it has large metadata. */
 export const ORDINARY_BYTES: number = 8 * 1024;
 const MIB = 1024 * 1024;
 
@@ -26,14 +29,14 @@ export interface MemoryUse {
   readonly tableBytes: number;
   /** The part of `tableBytes` that completions and latches take. */
   readonly recordBytes: number;
-  /** Bytes of requests in flight, if every member has as many as this node. */
+  /** Estimated bytes of requests in flight in the cluster, assuming that every member has as many as this node. */
   readonly inFlightBytes: number;
-  /** Budget of `member`, which has the smallest one. */
+  /** The smallest memory budget of any member. `member` names that member. */
   readonly budgetBytes: number;
   readonly member: NodeId | undefined;
 }
 
-/** Describes what fills the table, and the remedy for the larger part of it. */
+/** Describes the lock table's memory use, with advice for whichever uses more: job records or locks. */
 export function memoryText({ tableBytes, recordBytes, budgetBytes, member }: MemoryUse): string {
   const mib = (bytes: number): number => Math.round((10 * bytes) / MIB) / 10;
   const remedy =
@@ -53,8 +56,8 @@ export interface MemoryGuardDependencies {
 }
 
 /**
- * Bytes of a session's commands that are not applied yet, in two groups: up to `seq`, and up to `laterSeq`. With one group, a session
- * that always has a command in flight would never be settled.
+ * Bytes of a session's commands that are not applied yet, in two groups: up to `seq`, and up to `laterSeq`. With a
+ * single counter, the bytes of a session that always has a command in flight would never be subtracted.
  */
 interface Pending {
   seq: number;
@@ -118,13 +121,16 @@ export class MemoryGuard {
   /** Whether the table has room for `bytes` more. `ceiling` is one of `CEILING`. */
   hasRoomFor(bytes: number, ceiling: number): boolean {
     const roomBytes = this.budgetBytes * ceiling - this.#dependencies.table.estimatedBytes - bytes;
-    // The gateways of the other members may have as much in flight.
+    // Assume that every other member has as many bytes in flight as this node.
     if (this.#pendingBytes * this.#memberCount <= roomBytes) return true;
     if (!this.#isSettled) this.#settle();
     return this.#pendingBytes * this.#memberCount <= roomBytes;
   }
 
-  /** Whether sessions may leave further answers unacknowledged. Other state alone never makes this false, because releases must go on. */
+  /**
+   * Whether the lock table has room to store more unacknowledged responses. A table that is full of other state still
+   * returns true, because releases must keep working.
+   */
   hasRoomForAnswers(): boolean {
     const { table } = this.#dependencies;
     const { budgetBytes } = this;

@@ -25,7 +25,7 @@ import { searchLocks } from './lock-search.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
 
-/** Steps of `ReadWork` that cost as much as one row of an answer. */
+/** Number of scan steps (see `ReadWork`) that cost as much as one response row. */
 export const STEPS_PER_ROW = 100;
 
 /** Computes the answer to a read in slices. Each slice yields its cost in rows, and the last one returns it. */
@@ -62,7 +62,7 @@ export interface OperatorRequests {
 /** Handles requests that change no lock: linearizable reads, this node's status, and requests of operators. */
 export class Queries {
   readonly #dependencies: QueryDependencies;
-  /** Reads that are confirmed, so that they may be answered. Bounded by `maxRequestsPerConnection`. */
+  /** Reads that the leader has confirmed, and that can be answered now. Bounded by `maxRequestsPerConnection`. */
   readonly #confirmed: { readonly responder: Responder; readonly answering: Answering; isBegun: boolean }[] = [];
 
   constructor(dependencies: QueryDependencies) {
@@ -164,8 +164,8 @@ export class Queries {
   }
 
   /**
-   * Called at the end of each turn. Answers only so much that requests for many rows do not delay heartbeats. Returns
-   * whether there is more to answer.
+   * Answers confirmed reads, up to a work budget so that large responses do not delay heartbeats. Returns whether reads
+   * remain. Called at the end of each main loop iteration.
    */
   answerSome(): boolean {
     let rows = 0;
@@ -173,7 +173,7 @@ export class Queries {
     while (rows < GATEWAY_LIMITS.maxRowsPerTurn) {
       const next = this.#confirmed[done];
       if (next === undefined) break;
-      // A read that has begun must run to its end, because it may have registered with the table.
+      // Finish a started read even if its client is gone, because the read may have registered with the lock table.
       if (next.isBegun || !next.responder.isClosed) {
         next.isBegun = true;
         const step = next.answering.next();
@@ -183,7 +183,8 @@ export class Queries {
       done++;
       next.responder.requestCount--;
     }
-    // All at once: each `shift` would move the whole rest, which may be very long after an election.
+    // Remove the finished reads in one call: each `shift` would move the rest of the array, which may be very long
+    // after an election.
     if (done > 0) this.#confirmed.splice(0, done);
     return this.#confirmed.length > 0;
   }
@@ -201,7 +202,7 @@ export class Queries {
     const { table } = this.#dependencies;
     const { credential } = responder.caller;
     const entry = table.redisEntry(storedName(name));
-    // The value would let another credential extend and release the lock.
+    // Hide the value from other credentials, because it would let them extend and release the lock.
     const isHidden = entry !== null && credential !== undefined && credentialHolding(table, name) !== credential.name;
     responder.send(['result', id, isHidden ? { ...entry, value: null } : entry]);
     return 1;
@@ -234,7 +235,10 @@ export class Queries {
     return GATEWAY_LIMITS.maxRowsPerTurn;
   }
 
-  /** Each slice takes a whole turn: a `list` examines every name, however few it returns. */
+  /**
+   * Answers a `list`. Each slice uses the whole read budget of a main loop iteration, because a `list` scans every
+   * name, however few it returns.
+   */
   *#list(responder: Responder, message: RequestOf<'list'>): Answering {
     const { table, clock } = this.#dependencies;
     const after = message[REQUEST.list.after];
@@ -255,8 +259,9 @@ export class Queries {
 }
 
 /**
- * Returns a name, or the beginning of one, in the form that the table uses. Cuts texts that are longer than any name,
- * because escaping 4 MiB is slow. A cut text still equals, begins and precedes the same names.
+ * Converts a lock name or prefix to the form that the lock table stores, with lone surrogates escaped. Input that is
+ * longer than any valid name is truncated first, because escaping 4 MiB is slow. Truncation does not change how it
+ * compares with valid names.
  */
 export function storedName(name: string): string {
   return escapeLoneSurrogates(name.slice(0, LIMITS.maxNameBytes + 1));
@@ -272,7 +277,7 @@ export function refuseRead(responder: Responder, id: number, reason: 'no-leader'
   else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads are pending', 'not-applied', true);
 }
 
-/** Returns the state of a name, which is in the table's form, and what it cost to compute, in rows. */
+/** Returns the state of a lock, and the cost of computing it in response rows. `name` must come from `storedName`. */
 export function inspection(
   table: LockTable,
   name: string,

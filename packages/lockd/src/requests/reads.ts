@@ -41,11 +41,11 @@ export class Reads {
   #isLeader = false;
   #leader: NodeId | undefined;
   #term = 0;
-  /** Reads that begin with the next turn. */
+  /** Reads for which `send` has not requested a read index yet. */
   #fresh: Queued[] = [];
-  /** Whether `send` should try. It does not try again by itself, because the leader's answer may be the same. */
+  /** Whether `send` should request a read index. It does not retry by itself, because the leader may refuse again. */
   #isDue = false;
-  /** Reads by round, in order. An item without reads is for another node, which asked this one as the leader. */
+  /** Reads that wait for a heartbeat round, in order. An item with a `peer` is a follower's read index request. */
   #rounds: {
     readonly round: ReadRound;
     readonly reads: readonly Queued[];
@@ -53,7 +53,7 @@ export class Reads {
     readonly id: number;
   }[] = [];
   readonly #asked = new Map<number, readonly Queued[]>();
-  /** Reads whose index the leader has returned, and which is not applied here yet. */
+  /** Reads whose read index the leader has returned, and that wait until this node has applied that index. */
   #indexed: { readonly index: number; readonly reads: readonly Queued[] }[] = [];
   #nextId = 1;
   #count = 0;
@@ -64,7 +64,7 @@ export class Reads {
     this.#dependencies = dependencies;
   }
 
-  /** Number of reads without an answer, plus the rounds and questions that they wait for. */
+  /** Number of unanswered reads, plus the heartbeat rounds and read index requests that they wait for. */
   get underWay(): number {
     return this.#count + this.#rounds.length + this.#asked.size + this.#indexed.length;
   }
@@ -98,12 +98,16 @@ export class Reads {
   }
 
   onPeerDown(peer: NodeId): void {
-    // The peer asks again with other numbers. If it was restarted, it may use the same numbers for other reads.
+    // Drop the peer's read index requests. It will resend them with new IDs, and after a restart it may reuse the old
+    // IDs for other reads.
     this.#rounds = this.#rounds.filter((waiting) => waiting.peer !== peer);
     if (peer === this.#leader) this.#again();
   }
 
-  /** Every round up to `round` is confirmed, and the entries that its reads must see are applied. */
+  /**
+   * Call this when every heartbeat round up to `round` is confirmed, and the entries that its reads must see are
+   * applied.
+   */
   onReadsConfirmed(round: ReadRound): void {
     let done = 0;
     for (const waiting of this.#rounds) {
@@ -128,7 +132,7 @@ export class Reads {
     for (const { reads } of ripe) this.#answer(reads);
   }
 
-  /** Another node asks this one as the leader. */
+  /** Handles a follower's request for a read index. */
   onAsked(from: NodeId, id: number): void {
     const result = this.#dependencies.driver.requestRead();
     if (result.type === 'round') this.#rounds.push({ round: result.round, reads: [], peer: from, id });
@@ -156,7 +160,10 @@ export class Reads {
     this.#dependencies.turns.wake();
   }
 
-  /** Called at the beginning of each turn. Begins the reads that have come since the last one. */
+  /**
+   * Requests a read index for the reads that have arrived since the last call. Called at the start of each main loop
+   * iteration.
+   */
   send(): void {
     const reads = this.#fresh;
     if (!this.#isDue || reads.length === 0) return;
@@ -174,7 +181,7 @@ export class Reads {
     this.#fresh = [];
   }
 
-  /** Begins the reads again that were waiting for an earlier leader. Other nodes do this for their own reads. */
+  /** Restarts the reads that were waiting for a previous leader. Followers restart their own reads. */
   #again(): void {
     for (const { reads } of this.#rounds) this.#fresh.push(...reads);
     for (const reads of this.#asked.values()) this.#fresh.push(...reads);
@@ -202,7 +209,7 @@ export class Reads {
     };
     for (const [id, reads] of this.#asked) if (!isInTime({ reads })) this.#asked.delete(id);
     this.#rounds = this.#rounds.filter(isInTime);
-    // The entries that these must see come from the leader. If this node is cut off, that may take hours.
+    // Without a leader, also time out the reads that wait for entries: a partition may last for hours.
     if (this.#leader === undefined) this.#indexed = this.#indexed.filter(isInTime);
     for (const { read } of late) {
       this.#count--;

@@ -1,6 +1,7 @@
 /**
- * Admits new records: completions of jobs, and latches. Records last for days, so they must leave room for sessions and locks. A job is refused with its
- * acquire, because a job whose `complete` fails would run again. The decision is made before the log, because members have different heaps.
+ * Admits new records: completions of jobs, and latches. Records last for days, so they must leave room for sessions and
+ * locks. A job is refused when it acquires its lock, because a job whose `complete` fails would run again. The decision
+ * is made before the command is proposed, because members have different heaps.
  */
 import type { Condition, CredentialUsage } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
@@ -21,38 +22,45 @@ import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVER
 
 /** Share of the memory budget that new records must leave free. */
 const FREE_SHARE = 1 / 10;
-/** Share of the table's limit that is kept for jobs which a follower admits while it is behind the log. */
+/** Fraction of the record limit that is kept free for jobs that a lagging follower admits. */
 const SPARE_SHARE = 1 / 200;
 /**
- * An account may have this many times the room that is still free. So the largest one is refused first, and however many accounts grow, room remains for a
- * smaller one. One account alone gets eight ninths of the room.
+ * An account (the job records under a credential's prefixes) may use this many times the room that is still free. So
+ * the largest account is refused first, and room always remains for a smaller account. A single account can use eight
+ * ninths of the room.
  */
 const SHARE_FACTOR = 8;
-/** A further key of a latch reports work that is done. It may use twice the share, and half of the memory that is kept free. */
+/**
+ * Counting another key on an existing latch reports finished work, so its limits are looser by this factor: it may use
+ * twice the account's share, and half of the memory that is kept free.
+ */
 const LATCH_LENIENCE = 2;
 const ORDINARY_JOB: RecordDemand = { records: 1, bytes: ORDINARY_BYTES };
 
-/** What a request would add. */
+/** The number of job or latch records, and their bytes, that a request would add. */
 export interface RecordDemand {
-  /** 0 for a further key of a latch. */
+  /** Number of new records. 0 if the request only counts another key on an existing latch. */
   readonly records: number;
   readonly bytes: number;
 }
 
-/** What one node knows of the room for records. */
+/** One node's view of the remaining capacity for job completion records and latches. */
 export interface RecordRoom extends RecordCounts {
   readonly memory: MemoryUse;
   /** Records of the requests that this node has admitted, and that the table does not count yet. */
   readonly inFlight: number;
   readonly memberCount: number;
   readonly isLeader: boolean;
-  /** What the request's account has, including its running jobs. Undefined without an access file. */
+  /**
+   * The records under the prefixes of the request's credential, including its running jobs. Undefined without an access
+   * file.
+   */
   readonly account?: RecordDemand | undefined;
 }
 
 export interface RecordRefusal {
   readonly cause: 'count' | 'memory';
-  /** Set if smaller users still have room. */
+  /** Set if only this credential's share is exhausted, and credentials with fewer records still have room. */
   readonly isShare?: true;
   readonly message: string;
 }
@@ -79,7 +87,8 @@ export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRef
   if (demand.records > 0 && account.records > SHARE_FACTOR * (free - inFlight - demand.records))
     return { cause: 'count', isShare: true, message: shareText('these names', 'count') };
   const freeBytes = Math.max(0, memory.budgetBytes * (1 - FREE_SHARE) - usedBytes);
-  // When others have used up the room for new records, a small account can still finish its latches.
+  // Even if other credentials have used up the room for new records, a credential with few records can still count down
+  // its existing latches.
   return account.bytes > Math.max(SHARE_FACTOR * lenience * freeBytes, restBytes)
     ? { cause: 'memory', isShare: true, message: shareText('these names', 'memory') }
     : undefined;
@@ -109,7 +118,7 @@ export class RecordAdmission {
   readonly #dependencies: RecordAdmissionDependencies;
   readonly #inFlight = new InFlight();
   readonly #inFlightByCredential = new Map<string, InFlight>();
-  /** The accounts, and the version of the access file for which they were last checked. */
+  /** The mapping of names to credentials for record accounting, and the credentials from which it was last computed. */
   #attribution: { readonly credentials: readonly Credential[]; readonly accounts: RecordAccounts } | undefined;
   /** The keys that each running job has completed through this node, out of those reserved for it. */
   readonly #completed = new WeakMap<LockRequest, string[]>();
@@ -128,7 +137,7 @@ export class RecordAdmission {
     if (tally?.isComplete === false) this.#dependencies.turns.wake();
   }
 
-  /** Returns undefined without an access file. */
+  /** Returns the mapping of names to credentials and their record counts, or undefined without an access file. */
   #accounting(): { readonly accounts: RecordAccounts; readonly tally: RecordTally } | undefined {
     const { accessFile, table } = this.#dependencies;
     if (accessFile === undefined) return undefined;
@@ -155,7 +164,7 @@ export class RecordAdmission {
     return key === '' || this.isDone(command) ? undefined : recordsOfJob(key);
   }
 
-  /** Whether the command is the acquire of a job that is recorded as done. The table only answers it. */
+  /** Whether the command is the acquire of a job that is recorded as done. Such an acquire adds no state. */
   isDone(command: Command): boolean {
     const key = jobKeyOf(command);
     return key !== '' && this.#dependencies.table.hasCompletion(command[COMMAND.acquire.name] as string, key);
@@ -177,7 +186,10 @@ export class RecordAdmission {
     return refusal;
   }
 
-  /** Returns the records of a name's account, and those that the caller's unfinished jobs will add if they are like `demand`. */
+  /**
+   * Returns the records that count against the credentials that own `name`, plus those that the caller's unfinished
+   * jobs will add, assuming that their size is that of `demand`.
+   */
   #usedBy(name: string, credential: Credential | undefined, demand: RecordDemand): RecordDemand | undefined {
     const accounting = this.#accounting();
     if (accounting === undefined) return undefined;
@@ -205,7 +217,9 @@ export class RecordAdmission {
     };
   }
 
-  /** Returns for whom an ordinary job would be refused now, and why. */
+  /**
+   * Returns a health condition if a job of typical size would be refused now, either for all clients or per credential.
+   */
   conditions(): Condition[] {
     const room = this.#room();
     const full = recordRefusal(ORDINARY_JOB, room);
@@ -275,7 +289,8 @@ export class RecordAdmission {
     const key = command[at.key];
     const keys = this.#completed.get(request) ?? [];
     if (keys.includes(key)) return true;
-    // A schedule that resumes an earlier tick writes only other keys than that of its acquire.
+    // A scheduled job that resumes an earlier tick uses up its reserved records on other keys. Still admit the key with
+    // which it acquired its lock.
     if (keys.length >= recordsOfRequest(request)) return key === request.extra?.onceKey;
     this.#completed.set(request, [...keys, key]);
     return true;

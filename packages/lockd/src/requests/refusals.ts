@@ -3,12 +3,12 @@ import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
 import { condition } from '../support/conditions.ts';
 
-/** A refusal stays among the node's conditions for this long. */
+/** A refused request is reported in the node's health status for this long. */
 export const RECENT_MS = 60_000;
 
 /** Every cause for which a node refuses a valid request, and how its condition describes it. No text names a lock. */
 export const REFUSAL_CAUSES = {
-  // The node reports this one for as long as it lasts.
+  // No text, because the node reports a full disk as a health condition of its own for as long as it lasts.
   'disk-full': undefined,
   'record-share': 'its records are above its share of the remaining room. Use a shorter `keep`',
   quota: 'its quota is used up. Release locks, or raise "quota" in the access file',
@@ -40,7 +40,7 @@ export interface Refusal {
 
 /** Counts the requests that this node refuses, and keeps their recent causes. */
 export class Refusals {
-  /** Since the node started. */
+  /** Number of refused requests since the node started. */
   count = 0;
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #overloaded: Counter;
@@ -60,7 +60,7 @@ export class Refusals {
     );
   }
 
-  /** `credential` is the caller's, if it has one. */
+  /** Records a refused request. `credential` is the name of the caller's credential, if it has one. */
   note(cause: RefusalCause, credential = ''): void {
     (cause === 'forbidden' ? this.#forbidden : this.#overloaded).add();
     this.#remember(cause, OF_CREDENTIAL.has(cause) ? credential : '');

@@ -9,7 +9,7 @@ import type { LocalSession } from './local-session.ts';
 
 /**
  * After a change of leader or link, a renewal is sent again if it arrived within this time. A living client sends
- * another one at least every 3.4 s while it has no answer. An older renewal could make a dead client seem alive.
+ * another renewal at least every 3.4 s while it has no answer. An older renewal could make a dead client seem alive.
  */
 const REPEATED_FOR_MS = 3500;
 
@@ -29,10 +29,10 @@ export interface RenewalDependencies {
 }
 
 /**
- * Brings renewals to the leader, and acknowledgements back. The leader's lease manager moves the deadline when a
- * renewal arrives. It acknowledges the renewal when a later round of heartbeats has confirmed that it still leads.
- * Renewals are not in the log, and one round serves all renewals of a turn. A lost acknowledgement does no harm: the
- * client counts from the last one that it got.
+ * Routes session renewals to the leader, and their acknowledgements back. The leader's lease manager moves the deadline
+ * when a renewal arrives. It acknowledges the renewal when a later round of heartbeats has confirmed that it still
+ * leads. Renewals are not in the log, and one round serves all renewals of a main loop iteration. A lost
+ * acknowledgement does no harm: the client counts from the last acknowledged renewal.
  */
 export class Renewals {
   readonly #dependencies: RenewalDependencies;
@@ -40,11 +40,11 @@ export class Renewals {
   #isReady = false;
   #leader: NodeId | undefined;
   #term = 0;
-  /** Renewals to forward to the leader in this turn: session, stamp, session, stamp, … */
+  /** Renewals to forward to the leader in this main loop iteration: session, stamp, session, stamp, … */
   #forward: number[] = [];
   /**
-   * Renewals that were forwarded to this node when it led but did not accept renewals yet. The other node cannot know
-   * when it does.
+   * Renewals that followers forwarded after this node was elected, but before it was ready. They are buffered because a
+   * follower cannot know when the leader becomes ready.
    */
   #early: { readonly from: NodeId; readonly renewals: readonly number[] }[] = [];
   /** Whether there is something for `send` to do. */
@@ -59,7 +59,7 @@ export class Renewals {
     return this.#forward.length + this.#early.length;
   }
 
-  /** A client's renewal has arrived. `session.renewStamp` identifies it. */
+  /** Handles a client's renewal, which `session.renewStamp` identifies. */
   add(session: LocalSession): void {
     session.renewArrivedMs = this.#dependencies.clock.nowMs();
     this.#handOn(session);
@@ -107,7 +107,7 @@ export class Renewals {
     this.#isReady = isReady;
     this.#leader = status.leader;
     this.#term = status.term;
-    // A new leader, or one that accepts renewals only now, has not received these renewals.
+    // Resend unacknowledged renewals: a leader that is new, or has only now become ready, has not received them.
     this.#forward = [];
     this.#again();
     const early = this.#early;
@@ -160,7 +160,10 @@ export class Renewals {
     this.#dependencies.turns.wake();
   }
 
-  /** Called at the beginning of each turn. Asks for a round of heartbeats, or forwards renewals to the leader. */
+  /**
+   * Called at the start of each main loop iteration. Asks for a round of heartbeats, or forwards renewals to the
+   * leader.
+   */
   send(): void {
     if (!this.#isDue) return;
     this.#isDue = false;

@@ -77,7 +77,7 @@ export interface OperationEntry<Message> extends Rule<Message> {
     level: number,
     credential: Credential | undefined,
   ): Command;
-  /** Whether the request may take something from other clients. */
+  /** Whether the request may take something from other clients, such as a lock, a permit or a completion record. */
   mayForce?(message: Message): boolean;
   /** Logs a request for which `mayForce` returns true, before it is proposed. */
   audit?(services: Services, caller: Caller, message: Message): void;
@@ -95,7 +95,7 @@ interface HandledEntry<Message> extends Rule<Message> {
 export type Entry<Message> = OperationEntry<Message> | HandledEntry<Message>;
 export type OperationMessage = Extract<ClientMessage, readonly [string, number, number, number, ...unknown[]]>;
 
-/** Most holders of a shared lock that are searched for the victim of a steal. */
+/** Maximum number of holders of a shared lock that are scanned to name the victim of a steal in the audit log. */
 const MAX_HOLDS_SEARCHED = 100;
 
 const NO_NAMES: readonly string[] = [];
@@ -110,7 +110,7 @@ function numbersOf(message: OperationMessage): readonly [session: number, seq: n
   return [message[OPERATION.session], message[OPERATION.seq]];
 }
 
-/** An operation that has only a handle. */
+/** Returns the entry for an operation whose only argument is a handle, the number of an earlier lock request. */
 function onHandle(
   op: (typeof OP)['release' | 'cancel' | 'confirm' | 'downgrade' | 'upgrade'],
   level: number,
@@ -134,7 +134,10 @@ function keyedEntry(access: Access): HandledEntry<KeyedMessage> {
   };
 }
 
-/** A value may be a constant, so it does not prove that the lock is the caller's own. */
+/**
+ * Common fields of the Redis adapter's requests. They need the right `use`, because a lock's value may be a constant
+ * and so does not prove ownership.
+ */
 const REDIS = {
   kind: 'operation',
   level: KEYED_LEVEL,
@@ -165,7 +168,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'session',
     level: 1,
     ...OWN,
-    // The transport handles the first one.
+    // The transport handles the first `hello` of a connection, so any `hello` that arrives here is a duplicate.
     handle() {
       throw new ProtocolError('a second hello');
     },
@@ -229,7 +232,8 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       const holds = table.holdsOf(name, MAX_HOLDS_SEARCHED);
       const other = holds.find(({ session }) => session.id !== message[OPERATION.session]);
       const isOwn = holds.length > 0 && other === undefined && table.holderCount(name) <= holds.length;
-      // This node may be behind the log, so with an access file every steal is logged.
+      // Skip the audit line if the lock is free or the caller's own. With an access file, log every steal anyway,
+      // because this node's state may be stale.
       if ((isOwn || !table.isTaken(name)) && caller.credential === undefined) return;
       const hold = other ?? holds[0];
       const victim = hold && {
@@ -261,7 +265,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'operation',
     level: 1,
     ...OWN,
-    // Any number passes: the table answers LOCKD_NOT_HELD.
+    // Accept any non-negative integer as the handle. The lock table answers an unknown handle with LOCKD_NOT_HELD.
     command(message, session, epoch, seq, acked) {
       const handle: unknown = message[REQUEST.release.handle];
       return [OP.release, session, epoch, seq, acked, isCount(handle) ? handle : handleOf(handle, seq)];
@@ -454,7 +458,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   'redis-get': {
     kind: 'query',
     level: KEYED_LEVEL,
-    // The value lets its reader release the lock.
+    // This read needs the right `use`, because anyone who knows the value can release the lock.
     access: () => 'use',
     names: (message) => [message[REQUEST['redis-get'].name]],
     handle: ({ queries }, responder, message) => queries.redisGet(responder, message),
@@ -484,7 +488,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'query',
     level: 1,
     access: () => 'see',
-    // The names are in the answer.
+    // The request names no lock. The response is filtered by the caller's rights instead.
     names: () => NO_NAMES,
     handle: ({ queries }, responder, message) => queries.list(responder, message),
   },
@@ -492,7 +496,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'query',
     level: 1,
     access: () => 'see',
-    // The names are in the answer, in `locks`.
+    // The request names no lock. The `locks` in the response are filtered by the caller's rights instead.
     names: () => NO_NAMES,
     handle: ({ queries }, responder, message) => queries.sessions(responder, message),
   },
@@ -507,7 +511,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'query',
     level: 1,
     access: () => 'see',
-    // The names are in the answer.
+    // The request names no lock. The response is filtered by the caller's rights instead.
     names: () => NO_NAMES,
     handle: ({ queries }, responder, message) => queries.top(responder, message),
   },
@@ -522,7 +526,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'query',
     level: 1,
     access: () => 'see',
-    // With a prefix, the names are in the answer.
+    // A prefix search names no single lock. Its response is filtered by the caller's rights instead.
     names: (message) => (message[REQUEST['search-history'].isPrefix] ? NO_NAMES : [message[REQUEST.history.name]]),
     handle: ({ queries }, responder, message) => queries.history(responder, message),
   },
@@ -546,8 +550,9 @@ export function entryOf(message: ClientMessage): Entry<ClientMessage> {
 }
 
 /**
- * Validates an operation, whose fields may be anything, and returns its command. `epoch` is that of the attachment that it came by. Options that the cluster
- * `level` does not know are left out or refused. Lone surrogates in strings are escaped.
+ * Validates an operation, whose fields may be anything, and returns its command. `epoch` identifies the session's
+ * current attachment. Options that the cluster `level` does not support are left out or refused. Lone surrogates in
+ * strings are escaped.
  */
 export function toCommand(
   entry: OperationEntry<ClientMessage>,

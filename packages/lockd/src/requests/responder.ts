@@ -31,14 +31,14 @@ export abstract class Responder {
   caller: Caller = {};
   /** Sessions that are attached here or being attached, by id. */
   readonly sessions: Map<number, LocalSession> = new Map();
-  /** Opens without an answer. */
+  /** Requests to open a session that have not been answered yet. */
   opening: readonly PendingOpen[] = [];
-  /** Number of opens and reads without an answer. */
+  /** Number of unanswered session opens and reads. */
   requestCount = 0;
   attachCount = 0;
   /** Returns why this node cannot serve even if the cluster is healthy, with the remedy, or undefined. */
   whyNotServing: (() => string | undefined) | undefined;
-  /** Records the refusals at the limits for one client. */
+  /** Records the requests that are refused at a per-connection limit, for the node's health status. */
   refusals: Pick<Refusals, 'noteLimit'> | undefined;
 
   /** Whether the client is gone. Messages to it are then dropped. */

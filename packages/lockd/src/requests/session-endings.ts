@@ -11,7 +11,7 @@ import type { Responder } from './responder.ts';
 /** The cluster level that introduced `end-session`. */
 export const ENDING_LEVEL = 3;
 
-/** Time between the proposal and the next check. */
+/** Delay between proposing to end a session and checking whether that has taken effect. */
 const CHECK_MS = 50;
 const MAX_STATEMENT_LENGTH = 200;
 

@@ -14,10 +14,12 @@ import { ATTACH_TAG, LocalSession, type LocalSessionOwner, PendingOpen } from '.
 import type { Responder } from './responder.ts';
 import { attachCommand, isProblem, openCommand } from './validation.ts';
 
-/** Number of epochs that are kept for each session. If there are more, the oldest are forgotten. */
+/**
+ * Maximum number of attachment epochs that are remembered per session, to detach them later. The oldest are dropped.
+ */
 const EPOCHS_KEPT = 8;
 
-/** Epochs for which a closed connection may have been attached to a session, if it knew the nonce. */
+/** A session that a closed connection tried to attach, with the nonce and the epochs that it used. */
 interface Closed {
   readonly session: number;
   readonly nonce: string;
@@ -51,7 +53,7 @@ export class Sessions {
   readonly #dependencies: SessionsDependencies;
   /** Sessions that are attached here, by id. */
   readonly #attached = new ShardedMap<number, LocalSession>();
-  /** Attaches without an answer, in order, by session. */
+  /** Attach requests that have not been answered yet, by session ID, in order of arrival. */
   readonly #attaching = new Map<number, LocalSession[]>();
   readonly #opening = new Map<string, PendingOpen>();
   /**
@@ -83,7 +85,7 @@ export class Sessions {
     return this.#attached.values();
   }
 
-  /** Numbers of requests to the log that are not applied yet. */
+  /** Numbers of opens, attaches and detaches that are not applied yet. */
   underWay(): Readonly<Record<'openings' | 'attachments' | 'ends of connections', number>> {
     return {
       openings: this.#opening.size,
@@ -126,7 +128,10 @@ export class Sessions {
     this.#dependencies.route.add(command, pending, 0);
   }
 
-  /** `id` is 0 if the attach came with the hello. An error then names the session instead. */
+  /**
+   * Attaches a session to this connection. The request ID is 0 if the attach was part of the `hello` message. An error
+   * then names the session instead.
+   */
   attach(responder: Responder, message: RequestOf<'attach'>): void {
     const id = message[REQUEST.attach.id];
     const session = message[REQUEST.attach.session];
@@ -143,8 +148,8 @@ export class Sessions {
       refuse(command.code, command.message);
       return;
     }
-    // Check the nonce already here: when this connection closes, a detach is proposed for the epoch that it asked for.
-    // Without the nonce it must not be able to detach the session of another client.
+    // Check the session's secret nonce before proposing. When this connection closes, a detach is proposed for the
+    // epoch that it requested, so a client without the nonce could otherwise detach another client's session.
     const secret = command[COMMAND.attach.nonce];
     if (!this.#dependencies.table.mayKnow(session, secret)) {
       refuse('LOCKD_UNAUTHORIZED', `wrong nonce for session ${session}`);
@@ -189,7 +194,10 @@ export class Sessions {
 
   // From the node ----------------------------------------------------------------------------------------------------
 
-  /** There is a leader, or a new way to it. Detaches and credentials that it may not have received are proposed again. */
+  /**
+   * Call this when a leader becomes known or reachable. Proposes again the detaches and session credentials that may
+   * have been lost.
+   */
   leaderKnown(): void {
     const { table } = this.#dependencies;
     for (const local of this.#attached.values()) {
@@ -209,7 +217,10 @@ export class Sessions {
     for (const local of this.#attached.values()) this.#identify(local);
   }
 
-  /** The table was replaced by a snapshot, so the events in between were never reported. */
+  /**
+   * Brings the attached sessions up to date after a snapshot has replaced the lock table, because events may have been
+   * missed.
+   */
   stateReplaced(): void {
     const { table } = this.#dependencies;
     for (const nonce of [...this.#closedBeforeOpen.keys()]) this.#onOpenApplied(nonce);
@@ -224,7 +235,7 @@ export class Sessions {
   }
 
   /**
-   * Commands that were proposed or forwarded may never be applied. Asks sessions that wait for an answer to reattach
+   * Call this when proposed or forwarded commands may have been lost. Asks sessions that wait for an answer to reattach
    * and resend.
    */
   notifyPossibleLoss(): void {
@@ -301,13 +312,16 @@ export class Sessions {
 
   sessionDetached(session: number): void {
     this.#detaching.delete(session);
-    // The client is attached here, because it opened the session again. The detach was for an earlier connection that
-    // it had left.
+    // If the session is still attached here, the client has reopened it, and the detach was for an earlier connection.
+    // Ask the client to reattach, to undo the detach.
     const local = this.#attached.get(session);
     if (local !== undefined) this.#pushReattach(local);
   }
 
-  /** Clients of every version stop relying on their locks after this message. The session stays attached, so that it can be closed. */
+  /**
+   * Tells the client that an operator is ending its session. Clients of every version stop relying on their locks after
+   * this message. The session stays attached, so that the client can close it.
+   */
   sessionEnding(session: number): void {
     const responder = this.#attached.get(session)?.responder;
     const by = this.#dependencies.table.endedBy(session);
@@ -376,7 +390,10 @@ export class Sessions {
     return flatIdentity({ ...caller.identity, address: caller.address, credential: caller.credential?.name });
   }
 
-  /** Proposes the identity of the session's connection, if the table has another. If that is lost, the next attach repeats it. */
+  /**
+   * Proposes the client identity of the session's connection, if it differs from the identity in the lock table. If the
+   * proposal is lost, the next attach repeats it.
+   */
   #identify({ session, epoch, responder }: LocalSession): void {
     const { table, route, hasRoomFor } = this.#dependencies;
     const identity = this.#identityOf(responder);
@@ -397,8 +414,8 @@ export class Sessions {
   }
 
   /**
-   * Passes on no answer to this attach any more. It may still be applied, so a detach is proposed when its connection
-   * closes.
+   * Stops waiting for the result of an attach. The attach may still be applied, so a detach is proposed when its
+   * connection closes.
    */
   #giveUpAttaching(local: LocalSession): void {
     const { session, responder } = local;
@@ -453,7 +470,7 @@ export class Sessions {
     this.#proposeDetach(session, epoch);
   }
 
-  /** Keeps the epochs for which `isOpen` returns true, forgets the others, and returns those kept. */
+  /** Drops the session's pending detaches whose epoch fails `isOpen`, and returns the remaining epochs. */
   #keepDetaching(session: number, isOpen: (epoch: number) => boolean): readonly number[] {
     const epochs = this.#detaching.get(session);
     if (epochs === undefined) return [];

@@ -31,10 +31,13 @@ export interface RequestProblem {
 
 const MAX_NONCE_LENGTH = 128;
 const MAX_ONCE_KEY_LENGTH = 512;
-/** Most handles in `reenter`, and in `holding`. */
+/** Maximum length of the acquire options `reenter` and `holding`, which list earlier lock requests. */
 const MAX_HANDLES = 1024;
 
-/** Thrown by the checks of this file, so that they read as a list and a valid request allocates nothing for them. */
+/**
+ * Thrown by the validators in this file. Throwing keeps them sequential, and avoids allocating a result for valid
+ * requests.
+ */
 export class Invalid extends Error {
   readonly code: ErrorCode;
 
@@ -142,7 +145,7 @@ export function handleOf(value: unknown, seq: number): number {
 
 export function nameOf(value: unknown): string {
   if (typeof value !== 'string') throw new Invalid('a name must be a string');
-  // Escaping is slow for a long name and never makes it shorter. So one that is too long is refused as it is.
+  // Skip escaping for a name that is already too long: escaping is slow, and never makes a name shorter.
   const name = value.length > LIMITS.maxNameBytes ? value : escapeLoneSurrogates(value);
   const problem = nameProblem(name);
   if (problem !== undefined) throw new Invalid(problem);
@@ -167,7 +170,7 @@ function nonce(value: unknown): string {
   return escapeLoneSurrogates(value);
 }
 
-/** The names of a keyed lock or of a Redis command. */
+/** Validates and returns the names of a keyed lock or of a Redis command. */
 export function keyedNamesOf(value: readonly string[]): readonly string[] {
   if (value.length === 0 || value.length > LIMITS.maxNamesPerAcquire)
     throw new Invalid(`a keyed lock has 1 to ${LIMITS.maxNamesPerAcquire} names`);
@@ -187,7 +190,7 @@ export function keyOf(key: string): string {
 /** Returns the hash that identifies a keyed lock: 128 bits from its names, in any order, and its secret key. */
 export function keyHashOf(names: readonly string[], key: string): string {
   const identity = JSON.stringify([keyOf(key), names.length === 1 ? names : [...names].sort()]);
-  // A slice of the text would keep the whole digest in memory.
+  // Encode only the first 16 bytes. A slice of the full string would keep that whole string in memory.
   return createHash('sha256').update(identity).digest().toString('base64url', 0, 16);
 }
 
@@ -210,7 +213,7 @@ export function onceKeyOf(value: unknown): string {
   return escapeLoneSurrogates(value);
 }
 
-/** How long `complete` and `count-down` keep their record. */
+/** Validates `keep`, the time for which `complete` and `count-down` keep their record. */
 export function keepTime(value: unknown): number {
   const keepMs = atLeastOne(value, 'keep');
   if (keepMs > LIMITS.maxKeepMs) throw new Invalid(`a completion record is kept for at most ${LIMITS.maxKeepMs} ms`);
@@ -279,7 +282,9 @@ export function optionsOf(value: unknown, seq: number, level: number): Options {
   return isLater ? [...first, isConfirmed ? 1 : 0, count, stealAfterMs] : first;
 }
 
-/** Refuses options that need level 2. Without them the request would mean something else, so they cannot be left out. */
+/**
+ * Throws below cluster level 2. For options that cannot be dropped, because that would change the request's meaning.
+ */
 function requireLevel(level: number, what: string): void {
   if (level < 2) throw new Invalid(`${what} cluster level 2: see lockd finish-upgrade`);
 }

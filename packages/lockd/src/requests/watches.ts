@@ -30,7 +30,7 @@ export interface WatchDependencies {
 interface Watch {
   readonly responder: Responder;
   readonly id: number;
-  /** In the form that the table uses. */
+  /** The lock name, as converted by `storedName`. */
   readonly name: string;
   readonly scope: WatchScope;
   /** Version of the state that the client has. */
@@ -45,12 +45,15 @@ interface Watch {
 export class Watches implements ChangeListener {
   readonly #dependencies: WatchDependencies;
   readonly #byResponder = new Map<Responder, Map<number, Watch>>();
-  /** Watches whose read is confirmed. */
+  /** Watches whose linearizable read is confirmed, by lock name. */
   readonly #byName = new Map<string, Set<Watch>>();
   /** Watched names whose state must be compared again, oldest first. */
   readonly #due = new Set<string>();
   #count = 0;
-  /** The table is older than this while it applies the log again after a reset. */
+  /**
+   * Highest applied index seen so far. Watches are not answered while the lock table is behind it, as when the log is
+   * replayed after a reset.
+   */
   #highestIndex = 0;
 
   constructor(dependencies: WatchDependencies) {
@@ -92,7 +95,7 @@ export class Watches implements ChangeListener {
     });
   }
 
-  /** Drops a watch without an answer. Does nothing if it has been answered. */
+  /** Cancels a pending watch, and sends no response. Does nothing if the watch has been answered. */
   cancel(responder: Responder, id: number): void {
     const watch = this.#byResponder.get(responder)?.get(id);
     if (watch !== undefined) this.#remove(watch);
@@ -121,7 +124,10 @@ export class Watches implements ChangeListener {
     this.#dependencies.turns.wake();
   }
 
-  /** Called at the end of each turn. Answers only so much that many watchers do not delay heartbeats. Returns whether there is more to answer. */
+  /**
+   * Answers the watches whose lock has changed, up to a work budget so that many watchers do not delay heartbeats.
+   * Returns whether more remain. Called at the end of each main loop iteration.
+   */
   answerSome(): boolean {
     if (this.#count === 0) return false;
     const { index } = this.#dependencies.table;
@@ -136,7 +142,10 @@ export class Watches implements ChangeListener {
     return false;
   }
 
-  /** Answers the watches of a name that have another version, and returns the cost in rows. The name is due again if `maxRows` do not suffice. */
+  /**
+   * Answers the watches of `name` whose version is outdated, and returns the cost in response rows. If `maxRows` is
+   * reached, the name is queued again.
+   */
   #answer(name: string, maxRows: number): number {
     const results: { [Scope in WatchScope]?: CostedResult } = {};
     let readRows = 0;
@@ -189,7 +198,7 @@ export class Watches implements ChangeListener {
 
 interface CostedResult {
   readonly result: WatchResult;
-  /** The cost of computing it, and an upper bound for that of sending it. */
+  /** Cost of computing `result`, in response rows. This is also an upper bound for the cost of sending it. */
   readonly rows: number;
 }
 
