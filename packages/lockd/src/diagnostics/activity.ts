@@ -10,7 +10,7 @@ import { History } from './history.ts';
 import type { HistoryStore } from './history-lines.ts';
 import { HotNames } from './hot-names.ts';
 
-/** A node is live if a linearizable read takes no longer than this. */
+/** A node counts as caught up with the leader if a linearizable read takes no longer than this. */
 const MAX_LAG_MS = 500;
 
 export interface ActivityDependencies {
@@ -26,8 +26,8 @@ interface Reads {
 }
 
 /**
- * Observes the lock table for `top` and `history`. Only entries that this node applies as they commit are counted,
- * because those that it replays or catches up on happened at unknown times.
+ * Observes the lock table for `lockd top` and `lockd history`. Events count only while this node is live, which means
+ * that it applies entries as they commit. Entries that it replays or catches up on happened at unknown times.
  */
 export class Activity implements LockObserver {
   readonly times: EntryTimes = new EntryTimes();
@@ -48,14 +48,14 @@ export class Activity implements LockObserver {
     this.history = new History({ clock, log, table, store, times: this.times });
   }
 
-  /** Call this before a run of entries is applied. */
+  /** Call this before a batch of log entries is applied. */
   onApply(firstIndex: number, lastIndex: number, nowMs: number): void {
     this.#checkForPause(nowMs);
     this.times.onApply(firstIndex, lastIndex, nowMs);
     this.hotNames.advance(nowMs);
   }
 
-  /** A snapshot has replaced the table. */
+  /** Call this after a snapshot has replaced the lock table. */
   onReplaced(): void {
     this.times.onReplaced(this.#table.index, this.#clock.nowMs());
     this.history.interrupt();
@@ -68,12 +68,13 @@ export class Activity implements LockObserver {
     if (status.role === 'leader' && status.isReady) this.times.isLive = true;
   }
 
-  /** Call this at the end of each turn. */
+  /** Call this at the end of each iteration of the node's main loop. */
   tick(reads: Reads, isDiskFull: boolean): void {
     const nowMs = this.#clock.nowMs();
     this.#checkForPause(nowMs);
     if (!this.times.isLive && !this.#isProbing && this.#status?.leader !== undefined) this.#probe(reads, nowMs);
-    // A node that is cut off notices it within two election timeouts.
+    // A partitioned node detects the partition within two election timeouts, so it may have missed events of that
+    // period.
     this.history.tick(nowMs, this.#isAlone ? 0 : 2 * this.#electionTimeoutMs, isDiskFull);
   }
 
@@ -82,13 +83,19 @@ export class Activity implements LockObserver {
     return this.#status?.role === 'leader' && this.#status.configuration.voters.length === 1;
   }
 
-  /** Heartbeats cause turns. After a long time without one, the process was paused and the cluster may have moved on. */
+  /**
+   * Marks this node as not caught up if its main loop has not run for a long time. Heartbeats keep the loop running, so
+   * the process was paused, and the cluster may have committed entries meanwhile.
+   */
   #checkForPause(nowMs: number): void {
     if (nowMs - this.#lastTurnMs > Math.max(1000, this.#electionTimeoutMs) && !this.#isAlone) this.times.isLive = false;
     this.#lastTurnMs = nowMs;
   }
 
-  /** A linearizable read is answered when this node has applied everything that was committed before it. */
+  /**
+   * Tests with a linearizable read whether this node has caught up. The read completes when the node has applied
+   * everything that was committed before it began.
+   */
   #probe(reads: Reads, startMs: number): void {
     this.#isProbing = true;
     reads.add({

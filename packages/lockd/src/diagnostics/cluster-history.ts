@@ -9,11 +9,14 @@ import { type HistoryQuery, MAX_SEARCH_PREFIXES, union } from './history-lines.t
 
 /** Members that support this cluster level answer requests for their history. */
 const HISTORY_LEVEL = 3;
-/** A member that takes longer is left out. */
+/** A member that takes longer to answer is left out of the merged history. */
 const TIMEOUT_MS = 3000;
-/** Collections in progress on one node. */
+/** Maximum number of concurrent cluster-wide history queries on one node. */
 const MAX_COLLECTIONS = 16;
-/** A hold that ends this much before an earlier one keeps its times: a clock was set, or the log was started anew. */
+/**
+ * The largest clock skew that `withoutOverlaps` corrects. A larger difference means that a clock was set, or that the
+ * log was started anew, so the recorded times are kept.
+ */
 const MAX_SKEW_MS = 1000;
 
 export interface ClusterHistoryDependencies {
@@ -32,7 +35,8 @@ export class ClusterHistory {
 
   constructor(dependencies: ClusterHistoryDependencies) {
     this.#dependencies = dependencies;
-    // A late answer to this node's previous run must not match a new request.
+    // Derive request IDs from the time, so that a late answer to a request from before a restart cannot match a new
+    // request.
     this.#nextId = Math.max(0, Math.floor(dependencies.clock.wallMs())) * 1000;
   }
 
@@ -57,7 +61,8 @@ export class ClusterHistory {
   async #ask(peer: NodeId, query: HistoryQuery): Promise<NodeHistory | undefined> {
     const { peers, clock } = this.#dependencies;
     const { level = 0, tableBudgetBytes } = peers.versionOf(peer) ?? {};
-    // Earlier versions close the link on an unknown message. A later one whose level is pinned still advertises its budget.
+    // Do not ask an old version, which closes the connection on an unknown message. A new version with a pinned level
+    // is recognizable because it advertises `tableBudgetBytes`.
     if (level < HISTORY_LEVEL && tableBudgetBytes === undefined) return undefined;
     const id = this.#nextId++;
     if (!peers.sendApp(peer, { type: 'history', id, json: JSON.stringify(query) })) return undefined;
@@ -67,7 +72,7 @@ export class ClusterHistory {
       new Promise<NodeHistory | undefined>((resolve) => this.#asked.set(id, resolve)),
     );
     this.#asked.delete(id);
-    // Version 0.3 ignores `search`, and answers for the exact name.
+    // Discard the answer of version 0.3 to a search: it ignores `search`, and answers for the exact name.
     return query.search !== undefined && answer?.index === undefined ? undefined : answer;
   }
 
@@ -108,7 +113,8 @@ function merged(
   wallMs: number,
 ): Omit<LockHistory, 'nodes' | 'missingNodes'> {
   const ended = distinct(answers.flatMap(({ holds }) => holds));
-  // A node that is behind may list a holder that has left, so only the most advanced one counts.
+  // A lagging node may list a holder that has already released, so take the holders from the node with the highest
+  // index.
   const [latest] = answers.filter(({ current }) => current !== null).sort((a, b) => (b.index ?? 0) - (a.index ?? 0));
   const known = distinct(answers.flatMap((answer) => answer.current ?? []));
   const listed = latest?.current ?? [];
@@ -122,7 +128,8 @@ function merged(
     latest === undefined ? null : (latest.currentCount ?? listed.length) - listed.length + current.length;
   const holds = all.slice(0, limit);
   const isMore = all.length > limit;
-  // A hold of the requested period may have ended at any time after its start, so all later gaps matter.
+  // Records are written when a lock is released, which may be long after the requested period. So report all gaps in
+  // the records up to now.
   let reached = isMore ? (holds.at(-1)?.until ?? wallMs) : since;
   const gaps: Period[] = [];
   for (const period of [...union(answers.flatMap(({ covered }) => covered)), { since: wallMs, until: wallMs }]) {
@@ -133,12 +140,15 @@ function merged(
   return { name, current, ...(search === undefined && { currentCount }), holds, isMore, gaps: gaps.toReversed() };
 }
 
-/** An upgrade changes the fencing token, and a downgrade the mode. */
+/**
+ * Identifies a history record. The key includes the fencing token and the mode, because upgrading a lock changes the
+ * former and downgrading it the latter.
+ */
 function keyOf({ name = '', session, handle, token, mode }: Hold): string {
   return `${session}/${handle}/${token}/${mode}/${name}`;
 }
 
-/** Keeps the first record of each hold, but prefers one with an exact start. */
+/** Removes duplicate records from different nodes. Keeps the first, unless only a later one has an exact start time. */
 function distinct(holds: readonly Hold[]): Map<string, Hold> {
   const byKey = new Map<string, Hold>();
   for (const hold of holds) {
@@ -149,14 +159,17 @@ function distinct(holds: readonly Hold[]): Map<string, Hold> {
   return byKey;
 }
 
-/** The order of the log. After a downgrade, shared holds have the fencing token of the exclusive one. */
+/**
+ * Sorts records in the order of their grants. Shared holders after a downgrade have the fencing token of the exclusive
+ * holder, and sort after it.
+ */
 function byGrant(one: Hold, other: Hold): number {
   return one.token - other.token || Number(other.mode === 'exclusive') - Number(one.mode === 'exclusive');
 }
 
 /**
- * Moves the start of each hold behind the end of the earlier holds that excluded it. Starts are rounded down, and the
- * records come from the clocks of several nodes, so they would appear to overlap.
+ * Moves the start time of each record past the end of earlier records that conflict with it. Otherwise exclusive
+ * holders would appear to overlap, because start times are rounded down and come from the clocks of several nodes.
  */
 function withoutOverlaps(holds: readonly Hold[]): Hold[] {
   const ends = new Map<string | undefined, { any: number; exclusive: number }>();

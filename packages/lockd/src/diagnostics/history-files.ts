@@ -7,7 +7,10 @@ const LIMITS: { readonly fileBytes: number; readonly totalBytes: number } = {
   totalBytes: 128 * 1_048_576,
 };
 
-/** `NUMBER.jsonl` has lines as they were appended. `FIRST-LAST.jsonl` is compacted: it has what is left of those files. */
+/**
+ * The parsed name of a history file. `NUMBER.jsonl` has lines as they were appended. `FIRST-LAST.jsonl` is the
+ * compacted result of the files with those numbers.
+ */
 interface Numbers {
   readonly first: number;
   readonly last: number;
@@ -16,15 +19,15 @@ interface Numbers {
 
 interface HistoryFile extends Numbers {
   bytes: number;
-  /** Size of each credential's holds. Undefined until room is needed. */
+  /** Bytes that each credential's records take in this file. Computed only when the history must shrink. */
   sizes?: ReadonlyMap<string, number>;
 }
 
 /**
- * Keeps the history in `DIR/history`, as numbered files of JSON lines. They are not synced, and may be deleted at any
- * time. To make room, it removes the oldest holds of the credential that has the most.
+ * Stores the lock history in `DIR/history`, as numbered files of JSON lines. The files are not synced, and may be
+ * deleted at any time. At the size limit, the oldest records of the credential that uses the most space are removed.
  *
- * Compacted files come before all others. Version 0.3 ignores them, so it reads a history whose beginning is gone.
+ * Compacted files precede all others. Version 0.3 ignores them, and so sees only the later part of the history.
  */
 export class HistoryFiles implements HistoryStore {
   readonly #directory: string;
@@ -38,7 +41,7 @@ export class HistoryFiles implements HistoryStore {
   }
 
   async append(lines: string): Promise<void> {
-    // A crash or a failed write may have left half a line.
+    // Begin with a line feed, because a crash or a failed write may have left half a line.
     const text = this.#files === undefined ? `\n${lines}` : lines;
     const files = this.#files ?? (await this.#open());
     this.#files = undefined;
@@ -59,7 +62,7 @@ export class HistoryFiles implements HistoryStore {
     const files = (await this.#list().catch((): Numbers[] => [])).filter(isCurrent);
     for (const [place, file] of [...files.entries()].toReversed()) {
       const bytes = await readFile(this.#pathOf(file)).catch(() => undefined);
-      // The oldest compacted file records what is missing before it.
+      // The oldest compacted file needs no `isCut`, because it has a line that describes the missing records.
       const isCut = followsGap(files, place) && !(file.isCompacted && place === 0);
       yield bytes === undefined ? { bytes: Buffer.alloc(0), isCut: true } : { bytes, isCut };
     }
@@ -71,7 +74,8 @@ export class HistoryFiles implements HistoryStore {
     const place = files.findIndex((file) => !file.isCompacted || largest === undefined || file.sizes?.has(largest));
     const file = files[place] as HistoryFile;
     const hasOthers = [...(file.sizes?.keys() ?? [])].some((credential) => credential !== largest);
-    // If the next file is compacted, a search cannot detect that this one is gone.
+    // Delete the oldest file outright only if a search can detect the loss, which it cannot if the next file is
+    // compacted.
     if (place === 0 && !hasOthers && (largest === undefined || files[1]?.isCompacted === false)) {
       await rm(this.#pathOf(file), { force: true });
       files.shift();
@@ -92,7 +96,7 @@ export class HistoryFiles implements HistoryStore {
       if (this.#pathOf(replaced) !== this.#pathOf(compacted)) await rm(this.#pathOf(replaced), { force: true });
   }
 
-  /** Returns undefined if the files have no holds. */
+  /** Returns the credential whose records take the most space, or undefined if the files have no records. */
   async #largestCredential(files: readonly HistoryFile[]): Promise<string | undefined> {
     const totals = new Map<string, number>();
     for (const file of files) {
@@ -113,7 +117,7 @@ export class HistoryFiles implements HistoryStore {
     return Promise.all(files.map(async (file) => ({ ...file, bytes: (await stat(this.#pathOf(file))).size })));
   }
 
-  /** Oldest first. A compacted file comes before those that it replaces. */
+  /** Lists the history files, oldest first. A compacted file comes before the files that it replaces. */
   async #list(): Promise<Numbers[]> {
     const files = (await readdir(this.#directory)).flatMap((name) => {
       const [, first, last] = /^(\d{10})(?:-(\d{10}))?\.jsonl$/.exec(name) ?? [];
@@ -130,7 +134,7 @@ export class HistoryFiles implements HistoryStore {
   }
 }
 
-/** False for a file that was compacted, but not yet deleted. */
+/** Returns false for a file that a compacted file has replaced, but that is not deleted yet. */
 function isCurrent(file: Numbers, place: number, files: readonly Numbers[]): boolean {
   return !files.slice(0, place).some(({ last }) => last >= file.last);
 }

@@ -1,7 +1,8 @@
 /**
- * The lines of a node's history, and the search in them. A line is a hold that has ended, or a span: a period in which
- * the node recorded every notable hold. A span is written after its holds. Whatever no span covers is a gap, so crashes,
- * failed writes and deleted files need no record of their own. Only a removal of one credential's holds leaves a line.
+ * The format of a node's lock history, and the search in it. A line is either a hold (the period in which one client
+ * held a lock) or a span (a period in which the node recorded every notable hold). A span is written after its holds.
+ * Any time that no span covers is a gap, so crashes, failed writes and deleted files need no record of their own. Only
+ * the removal of one credential's holds is recorded, in a third kind of line.
  */
 import { type HoldInfo, isLossCause, type PastHold, type Period, printableJson } from '@lockd/client/protocol';
 import { covers } from '../security/credential.ts';
@@ -15,24 +16,27 @@ export interface HistoryStore {
   chunks(): AsyncIterable<{ readonly bytes: Buffer; readonly isCut: boolean }>;
 }
 
-/** The exceptions are names whose holds were not all recorded. */
+/** A period for which the node's history is complete, except for the lock names in `Exceptions`. */
 export interface Span extends Period, Exceptions {}
 
-/** Holds of these names that ended up to `until` may be missing. */
+/** Notes that records were removed: those of the listed lock names that ended up to `until` may be missing. */
 interface Removal extends Exceptions {
-  /** The credential whose holds were removed, or one of the reasons below. */
+  /** The credential whose records were removed, or `EARLIER_FILES` or `RATE_LIMIT`. */
   readonly of: string;
   readonly until: number;
 }
 
-/** No credential has such a name. */
+/** Values of `Removal.of` for other causes. No credential can have such a name, because of the parentheses. */
 const [EARLIER_FILES, RATE_LIMIT] = ['(earlier files)', '(rate limit)'];
 
 interface Line {
   readonly name?: string;
   readonly hold?: PastHold;
   readonly span?: Span;
-  /** A span with `exceptPrefixes`. Version 0.3 would ignore those, so it must not take the line for a span. */
+  /**
+   * A span that has `exceptPrefixes`. It has its own key, because version 0.3 would ignore the prefixes and report the
+   * history as complete.
+   */
   readonly partial?: Span;
   readonly removal?: Removal;
 }
@@ -40,7 +44,7 @@ interface Line {
 export interface HistoryQuery extends Period {
   readonly name: string;
   readonly limit: number;
-  /** `prefixes` replace the name. They are sorted, and none begins with another. */
+  /** If `prefixes` is set, `name` is ignored. The prefixes are sorted, and none begins with another. */
   readonly search?: { readonly prefixes?: readonly string[] | undefined; readonly isLostOnly: boolean };
 }
 
@@ -48,22 +52,22 @@ export const MAX_SEARCH_PREFIXES = 1000;
 
 /** What one node has recorded about the names of a query. */
 export interface Records {
-  /** Latest end first. There is one more than the limit if earlier ones exist. */
+  /** The matching records, latest end first. One more than the query's limit is included if earlier records exist. */
   readonly holds: readonly PastHold[];
   readonly covered: readonly Period[];
 }
 
 const NAME_START = '{"name":';
-/** Ends the name, in which a quote is escaped. */
+/** The text that follows the lock name in a line. It cannot occur inside the name, where quotes are escaped. */
 const HOLD_START = Buffer.from('","hold":{');
 const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":"([a-z-]+)"/;
 const HOLD_HEAD_BYTES = 112;
 const NEWLINE = 10;
-/** Earlier periods are reported as one gap. */
+/** Maximum number of covered periods to keep. The time before them is reported as one gap. */
 const MAX_PERIODS = 1000;
 
 export function holdLine(name: string, hold: PastHold): string {
-  // Every version searches for the name in this spelling.
+  // Encode the name with plain `JSON.stringify`, because all versions search the files for exactly these bytes.
   return `${NAME_START}${JSON.stringify(name)},"hold":${printableJson(hold)}}\n`;
 }
 
@@ -71,20 +75,23 @@ export function spanLine(span: Span): string {
   return `${printableJson(span.exceptPrefixes === undefined ? { span } : { partial: span })}\n`;
 }
 
-/** Whether the hold began by the time `until`, or may have. */
+/** Whether the lock was acquired by the time `until`, or may have been if its start time is approximate. */
 export function beganBy(
   { since, isApproximate }: Pick<HoldInfo, 'since' | 'isApproximate'>,
   until: number,
   endMs: number,
 ): boolean {
-  // The times in the log are up to five seconds late, and a few percent of their age.
+  // An approximate start time can be late by five seconds plus a few percent of its age.
   return since - (isApproximate === true ? 5000 + (endMs - since) / 20 : 0) <= until;
 }
 
-/** Reads each chunk at most once, and parses only the holds that it returns. `open` is the span that has not been written yet. */
+/**
+ * Searches a node's history. Reads each chunk at most once, and parses only the records that it returns. `open` is the
+ * current span, which has not been written yet.
+ */
 export async function search(store: HistoryStore, query: HistoryQuery, open: Span | undefined): Promise<Records> {
   const holds: PastHold[] = [];
-  // Latest first.
+  // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
   let removedUntil = -1;
   for await (const { bytes, isCut } of store.chunks()) {
@@ -93,7 +100,8 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
     spans = spans.concat(own.toReversed());
     for (const removal of removalsIn(bytes))
       if (concerns(removal, query)) removedUntil = Math.max(removedUntil, removal.until);
-    // A span is written a moment after its end, so two may have had holds among the lines that are gone.
+    // Earlier lines are lost. A span is written shortly after it ends, so the two oldest spans may both have had
+    // records among the lost lines.
     if (isCut) spans = spans.slice(0, -2);
     if (holds.length > query.limit || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
   }
@@ -114,7 +122,7 @@ function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: Histo
   );
 }
 
-/** Returns the last `count` holds of the query, latest first. */
+/** Returns the last `count` records in `bytes` that match the query, latest first. */
 function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] {
   const { prefixes, isLostOnly = false } = query.search ?? {};
   if (prefixes?.length === 0) return [];
@@ -125,7 +133,7 @@ function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] 
   const holds: PastHold[] = [];
   for (const [from, to] of rangesIn(bytes, NAME_START + start).toReversed()) {
     if (holds.length >= count) break;
-    // Parsing all the lines that a search passes could take seconds.
+    // Filter on the raw bytes first. Parsing every line as JSON could take seconds.
     const nameEnd = bytes.indexOf(HOLD_START, from) + 1;
     if (nameEnd <= from || nameEnd > to) continue;
     const headAt = nameEnd - 1 + HOLD_START.length;
@@ -142,7 +150,7 @@ function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] 
   return holds;
 }
 
-/** Returns the size of each credential's holds. Holds without a credential have the empty name. */
+/** Returns the bytes that each credential's records take. Records without a credential count under the empty string. */
 export function sizesIn(bytes: Buffer): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>();
   for (const [from, to] of rangesIn(bytes, NAME_START)) {
@@ -157,8 +165,8 @@ function credentialOf({ identity }: PastHold): string {
 }
 
 /**
- * Returns the lines without the holds of `credential`, and with as few other lines as possible. `isCut` means that
- * earlier lines are gone.
+ * Removes the records of `credential` from history lines, and merges the span and removal lines. `isCut` means that the
+ * lines before `bytes` are lost.
  */
 export function compact(bytes: Buffer, credential: string | undefined, isCut: boolean): Buffer {
   const removals = new Map<string, { until: number; readonly names: NameCover }>();
@@ -202,7 +210,7 @@ export function union(periods: readonly Period[]): Period[] {
   return joined;
 }
 
-/** In the order in which they were written. */
+/** Returns the spans in `bytes`, in the order in which they were written. */
 function spansIn(bytes: Buffer): Span[] {
   return [...rangesIn(bytes, '{"span":'), ...rangesIn(bytes, '{"partial":')]
     .sort(([a], [b]) => a - b)
@@ -221,7 +229,7 @@ function rangesIn(bytes: Buffer, text: string): (readonly [from: number, to: num
   for (let at = bytes.indexOf(start); at >= 0; ) {
     const end = bytes.indexOf(NEWLINE, at);
     if (end < 0) break;
-    // Metadata may look like the start of a line.
+    // Accept a match only at the start of a line, because users' metadata may contain the same text.
     if (at === 0 || bytes[at - 1] === NEWLINE) ranges.push([at, end]);
     at = bytes.indexOf(start, end);
   }
@@ -232,7 +240,7 @@ function parse(line: string): Line {
   try {
     return JSON.parse(line) as Line;
   } catch {
-    // No span covers a line that a crash has torn.
+    // Skip a line that a crash has torn. No span covers it, so its time is reported as a gap.
     return {};
   }
 }

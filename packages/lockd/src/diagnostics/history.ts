@@ -29,32 +29,38 @@ import {
 } from './history-lines.ts';
 import { NameCover } from './name-cover.ts';
 
-/** The rate limit for each credential and kind of hold, so that frequent ones cannot displace rare ones. */
+/**
+ * The rate limit for history records. It applies to each credential and kind of record, so that frequent events cannot
+ * displace rare ones.
+ */
 const LINES_PER_SECOND = 10;
 const BURST_LINES = 2000;
-/** Holds of this length share the rate limit of lost ones. */
+/** A lock that was held at least this long counts toward the rate limit of lost locks. */
 const VERY_LONG_MS = 60_000;
 const FLUSH_MS = 1000;
-/** Length of a span with and without holds. After a crash, the unwritten span is a gap. */
+/**
+ * How often a span (a line that marks a period as completely recorded) is written, with and without new records. After
+ * a crash, the time since the last span is a gap.
+ */
 const BUSY_SPAN_MS = 60_000;
 const IDLE_SPAN_MS = 600_000;
-/** Bounds the lines that wait for a slow disk, in UTF-16 code units. One credential may use a quarter. */
+/** Maximum length of the lines that wait for a slow disk, in UTF-16 code units. One credential may use a quarter. */
 const MAX_PENDING_LENGTH = 16_777_216;
-/** Metadata in one line: keys and values, in UTF-16 code units. */
+/** Maximum length of the metadata keys and values in one line, in UTF-16 code units. */
 const MAX_METADATA_LENGTH = 600;
-/** A higher limit of the query lists more. */
+/** Number of current holders that an answer may list, unless the query has a higher limit. */
 const MIN_CURRENT_HOLDS = 20;
 const MAX_WAITING_SEARCHES = 16;
 
 type Kind = 'lost' | 'long' | 'contended';
 
-/** For each kind, the time at which the budget will be full again. */
+/** A credential's rate limit state: for each kind of record, the time at which its token bucket will be full again. */
 type Budget = Record<Kind, number> & { pendingLength: number };
 
-/** One node's answer about a name. `current` is null if the node is not live. */
+/** One node's answer to a history query. `current` is null if the node has not caught up with the leader. */
 export interface NodeHistory extends Records {
   readonly current: readonly HoldInfo[] | null;
-  /** Both are absent before 0.4.0. `index` is the last entry that the node had applied. */
+  /** `currentCount` and `index` are absent before 0.4.0. `index` is the last log entry that the node had applied. */
   readonly currentCount?: number;
   readonly index?: number;
 }
@@ -68,23 +74,29 @@ export interface HistoryDependencies {
   readonly store: HistoryStore | undefined;
 }
 
-/** The period whose span has not been written yet. */
+/** The current period of complete recording, which has not been written to the history yet. */
 interface OpenSpan {
   readonly since: number;
-  /** Up to this time, no hold can have ended unseen. */
+  /** Up to this time, the node has seen every release or loss of a lock. */
   until: number;
   hasHolds: boolean;
-  /** Names whose holds the rate limit has dropped, and the time of the last drop. */
+  /** Lock names whose records the rate limit has dropped, and the time of the last drop. */
   dropped: NameCover;
   droppedAt: number;
 }
 
-/** Records this node's history: holds that were long, kept others waiting or were lost. No turn waits for its writes. */
+/**
+ * Records this node's lock history: locks that were held for long, kept others waiting or were lost. Writes are
+ * asynchronous, and never block the node's main loop.
+ */
 export class History {
   readonly #dependencies: HistoryDependencies;
-  /** By credential. Clients without one share a budget. */
+  /** The rate limit state of each credential. Clients without a credential share one entry. */
   readonly #budgets = new Map<string, Budget>();
-  /** The entry at which a hold got its mode, where the table does not have it. `isSequel`: the previous mode was notable. */
+  /**
+   * The log index at which a holder got its current mode, if the lock table does not store it. `isSequel` means that
+   * the time in the previous mode was worth recording.
+   */
   readonly #periods = new WeakMap<LockRequest, { readonly index: number; readonly isSequel: boolean }>();
   readonly #expired = new WeakSet<Session>();
   #span: OpenSpan | undefined;
@@ -101,12 +113,15 @@ export class History {
   }
 
   holdBegan(request: LockRequest): void {
-    // At cluster level 1, a shared grant has only the fencing token of the first reader.
+    // Remember the index of the grant, because at cluster level 1 all shared holders have the fencing token of the
+    // first.
     if (request.mode === MODE.shared && !request.extra?.grantedAt)
       this.#periods.set(request, { index: this.#dependencies.table.index, isSequel: false });
   }
 
-  /** Ends the record of the old mode. Call this also while the node is not live. */
+  /**
+   * Ends the record of the old mode before a lock is upgraded or downgraded. Call this also while the node catches up.
+   */
   modeChanging(request: LockRequest): void {
     const { times, table } = this.#dependencies;
     if (!times.isLive) this.interrupt();
@@ -119,7 +134,10 @@ export class History {
     this.#expired.add(session);
   }
 
-  /** Records the hold if it is notable. Call this only while the node is live. */
+  /**
+   * Records a release or loss, if the lock was held for long, kept others waiting or was lost. Do not call this while
+   * the node replays its log or catches up.
+   */
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
     const isOrdinary = reason === undefined && force === undefined;
     if (isOrdinary && request.isAlone && request.token > this.#dependencies.times.longIndex) return;
@@ -143,25 +161,28 @@ export class History {
     return session.isReleasedOnDisconnect && !this.#expired.has(session) ? 'disconnected' : 'session-expired';
   }
 
-  /** Returns the entry from which the hold has had its present mode, or a later one if that is unknown. */
+  /** Returns the log index from which the holder has had its current mode, or a later index if that is unknown. */
   #startIndexOf(part: LockRequest): number {
     const { token, extra } = part;
-    // An upgrade issues a new fencing token.
+    // An exclusive holder's fencing token is the index of its grant or upgrade.
     if (part.mode !== MODE.shared) return token;
     const grantedAt = extra?.grantedAt ?? 0;
-    // A snapshot does not contain the time of a downgrade.
+    // A snapshot does not store the index of a downgrade, so the snapshot's index is the fallback.
     return (
       this.#periods.get(part)?.index ??
       (grantedAt >= token ? grantedAt : Math.max(token, this.#dependencies.times.snapshotIndex))
     );
   }
 
-  /** Returns whether the hold is notable. */
+  /**
+   * Queues a history line if the lock was held for long, kept others waiting or was lost. Returns whether one of these
+   * applied, even if the rate limit dropped the line.
+   */
   #consider(part: LockRequest, cause: HoldCause, force?: Force): boolean {
     const { times, clock, store, table } = this.#dependencies;
     if (store === undefined) return false;
     const queue = part.isAlone ? undefined : part.record.queue;
-    // The stealing request is in the queue, but is no waiter.
+    // A request that steals the lock is in the queue, but does not count as a waiter.
     const stealer = force?.stealer?.name === part.name ? force.stealer : undefined;
     const waiter = stealer !== undefined && queue?.head === stealer ? stealer.next : queue?.head;
     const isContended = waiter !== undefined && Math.abs(waiter.order) <= times.longIndex;
@@ -200,7 +221,10 @@ export class History {
     return true;
   }
 
-  /** Returns the wall-clock time of an entry. For one that was replayed, the times in the log give an upper bound. */
+  /**
+   * Returns the wall-clock time of a log entry. For a replayed entry, the result is an upper bound from the timestamps
+   * in the log.
+   */
   #startOf(index: number, wallMs: number, nowMs?: number): Pick<HoldInfo, 'since' | 'isApproximate'> {
     const { times, table } = this.#dependencies;
     const since = Math.max(0, Math.round(wallMs - times.ageOf(index, nowMs)));
@@ -227,7 +251,7 @@ export class History {
   }
 
   #drop(name: string, wallMs: number): void {
-    // The time before the first drop is complete.
+    // End the span before the first dropped record, so that the time up to here still counts as completely recorded.
     if (this.#span?.dropped.isEmpty === true) this.#nextSpan(wallMs - 1);
     const span = this.#span;
     if (span === undefined) return;
@@ -235,14 +259,20 @@ export class History {
     span.dropped.add(name);
   }
 
-  /** Ends the span, because holds have ended that this node did not see when it happened. */
+  /**
+   * Ends the current period of complete recording. Call this if the node did not see a release at the time when it
+   * happened.
+   */
   interrupt(): void {
     const span = this.#closed();
     if (span !== undefined) this.#pending += spanLine(span);
     this.#span = undefined;
   }
 
-  /** Call this at the end of each turn. The node has seen everything that happened more than `lagMs` ago, if it is live. */
+  /**
+   * Writes pending lines when they are due. Call this at the end of each main loop iteration. A node that has caught up
+   * has seen every event older than `lagMs`.
+   */
   tick(nowMs: number, lagMs: number, isDiskFull: boolean): void {
     const { clock, times, store } = this.#dependencies;
     if (store === undefined) return;
@@ -266,7 +296,7 @@ export class History {
     span.until = Math.max(span.since, wallMs);
     this.interrupt();
     this.#span = openSpan(span.until);
-    // A span may end a moment ago, so its latest drops belong to the next one too.
+    // The span may end before its latest dropped record. The dropped names then apply to the next span too.
     if (span.droppedAt < span.until) return;
     this.#span.droppedAt = span.droppedAt;
     this.#span.dropped = span.dropped;
@@ -279,16 +309,16 @@ export class History {
     return { since, until, ...dropped.toJSON() };
   }
 
-  /** Gives up the unwritten lines. Later spans must not cover their time. */
+  /** Discards the unwritten lines and the current span, so that their period is reported as a gap. */
   #lose(): void {
     this.#takePending();
     this.#span = undefined;
   }
 
-  /** Starts a write, unless one is in progress. Resolves when that has finished. Never rejects. */
+  /** Starts a write, unless one is in progress. Resolves when the write has finished. Never rejects. */
   #flush(): Promise<void> | undefined {
     const { store, log } = this.#dependencies;
-    // The rest of a nearly full disk is for the log.
+    // Leave the remaining space of a nearly full disk to the Raft log.
     if (this.#isDiskFull && this.#pending !== '') this.#lose();
     if (this.#writing !== undefined || this.#pending === '') return this.#writing;
     const lines = this.#takePending();
@@ -308,7 +338,7 @@ export class History {
     await this.#flush();
   }
 
-  /** Writes the open span. Call this when no more entries will be applied. Never rejects. */
+  /** Writes all pending history. Call this when no more entries will be applied. Never rejects. */
   stop(): Promise<void> {
     const { times, clock } = this.#dependencies;
     if (this.#span !== undefined && times.isLive) this.#span.until = clock.wallMs();
@@ -329,7 +359,8 @@ export class History {
 
   async #read(query: HistoryQuery): Promise<NodeHistory> {
     const { store, times, table } = this.#dependencies;
-    // Read the holders first. A hold that ends in between is then in both lists, instead of in neither.
+    // Read the current holders before the files. A holder that releases in between then appears in both results,
+    // instead of in neither.
     const now = {
       index: table.index,
       ...(times.isLive && query.search === undefined ? this.#current(query) : { current: null }),
@@ -337,7 +368,7 @@ export class History {
     if (store === undefined) return { ...now, holds: [], covered: [] };
     await this.#flushAll();
     const span = this.#closed();
-    // The node that merges the answers has another clock, so a live span has no end.
+    // Report the current span as endless, because the node that merges the answers has a different clock.
     const open = span !== undefined && times.isLive ? { ...span, until: Number.MAX_SAFE_INTEGER } : span;
     return { ...now, ...(await search(store, query, open)) };
   }
@@ -350,7 +381,7 @@ export class History {
       .map((hold) => ({ hold, start: this.#startOf(this.#startIndexOf(hold), wallMs, nowMs) }))
       .filter(({ start }) => beganBy(start, until, wallMs));
     const [first] = holds;
-    // The table lists only the oldest holders.
+    // `holdsOf` lists only the oldest holders. If all of those match, report the lock's full holder count.
     const isAll = begun.length === holds.length && first?.isAlone === false;
     return {
       current: begun
@@ -374,11 +405,14 @@ function spend(budget: Budget, kind: Kind, nowMs: number): boolean {
   return true;
 }
 
-/** `stealer` is undefined unless it has taken this very name. */
+/**
+ * Returns the history fields for a stolen or force-released lock. `stealer` is set only if the request stole this lock,
+ * and not another name of the same `acquireAll`.
+ */
 function forceOf(force: Force, stealer: LockRequest | undefined): Partial<PastHold> {
   if (force.stealer === stealer)
     return { ...(stealer && { takenBy: ownerOf(stealer) }), ...(force.by && { forcedBy: force.by }) };
-  // The reason is about the other name, which a reader of this one may not be allowed to see.
+  // Omit the reason: it is about another lock of the same `acquireAll`, which the reader may not be allowed to see.
   return { isOtherNameStolen: true, ...(force.by && { forcedBy: { ...force.by, reason: undefined } }) };
 }
 

@@ -6,24 +6,36 @@ import type { WaitQueue } from '../lock-table/state/name-record.ts';
 import type { Clock } from '../support/clock.ts';
 import type { EntryTimes } from '../support/entry-times.ts';
 
-/** The window consists of the current interval and the five before it. */
+/** The statistics cover the current interval and the five before it. */
 const INTERVAL_MS = 10_000;
 const INTERVALS = 6;
-/** A full tally keeps this many names for each of its three sums. It is full at twice the total. */
+/**
+ * When a `Tally` is trimmed, it keeps this many top names for each of its three sums. It is trimmed at twice that
+ * total.
+ */
 const KEPT_PER_SUM = 64;
-/** Events of one kind that are all counted in an interval. After that, the sampling rate halves every `SAMPLES_PER_RATE` samples. */
+/**
+ * In each interval, this many events of each kind are counted exactly. After that, the sampling rate halves every
+ * `SAMPLES_PER_RATE` samples.
+ */
 const EXACT_EVENTS = 4096;
 const SAMPLES_PER_RATE = 1024;
-/** Most queues that one report visits, the oldest first. */
+/** Maximum number of wait queues that one report visits, the oldest first. */
 const MAX_QUEUES = 100_000;
-/** Queues that a report counts whatever their length. After that, the minimum length doubles every `QUEUES_PER_LENGTH` queues. */
+/**
+ * A report counts this many wait queues regardless of their length. After that, it requires a minimum length, which
+ * doubles every `QUEUES_PER_LENGTH` queues.
+ */
 const EXACT_QUEUES = 4000;
 const QUEUES_PER_LENGTH = 500;
-/** Of the shorter queues, one in this many counts for its prefix, with this weight. */
+/** Queues below the minimum length are sampled: one in this many counts toward its prefix, with this weight. */
 const SHORT_QUEUE_WEIGHT = 61;
-/** Most standbys that a report passes at each end of a queue, to find the age of the other waiters. */
+/**
+ * Maximum number of standbys (waiters without a timeout) that a report skips at each end of a queue, to find the age of
+ * the other waiters.
+ */
 const STANDBYS_PASSED = 16;
-/** Fingerprints that `RecentNames` keeps. A power of two. */
+/** Number of name hashes that `RecentNames` keeps. Must be a power of two. */
 const RECENT_NAMES = 16_384;
 
 interface Sums {
@@ -47,7 +59,7 @@ export function prefixOf(name: string): string | undefined {
   return /^[^:/]*[:/](?:[^:/\d]*[:/])*|^[^._-]+[._-]/.exec(name)?.[0];
 }
 
-/** Remembers about the last 16,000 names by their hashes, which is far longer than a tally can keep them. */
+/** Remembers the hashes of about the last 16,000 lock names, which is far more names than a `Tally` keeps. */
 class RecentNames {
   readonly #hashes = new Int32Array(RECENT_NAMES);
 
@@ -70,7 +82,10 @@ interface TalliedSums extends Sums {
   readonly isPartial: boolean;
 }
 
-/** Sums for a bounded number of names. When it is full, the names with the smallest sums are forgotten, and of equal ones those that do not recur. */
+/**
+ * Keeps sums for a bounded number of lock names. When it is full, it evicts the names with the smallest sums. Among
+ * equal sums, it first evicts the names that were seen only once.
+ */
 class Tally {
   sums = new Map<string, TalliedSums>();
   isTrimmed = false;
@@ -80,7 +95,10 @@ class Tally {
     this.#recent = recent;
   }
 
-  /** The first sample of a name counts once. Otherwise, names that occur only once would look as hot as the weight. */
+  /**
+   * Adds a weighted sample to a sum. A name's first sample is not weighted, because a name that occurs only once would
+   * otherwise look busy.
+   */
   add(name: string, sum: keyof Sums, amount: number, weight: number): void {
     let sums = this.sums.get(name);
     if (sums === undefined) {
@@ -103,7 +121,7 @@ class Tally {
   }
 }
 
-/** Selects ever fewer events, so that the cost of counting grows only with the logarithm of the load. */
+/** Samples events at a decreasing rate, so that the cost of counting grows only with the logarithm of the load. */
 class Sampler {
   #weight = 1;
   #samplesLeft = EXACT_EVENTS;
@@ -118,13 +136,13 @@ class Sampler {
   }
 
   /**
-   * Returns the number of events that this sample represents, or 0 to skip it. An event uses a sample for each of its
-   * names.
+   * Returns the number of events that this event represents as a sample, or 0 to skip it. An event with several lock
+   * names uses up one sample for each name.
    */
   next(nameCount: number): number {
     const weight = this.#weight;
     if (weight > 1) {
-      // A fixed stride would always select the same names of a regular workload.
+      // Sample pseudo-randomly. A fixed stride would always select the same names of a regular workload.
       this.#state = (Math.imul(this.#state, 1_664_525) + 1_013_904_223) & 0x3fff_ffff;
       if (this.#state * weight > 0x3fff_ffff) return 0;
     }
@@ -151,7 +169,7 @@ class Interval {
     this.busy = new Sampler(number + 2);
   }
 
-  /** Whether the sums of this name in one of the two tallies are all that happened to it. */
+  /** Whether the sums for this name or prefix are exact, which means that no event was sampled or evicted. */
   isExact(tally: 'names' | 'prefixes', name: string): boolean {
     if (this.grants.isSampling || this.waits.isSampling || this.busy.isSampling) return false;
     return !(this[tally].sums.get(name)?.isPartial ?? this[tally].isTrimmed);
@@ -168,7 +186,10 @@ function nameCountOf({ extra }: LockRequest): number {
   return extra?.parts?.length ?? 1;
 }
 
-/** Returns the first waiter from one end of a queue that is no standby, unless very many standbys come first. */
+/**
+ * Returns the first waiter from one end of a queue, skipping standbys (waiters without a timeout). Returns undefined if
+ * there is none within `STANDBYS_PASSED` places.
+ */
 function endOf(queue: WaitQueue, end: 'head' | 'tail'): LockRequest | undefined {
   let waiter = queue[end];
   for (let passed = 0; waiter?.isStandby === true && passed < STANDBYS_PASSED; passed++)
@@ -221,7 +242,9 @@ export class HotNames {
     if (weight > 0) this.#current.add(name, 'busy', 1, weight);
   }
 
-  /** Returns the first `limit` names, and as many prefixes and names with standbys, of those that start with `prefix`. */
+  /**
+   * Returns the report for `lockd top`, for the locks under `prefix`. Each of its three lists has at most `limit` rows.
+   */
   report(prefix: string, order: TopOrder, limit: number, isVisible?: (name: string) => boolean): TopReport {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     this.advance(nowMs);
@@ -267,7 +290,8 @@ export class HotNames {
       if (isShort && ++shortCount % SHORT_QUEUE_WEIGHT !== 0) continue;
       if (!isShort && --queuesLeft === 0) [minLength, queuesLeft] = [2 * minLength, QUEUES_PER_LENGTH];
       const count = isShort ? SHORT_QUEUE_WEIGHT * length : length;
-      // Assumes that the waiters arrived evenly, so that a long queue costs no more than a short one.
+      // Estimate the total wait from the oldest and the newest waiter, so that a long queue costs no more than a short
+      // one.
       const [oldest, newest] = [endOf(queue, 'head'), endOf(queue, 'tail')];
       const waitMs = (count * (waitedMs(oldest ?? newest) + waitedMs(newest ?? oldest))) / 2;
       const [sums, ownPrefix] = [{ waitMs, grants: 0, busy: 0 }, prefixOf(name)];

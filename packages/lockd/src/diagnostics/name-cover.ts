@@ -1,4 +1,4 @@
-/** Names, and prefixes that match all names that begin with them. */
+/** The lock names for which the history may be incomplete: exact names, and prefixes of names. */
 export interface Exceptions {
   readonly except?: readonly string[];
   readonly exceptPrefixes?: readonly string[];
@@ -7,8 +7,8 @@ export interface Exceptions {
 const MAX_ENTRIES = 16;
 
 /**
- * A bounded superset of the names that were added. When it is full, the two most similar entries become their common
- * prefix, so that the many names of one team do not come to include those of another.
+ * A bounded set of names and prefixes that covers all names that were added. When it is full, the two most similar
+ * entries are replaced by their common prefix, so that one team's many names do not cover another team's names.
  */
 export class NameCover {
   /** Sorted by text. */
@@ -45,7 +45,7 @@ export class NameCover {
   }
 }
 
-/** Never ends in the middle of a surrogate pair. */
+/** Returns the common prefix of two strings, without splitting a surrogate pair. */
 export function commonPrefix(one: string, other: string): string {
   let length = 0;
   while (length < one.length && one[length] === other[length]) length++;

@@ -16,13 +16,13 @@ import { RefusalLog } from './refusal-log.ts';
 
 /** What the listener knows about the sender of an HTTP request or a WebSocket handshake. */
 export interface SocketRequest {
-  /** Whether the client has shown a certificate of the authority in `tls.pem.ca`. */
+  /** Whether the client has presented a certificate signed by the CA in `tls.pem.ca`. */
   readonly isCertified: boolean;
-  /** Subject of the certificate that the client has shown. */
+  /** Subject of the certificate that the client has presented. */
   readonly certificate: string | undefined;
   /** IP address of the other end. */
   readonly address: string | undefined;
-  /** Whether the connection came beyond the bound. */
+  /** Whether the connection was accepted beyond the listener's connection limit. */
   readonly isOverflow: boolean;
   /** Origin of the web page that opened the connection. Only browsers send it. They omit it only for a GET without CORS. */
   readonly origin: string | undefined;
@@ -35,13 +35,13 @@ export interface Arrival extends Pick<Caller, 'address' | 'certificate' | 'isFor
   /** Why the connection is refused. It is sent to the client. Undefined if it is not refused. */
   readonly refusal?: string | undefined;
   /**
-   * Whether the connection came beyond the bound. Such an overflow connection cannot open a session or acquire a lock.
-   * Default: false.
+   * Whether the connection was accepted beyond the connection limit. Such a connection cannot open a session or acquire
+   * a lock. Default: false.
    */
   readonly isVisitor?: boolean | undefined;
 }
 
-/** The same for an HTTP request. */
+/** What the listener knows about a new HTTP request. */
 export interface HttpArrival extends Arrival {
   /** The request's origin, if `--allow-origin` lists it. Only then may a web page of another origin read the response. */
   readonly allowedOrigin?: string | undefined;
@@ -54,9 +54,12 @@ export const NO_SECRET =
 export type PolicySettings = TokenSettings & Pick<NodeConfiguration, 'clientTls' | 'secret' | 'allowOrigins'>;
 
 export class ClientPolicy {
-  /** The refusal for a client without a trusted certificate. Undefined if it needs none. */
+  /** The error message for a client without a trusted certificate. Undefined if clients need no certificate. */
   readonly #uncertified: string | undefined;
-  /** If an auth token is required, any origin and host may be used, because a foreign page does not have the auth token. */
+  /**
+   * Whether the Origin and Host headers are checked. With auth tokens they are not, because a foreign web page has no
+   * auth token.
+   */
   readonly #checksPages: boolean;
   readonly #allowed: readonly string[];
   readonly #members: () => readonly Member[];
@@ -99,7 +102,10 @@ export class ClientPolicy {
     return originProblem(origin, { host, members: this.#members(), allowed: this.#allowed }) !== undefined;
   }
 
-  /** `mayOmitOrigin` is true if a browser could have sent this request without an origin. */
+  /**
+   * Returns why the request is refused, or undefined. `mayOmitOrigin` is true if a browser could have sent this request
+   * without an origin.
+   */
   #refusal({ isCertified, origin, host }: SocketRequest, mayOmitOrigin: boolean): string | undefined {
     if (!isCertified && this.#uncertified !== undefined) return this.#uncertified;
     if (!this.#checksPages || (origin === undefined && !mayOmitOrigin)) return undefined;
@@ -133,7 +139,10 @@ export class Authenticator {
     );
   }
 
-  /** Returns the caller, or undefined if the node does not accept `credentials`. They are empty if the client sent none. */
+  /**
+   * Returns the authenticated caller, or undefined if it is refused. `credentials` is empty if the client sent no auth
+   * token.
+   */
   authenticate(arrival: Arrival, credentials: string, client: string): Caller | undefined {
     const { address, certificate } = arrival;
     const token = this.#tokens?.nameOf(credentials);
@@ -147,13 +156,16 @@ export class Authenticator {
     return { address, certificate, client, token };
   }
 
-  /** An auth token takes precedence over a certificate, even if it is wrong. */
+  /** Looks the client up in the access file. If it sent an auth token, even a wrong one, its certificate is ignored. */
   #proven({ certificate, isForeignPage }: Arrival, credentials: string): Proven | undefined {
     if (credentials !== '') return this.#accessFile?.byToken(credentials);
     return certificate === undefined || isForeignPage === true ? undefined : this.#accessFile?.bySubject(certificate);
   }
 
-  /** Returns why the certificate of a client without an auth token does not suffice, or undefined if no certificate would. */
+  /**
+   * Returns why the certificate of a client without an auth token was not accepted as a credential. Returns undefined
+   * if there is no certificate or no access file.
+   */
   certificateProblem({ certificate, isForeignPage }: Arrival): string | undefined {
     if (this.#accessFile === undefined || certificate === undefined) return undefined;
     return isForeignPage === true
@@ -161,7 +173,7 @@ export class Authenticator {
       : `the access file does not list the certificate ${JSON.stringify(certificate)}: add it there, or send an auth token`;
   }
 
-  /** Gives a client with an entry in the access file its current rights. Returns the reason if the entry was removed. */
+  /** Updates a client's rights from the reloaded access file. Returns an error message if its entry was removed. */
   refresh(responder: Responder): string | undefined {
     const { caller } = responder;
     if (caller.proof === undefined) return undefined;

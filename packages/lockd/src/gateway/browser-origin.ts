@@ -5,7 +5,7 @@ import { isLoopback, withoutLastDot } from '../config/addresses.ts';
 export interface KnownOrigins {
   /** Host and port by which the page reached this node. */
   readonly host: string | undefined;
-  /** A page from the host of a member's client address belongs to this cluster. */
+  /** The cluster's members. A web page may connect if its host is that of a member's client address. */
   readonly members: readonly Pick<Member, 'client'>[];
   readonly allowed: readonly string[];
 }
@@ -21,11 +21,12 @@ export function originProblem(origin: string, { host, members, allowed }: KnownO
   if (hostname !== undefined) {
     if (isLoopback(hostname) || members.some(({ client }) => client !== null && hostIn(client) === hostname))
       return undefined;
-    // This holds only for IP addresses. The owner of a name can make it point to this node.
+    // Trust the node's own origin only if it is an IP address. The owner of any DNS name can point that name at this
+    // node.
     if (isIP(hostname) !== 0 && new URL(origin).host === host) return undefined;
   }
   const shown = printable(origin.slice(0, 100));
-  // --allow-origin takes only valid origins.
+  // Suggest --allow-origin only for a valid origin, because the flag rejects others.
   const isOwnPage = hostname !== undefined && new URL(origin).host === host;
   const byAddress = isOwnPage ? `open the page by the node's IP address, ` : '';
   const remedy = hostname === undefined ? '' : `${byAddress}start the nodes with --allow-origin ${shown}, or `;
@@ -37,7 +38,7 @@ export function originProblem(origin: string, { host, members, allowed }: KnownO
  * it at this node (DNS rebinding). A GET from the owner's page is then a same-origin request, which has no origin.
  */
 export function hostProblem(known: KnownOrigins): string | undefined {
-  // Browsers always send a host.
+  // A request without a Host header does not come from a browser.
   if (known.host === undefined) return undefined;
   const hostname = hostIn(`http://${known.host}`);
   if (hostname !== undefined) {

@@ -10,7 +10,7 @@ export interface LeaderAddress {
 
 export interface ClusterViewDependencies {
   clientAddressOf(node: NodeId): string | undefined;
-  /** Whether the member, if it leads, ends a lease only after one sixth more than its length. */
+  /** Whether the member, as leader, waits an extra sixth of a lease's length before it expires the lease. */
   givesLeaseGrace(node: NodeId): boolean;
   broadcast(
     message:
@@ -64,7 +64,10 @@ export class ClusterView {
     ];
   }
 
-  /** True only if every member gives lease grace, because clients rely on a lease even if the leader changes. */
+  /**
+   * Whether every member would, as leader, add a grace period before it expires a lease. All must, because clients rely
+   * on a lease across leader changes.
+   */
   hasLeaseGrace(): boolean {
     const members = membersOf(this.#status.configuration);
     return members.length > 0 && members.every((member) => this.#dependencies.givesLeaseGrace(member));

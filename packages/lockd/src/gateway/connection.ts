@@ -11,7 +11,10 @@ export interface ConnectionEvents {
    * back with `defer`.
    */
   onFrame(connection: Connection, messages: RawMessage[], from?: number): void;
-  /** Messages wait to be sent. The gateway must call `flush` at the end of the turn. */
+  /**
+   * Called when the connection has messages to send. The gateway must call `flush` at the end of the main loop
+   * iteration.
+   */
   onOutgoing(connection: Connection): void;
   /** The connection has ended. No other call follows. */
   onClosed(connection: Connection): void;
@@ -21,15 +24,15 @@ export interface ConnectionEvents {
 export class Connection extends Responder {
   state: 'hello' | 'open' | 'closed' = 'hello';
   /**
-   * Whether the connection came beyond the bound. It is served only if its client is the `lockd` command, or opens no
-   * session.
+   * Whether the connection was accepted beyond the connection limit. It is served only if its client is the `lockd`
+   * command, or opens no session.
    */
   isOverflow = false;
   readonly #socket: FrameSocket;
   readonly #codec: Codec;
   readonly #events: ConnectionEvents;
   #outgoing: ServerMessage[] = [];
-  /** Frames that are not handled completely, in order. Meanwhile nothing is read from the socket. */
+  /** Received frames that are not fully processed, in order. The socket is paused while there are any. */
   #defer: { readonly messages: RawMessage[]; readonly from: number }[] = [];
   #cancelHelloTimeout: (() => void) | undefined;
 
@@ -50,7 +53,7 @@ export class Connection extends Responder {
     return this.state === 'closed';
   }
 
-  /** Called when the hello was accepted. */
+  /** Called when the client's `hello` message has been accepted. */
   open(): void {
     this.state = 'open';
     this.#cancelHelloTimeout?.();
@@ -63,7 +66,10 @@ export class Connection extends Responder {
     this.#outgoing.push(message);
   }
 
-  /** Keeps the messages from position `from` on until `resume` is called, in a later turn. */
+  /**
+   * Pauses the socket, and keeps the messages from position `from` on until `resume` is called in a later event loop
+   * iteration.
+   */
   defer(messages: RawMessage[], from: number): void {
     if (this.#defer.length === 0) this.#socket.pause?.();
     this.#defer.push({ messages, from });
@@ -84,8 +90,8 @@ export class Connection extends Responder {
   }
 
   /**
-   * Sends the reason and ends the connection as soon as the kernel has taken it. Does not wait for the client, because
-   * there is no room for the connection.
+   * Sends `LOCKD_OVERLOADED`, and destroys the socket once the frame is written. There is no closing handshake, because
+   * the node has no room for the connection.
    */
   reject(message: string): void {
     const frame = this.#codec.encode([['error', 0, 0, 'LOCKD_OVERLOADED', message, 'not-applied', true, null]]);
@@ -136,7 +142,7 @@ export class Connection extends Responder {
       const text = `the answer is larger than a frame of ${LIMITS.maxFrameBytes} bytes: ask for fewer names at once`;
       this.#sendFrame([['error', 0, first[REPLY.result.id], 'LOCKD_LIMIT', text, 'not-applied', false, null]]);
     } else {
-      // No other message can be so large.
+      // Only a result can exceed the frame limit, so this should not happen.
       this.cut();
     }
   }
@@ -178,7 +184,7 @@ export class Connection extends Responder {
     if (this.state === 'closed') return;
     this.state = 'closed';
     this.#outgoing = [];
-    // Read on, to receive the other side's closing frame.
+    // Resume a paused socket, to receive the client's closing frame.
     if (this.#defer.length > 0) this.#socket.resume?.();
     this.#defer = [];
     this.#cancelHelloTimeout?.();

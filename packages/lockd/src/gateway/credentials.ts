@@ -7,9 +7,12 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 
 const POLL_INTERVAL_MS = 60_000;
-/** After an unknown auth token the node reads the files again at once, but not more often than this. */
+/** An unknown auth token makes the node reload the token files at once, but at most once in this interval. */
 const MIN_POLL_INTERVAL_MS = 1000;
-/** A shorter word before a `#` may be the beginning of a passphrase, and would be easy to guess alone. */
+/**
+ * Minimum length of an auth token that is followed by a `# comment`. A shorter word may be the start of a passphrase
+ * that contains `#`, and would be easy to guess alone.
+ */
 const MIN_COMMENTED_LENGTH = 8;
 
 /**
@@ -24,8 +27,8 @@ export class ClientTokens {
   #polledMs: number;
 
   /**
-   * Returns undefined if none is set. Throws a {@link ConfigurationError} if a file cannot be read or is
-   * empty, or if there is no auth token at all.
+   * Returns undefined if no auth token setting is given. Throws a {@link ConfigurationError} if a file cannot be read
+   * or is empty, or if there is no auth token at all.
    */
   static of(settings: TokenSettings, clock: Clock, log: Logger): ClientTokens | undefined {
     return hasTokens(settings) ? new ClientTokens(settings, clock, log) : undefined;
@@ -57,12 +60,12 @@ export class ClientTokens {
   }
 
   /**
-   * Returns the name of the auth token that a client shows (its setting or its file), or undefined if the token is not
-   * accepted. Takes the same time for every wrong auth token, whatever its length and however much of it is right.
+   * Returns the name of the auth token that a client presents (its setting or its file), or undefined if the token is
+   * not accepted. Takes the same time for every wrong auth token, whatever its length and however much of it is right.
    */
   nameOf(given: string): string | undefined {
     const name = this.#find(given);
-    // The auth token may be new in the files.
+    // Reload the files before refusing, because the auth token may have just been added.
     const mayBeNew = this.#files.length > 0 && this.#clock.nowMs() - this.#polledMs >= MIN_POLL_INTERVAL_MS;
     if (name !== undefined || !mayBeNew) return name;
     this.#poll();
@@ -95,7 +98,7 @@ export class ClientTokens {
   }
 
   #find(given: string): string | undefined {
-    // A client that reads a line with a trailing comment from its file sends all of it.
+    // Also try the text without a trailing comment, because a client that reads its token file sends the whole line.
     const shown = [digest(given), digest(withoutComment(given))];
     let found: string | undefined;
     for (const { name, digest } of this.#all())
@@ -152,7 +155,7 @@ export function ownCredentials({
         .slice(0, 1)
         .map(({ text }) => text);
     } catch {
-      // The node logs the problem with the file.
+      // Ignore the error here, because `ClientTokens` logs unreadable files.
       return [];
     }
   };
@@ -195,7 +198,7 @@ function readTokenFile(path: string): Pick<TokenFile, 'tokens' | 'warnings'> {
   return { tokens, warnings };
 }
 
-/** Lines whose author may have meant something else. The warnings never quote them. */
+/** Warnings for ambiguous lines of a token file. They never quote the line, which may be a secret. */
 const LINE_WARNINGS: readonly (readonly [(line: TokenLine) => boolean, string])[] = [
   [
     ({ kind }) => kind === 'secret',

@@ -47,7 +47,7 @@ import { HttpApi } from './http/api.ts';
 /** Number of messages between two readings of the clock. */
 const MESSAGES_PER_CLOCK_CHECK = 16;
 
-/** Name that the page gives in its hello. */
+/** The client name that the dashboard sends in its `hello` message. */
 const PAGE_CLIENT = 'lockd-page';
 const TOO_MANY = 'this node has reached its connection limit: connect to another node';
 const NO_CREDENTIALS =
@@ -64,17 +64,23 @@ export interface GatewayDependencies {
   readonly log: Logger;
   readonly metrics: MetricsRegistry;
   readonly electionTimeoutMs: number;
-  /** If false, commands never wait to be proposed together with others. Default true. */
+  /** Whether commands may be delayed briefly, to be proposed in one batch with others. Default true. */
   readonly mayGather?: boolean | undefined;
-  /** Whether the commands of clients must wait, for example for the level of a new cluster. Default: never. */
+  /**
+   * Whether client commands must be held back, for example until a new cluster has raised its feature level. Default:
+   * never.
+   */
   readonly mustWait?: (() => boolean) | undefined;
   /** The auth tokens with all rights. If there are none and no access file, clients need no auth token. */
   readonly clientTokens: ClientTokens | undefined;
   readonly accessFile?: AccessFile | undefined;
-  /** See `Welcome`. */
+  /** Sent to clients in the `welcome` message. See `Welcome.nextFamily`. */
   readonly nextFamily?: string | undefined;
   readonly table: LockTable;
-  /** Returns the bytes that a member, this node included, has for the lock table. Undefined if that is not known now. */
+  /**
+   * Returns a member's memory limit for the lock table in bytes, or undefined if it is unknown. The member may be this
+   * node.
+   */
   readonly tableBudgetOf: (member: NodeId) => number | undefined;
   readonly leases: LeaseManager;
   readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
@@ -91,17 +97,17 @@ export interface GatewayDependencies {
   readonly health: StatusSource;
   readonly reports: Reports;
   readonly operations: OperatorRequests & {
-    /** Handles a message about an operation between nodes. */
+    /** Handles an admin request that another node has forwarded, or the answer to one. */
     onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void;
   };
 }
 
 /**
- * The client connections of a node. Hands their requests to the dispatcher, and sends each client one frame of
- * answers a turn.
+ * Manages the client connections of a node. Passes their requests to the dispatcher, and sends each client its
+ * responses in one frame per main loop iteration.
  */
 export class Gateway {
-  /** The lock table reports here what happens to sessions. Only those connected to this node matter. */
+  /** Tracks the sessions that are attached to this node. The lock table reports session events to it. */
   readonly sessions: Sessions;
   readonly audit: Audit;
   readonly keyed: KeyedRequests;
@@ -124,11 +130,14 @@ export class Gateway {
   readonly #requests: Counter;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
-  /** Closed connections whose sessions are not detached yet, and how many sessions were detached in this turn. */
+  /**
+   * Closed connections whose sessions are not detached yet, and the number of sessions detached in this main loop
+   * iteration.
+   */
   readonly #closed = new Set<Connection>();
   #detachedInTurn = 0;
   #isStopping = false;
-  /** The cluster level that clients know of. */
+  /** The cluster feature level that was last announced to clients. */
   #announcedLevel: number;
 
   constructor(dependencies: GatewayDependencies) {
@@ -297,7 +306,7 @@ export class Gateway {
   // From the listener and the node -----------------------------------------------------------------------------------
 
   accept(socket: FrameSocket, codec: Codec, { refusal, isVisitor: isOverflow = false, ...origin }: Arrival = {}): void {
-    // Overflow connections have their own limit, in the listener.
+    // Connections beyond the listener's limit do not count here, because the listener caps them separately.
     const isFull = !isOverflow && this.#connections.size >= GATEWAY_LIMITS.maxConnections;
     if (this.#isStopping || isFull) {
       if (isFull) this.refusals.noteLimit('connection-limit');
@@ -319,7 +328,10 @@ export class Gateway {
     if (refusal !== undefined) this.#refuse(connection, refusal);
   }
 
-  /** A node that is not admitted, for example, must not blame the cluster. */
+  /**
+   * Returns this node's own reason for having no leader, such as not being admitted, so that clients do not report a
+   * cluster-wide outage.
+   */
   readonly #whyNotServing = (): string | undefined => {
     const { self, driver, health } = this.#dependencies;
     if (driver.condition() === 'serving') return undefined;
@@ -347,7 +359,7 @@ export class Gateway {
       else if (credential !== undefined) this.#dispatcher.reauthorize(connection, credential);
     }
     this.sessions.updateIdentities();
-    // Records are counted again in the next turns.
+    // Wake the main loop, which recounts the job completion records of each credential.
     this.#dependencies.turns.wake();
   }
 
@@ -367,7 +379,10 @@ export class Gateway {
     this.#reads.onReadsConfirmed(round);
   }
 
-  /** First in a turn: hands on what clients have sent since the last one, to this node's Raft or to the leader. */
+  /**
+   * The first step of a main loop iteration: passes the clients' new requests to this node's Raft, or forwards them to
+   * the leader.
+   */
   propose(): void {
     this.keyed.send();
     this.route.flush();
@@ -375,7 +390,10 @@ export class Gateway {
     this.#reads.send();
   }
 
-  /** Called in a turn after its entries are applied. Sends each client its answers, in one frame. */
+  /**
+   * Called in each main loop iteration after committed entries are applied. Sends each client its responses in one
+   * frame.
+   */
   answer(): void {
     this.route.onTurnEnd();
     this.memory.onApplied();
@@ -405,7 +423,8 @@ export class Gateway {
   onPeerUp(): void {
     this.route.onPeerUp();
     this.memory.update(this.#dependencies.driver.status());
-    // Messages that were on their way to the leader when the link closed are lost.
+    // Let the sessions resend their requests: messages in flight to the leader were lost when the peer connection
+    // closed.
     if (this.route.leader !== undefined) this.sessions.leaderKnown();
     this.#reads.onPeerUp();
     this.#renewals.onPeerUp();
@@ -465,7 +484,10 @@ export class Gateway {
     this.disconnectAll(reason);
   }
 
-  /** Redirects all clients to another node, and disconnects them. Their sessions stay alive, and attach there. */
+  /**
+   * Redirects all clients to another node, and disconnects them. Their sessions stay alive, and can be attached to the
+   * other node.
+   */
   disconnectAll(reason: string): void {
     this.http.disconnectAll(reason);
     for (const connection of [...this.#connections]) {
@@ -477,8 +499,8 @@ export class Gateway {
   // Frames -----------------------------------------------------------------------------------------------------------
 
   /**
-   * Handles a frame, for at most `maxFrameMs` in this turn. A frame of 4 MiB can hold 300,000 requests, which must not
-   * delay heartbeats.
+   * Handles the messages of a frame for at most `maxFrameMs`, and defers the rest. A frame of 4 MiB can hold 300,000
+   * requests, which must not delay heartbeats.
    */
   #onFrame(connection: Connection, messages: RawMessage[], from = 0): void {
     const { clock } = this.#dependencies;
@@ -509,7 +531,7 @@ export class Gateway {
       } else {
         this.#dispatcher.dispatch(connection, message);
       }
-      // These can take milliseconds each.
+      // These requests can take milliseconds each, so check the clock after every one.
       wasSlow = type === 'ask' || type === 'acquire-all';
       // The message may have closed the connection.
       if (connection.isClosed) return;
@@ -526,7 +548,8 @@ export class Gateway {
     const credentials = hello.credentials ?? '';
     const caller = this.#authenticator.authenticate(connection.caller, credentials, hello.client);
     if (caller === undefined) {
-      // The page connects without an auth token to learn whether it must show its login form. That is no reason for an alert.
+      // The dashboard first connects without an auth token, to learn whether it needs a login. Do not count or log that
+      // as a refusal.
       if (credentials === '' && hello.client === PAGE_CLIENT)
         connection.fail('LOCKD_UNAUTHORIZED', 'Enter an auth token.');
       else if (credentials !== '') this.#refuse(connection, WRONG_CREDENTIALS);
@@ -535,7 +558,8 @@ export class Gateway {
     }
     connection.caller = { ...caller, identity: hello.identity };
     if (connection.isOverflow) {
-      // A client sets `onlyLeader` when it selects a node for its sessions. Operators get in even at the bound.
+      // `onlyLeader` means that the client intends to open sessions, so reject it. Operators may connect beyond the
+      // limit.
       if (hello.onlyLeader === true && !isOperator(caller)) {
         this.#rejectOverflow(connection);
         return;
@@ -564,7 +588,8 @@ export class Gateway {
       leader,
       isLeader: isLeader && this.#cluster.isReady,
       members: this.#cluster.members(),
-      // A client follows a successor only if that begins above every index that it has seen, in any welcome.
+      // Report no index before this node has a cluster. A client switches to a recovered cluster only if that cluster's
+      // log begins above every index that the client has seen in a `welcome`.
       index: clusterId === undefined ? 0 : table.index,
       level: table.level,
       attaching: isAttaching,
@@ -586,7 +611,10 @@ export class Gateway {
     this.#detachSome();
   }
 
-  /** When a network fails, all connections close at once. Handling some of them later is like noticing the close later. */
+  /**
+   * Detaches the sessions of closed connections, a bounded number per main loop iteration, because a network failure
+   * closes all connections at once. The delay is safe: it equals detecting the close later.
+   */
   #detachSome(): void {
     for (const connection of this.#closed) {
       if (this.#detachedInTurn >= GATEWAY_LIMITS.maxDetachesPerTurn) {

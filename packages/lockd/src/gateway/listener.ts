@@ -10,7 +10,7 @@ import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../security/certificates.ts';
 import type { SocketRequest } from './authentication.ts';
 
-/** The system probes a connection that has been silent for this long, and closes it if nothing answers. */
+/** Idle time after which TCP keep-alive probes a connection, and closes it if there is no response. */
 const KEEP_ALIVE_AFTER_MS = 60_000;
 
 /** Thrown if a port cannot be listened on. */
@@ -37,7 +37,7 @@ export interface ListenerOptions {
   /** Name of the port in error messages: `clients` or `peers`. */
   readonly what: string;
   readonly maxPayloadBytes: number;
-  /** Further connections are overflow connections, or are closed if none are allowed. Default: no bound. */
+  /** The connection limit. Further connections are closed, unless `maxOverflow` allows them. Default: no limit. */
   readonly maxConnections?: number;
   /**
    * Maximum number of overflow connections: connections beyond `maxConnections` that may only send queries. A new one
@@ -45,25 +45,28 @@ export interface ListenerOptions {
    */
   readonly maxOverflow?: number;
   /**
-   * A connection is an overflow connection if its file descriptor is this number or higher, because the process can
-   * open only a few more. Default: no bound.
+   * A connection whose file descriptor is this number or higher counts as beyond the connection limit, because the
+   * process is about to run out of descriptors. Default: no limit.
    */
   readonly scarceFromHandle?: number;
-  /** Called when a connection came beyond the bound. */
+  /** Called for each connection beyond the connection limit. */
   readonly onTurnedAway?: () => void;
-  /** A connection that has not sent its request by then is closed. Default: `helloTimeoutMs`. */
+  /** A connection that has not sent its request within this time is closed. Default: `helloTimeoutMs`. */
   readonly requestTimeoutMs?: number;
   /** Returns the subprotocol to use, out of the offered ones, or undefined for none. */
   readonly chooseProtocol?: (offered: ReadonlySet<string>) => string | undefined;
   readonly tls?: ListenerTls | undefined;
   readonly onSocket: (socket: WebSocket, request: SocketRequest) => void;
-  /** `request.url` is a path, without repeated or final slashes, and its query string. */
+  /**
+   * Handles an HTTP request. `request.url` is normalized: a path without repeated or trailing slashes, and the query
+   * string.
+   */
   readonly onRequest: (request: IncomingMessage, response: ServerResponse, sender: SocketRequest) => void;
 }
 
 export interface ListenerTls {
   readonly pem: Pem | SecretTls;
-  /** Whether clients without a certificate of the authority in `pem.ca` are refused in the handshake. */
+  /** Whether clients without a certificate signed by the CA in `pem.ca` are refused in the handshake. */
   readonly isCertificateNeeded: boolean;
   /** Called when a TLS handshake has failed. */
   readonly onFailure?: (address: string, reason: string) => void;
@@ -103,8 +106,8 @@ export class Listener {
     const server = serverFor({ ...timeouts, ...keepAlive, IncomingMessage: Http1Request }, options, streams);
     // Otherwise Node.js drops the response to a client that has closed only its sending side, as `nc -N` does.
     Object.assign(server, { httpAllowHalfOpen: true });
-    // With overflow connections, `streams` enforces the limit. The server's own count includes connections that were
-    // just closed.
+    // If connections beyond the limit are allowed, `streams` enforces the limit instead of the server, whose count
+    // includes connections that have just closed.
     if (maxOverflow === 0) server.maxConnections = maxConnections;
     server.on('drop', onTurnedAway);
     server.on('connection', (stream: Socket) => streams.add(stream));
@@ -115,7 +118,7 @@ export class Listener {
       maxPayload: options.maxPayloadBytes,
       ...(chooseProtocol === undefined ? {} : { handleProtocols: (offered) => chooseProtocol(offered) ?? false }),
     });
-    // The WebSocket server repeats errors of the HTTP server. The one that matters is handled below.
+    // The WebSocket server re-emits the errors of the HTTP server. Listen errors are handled below.
     sockets.on('error', () => {});
     sockets.on('connection', (socket, request) => options.onSocket(socket, senderOf(request, streams)));
     const { host, port } = options.address;
@@ -127,7 +130,8 @@ export class Listener {
   }
 
   /**
-   * The address at which the port really listens. The host is an IP address if others could not connect to its name.
+   * The address on which the server listens. The host is the bound IP address if the configured host is not valid for
+   * others to connect to.
    */
   get address(): HostPort {
     const bound = this.#server.address();
@@ -136,7 +140,10 @@ export class Listener {
     return hostPortProblem(formatHostPort(named)) === undefined ? named : { host: address, port };
   }
 
-  /** The loopback address to which the name of the host has led. Undefined if other machines can reach the port, or were not meant to. */
+  /**
+   * The bound address, if a host name that does not look like loopback has resolved to a loopback address. Otherwise
+   * undefined.
+   */
   get loopbackOfName(): string | undefined {
     const bound = this.#server.address();
     const address = typeof bound === 'object' ? bound?.address : undefined;
@@ -160,7 +167,7 @@ export class Listener {
   }
 }
 
-/** Reading a certificate is slow, so it is done once for all requests of a connection. */
+/** Caches each connection's client certificate, because reading it for every request would be slow. */
 const identities = new WeakMap<Socket, Pick<SocketRequest, 'isCertified' | 'certificate'>>();
 
 function senderOf({ headers, socket }: IncomingMessage, streams: Streams): SocketRequest {
@@ -197,10 +204,13 @@ class Http1Request extends IncomingMessage {
   }
 }
 
-/** The authority of the absolute form, the path, and the query string. */
+/** Splits an HTTP request target into the authority (if it is an absolute URL), the path and the query string. */
 const TARGET = /^(?:https?:\/\/([^/?]*))?([^?]*)(.*)$/is;
 
-/** Accepts the absolute form (RFC 9112, section 3.2.2), and the extra slashes that joining a base URL and a path leaves. */
+/**
+ * Normalizes `request.url`. Accepts an absolute URL (RFC 9112, section 3.2.2), and extra slashes from joining a base
+ * URL and a path.
+ */
 function normalizeTarget(request: IncomingMessage): void {
   const [, authority, path = '', query = ''] = TARGET.exec(request.url ?? '') ?? [];
   if (authority !== undefined) request.headers.host = authority;
@@ -208,8 +218,8 @@ function normalizeTarget(request: IncomingMessage): void {
 }
 
 /**
- * Returns the client's certificate if it is of the authority. `authorized` alone is not enough: Node 20 and 22 set it
- * on every resumed TLS 1.3 connection, even if the client has never shown a certificate.
+ * Returns the client's certificate if the trusted CA has signed it. `authorized` alone is not enough: Node 20 and 22
+ * set it on every resumed TLS 1.3 connection, even if the client has never presented a certificate.
  */
 function certificateOf(stream: Partial<TLSSocket>): X509Certificate | undefined {
   return stream.authorized === true ? stream.getPeerX509Certificate?.() : undefined;
@@ -228,7 +238,8 @@ function serverFor(
 ): Server | TlsServer {
   const answer = (request: IncomingMessage, response: ServerResponse): void => {
     normalizeTarget(request);
-    // With TLS this is not the default. As a server option, it would also keep connections that end before the handshake.
+    // TLS sockets do not allow half-open connections by default. Set it per request, because the server option would
+    // also keep connections that end before the handshake.
     request.socket.allowHalfOpen = true;
     const sender = senderOf(request, streams);
     if (sender.isOverflow) response.setHeader('connection', 'close');
@@ -257,7 +268,10 @@ interface StreamBounds {
   readonly onTurnedAway: () => void;
 }
 
-/** The TCP connections of a listener. Those beyond its limit are overflow connections, which may only send queries. */
+/**
+ * Tracks the TCP connections of a listener. Connections beyond the limit are called overflow connections, and may only
+ * send queries.
+ */
 class Streams {
   readonly #bounds: StreamBounds;
   readonly #ordinary = new Set<Socket>();
@@ -306,7 +320,7 @@ function addressOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
-/** Returns the number of the connection's file handle, on systems that have such numbers. */
+/** Returns the file descriptor of the connection, or -1 on systems without one. */
 function handleOf(stream: Socket): number {
   return (stream as { readonly _handle?: { readonly fd?: number } })._handle?.fd ?? -1;
 }

@@ -28,7 +28,10 @@ export interface AccessFileDependencies {
   readonly read?: (isFirst: boolean) => string | undefined;
 }
 
-/** A credential, and the hash or subject by which a client has proved it. */
+/**
+ * An authenticated credential. `proof` is the auth token hash or certificate subject that matched its entry in the
+ * access file.
+ */
 export interface Proven {
   readonly credential: Credential;
   readonly proof: string;
@@ -44,7 +47,7 @@ export class AccessFile {
   #credentials: readonly Credential[] = [];
   /** The content that was read last, valid or not. */
   #content: string | undefined;
-  /** Why the file on disk is not in force. */
+  /** Why the file on disk could not be loaded. Undefined if it is in force. */
   #problem: string | undefined;
   /** Warnings that were logged for this version of the file. */
   readonly #warned = new Set<string>();
@@ -72,15 +75,19 @@ export class AccessFile {
     return this.#credentials;
   }
 
-  /** Returns the credential that a proof has now, or undefined if it was removed. */
+  /**
+   * Returns the current credential for an auth token hash or certificate subject, or undefined if it was removed from
+   * the file.
+   */
   credentialOf(proof: string): Credential | undefined {
     return this.#proofs.get(proof)?.credential;
   }
 
-  /** Only hashes are compared, so the time of a lookup reveals nothing about an auth token. */
+  /** Looks up an auth token. Only hashes are compared, so the time of a lookup reveals nothing about an auth token. */
   byToken(token: string): Proven | undefined {
     const proven = this.#proven(listedHashOf(this.#proofs, token));
-    // An auth token of 64 hexadecimal digits looks like a hash, so the parser cannot detect this mistake.
+    // Warn if the client sent a listed hash as its auth token. The parser cannot detect that mix-up, because an auth
+    // token of 64 hexadecimal digits looks like a hash.
     const listed = proven === undefined ? this.#proofs.get(bareToken(token).toLowerCase()) : undefined;
     if (listed !== undefined)
       this.warnOnce(
@@ -89,7 +96,7 @@ export class AccessFile {
     return proven;
   }
 
-  /** `subject` is that of a certificate which the node has verified. */
+  /** Looks up the subject of a client certificate that the node has verified. */
   bySubject(subject: string): Proven | undefined {
     return this.#proven(subjectKey(subject));
   }
@@ -164,7 +171,7 @@ export class AccessFile {
   #load(isFirst: boolean): boolean {
     const { path, read = (first) => readFile(path, first), hasClientCa } = this.#dependencies;
     const before = this.#content;
-    // After a failed read, the same content counts as new.
+    // Forget the content first, so that after a failed read even unchanged content is loaded again.
     this.#content = undefined;
     this.#content = read(isFirst) ?? before;
     if (this.#content === before || this.#content === undefined) return false;
@@ -204,7 +211,10 @@ function entriesOf(all: Proofs): ReadonlyMap<string, { readonly fields: LogField
   return entries;
 }
 
-/** A pipe, such as a shell makes for `<(…)`, can be read only once. */
+/**
+ * Reads the access file. A pipe, such as a shell makes for `<(…)`, can be read only once, so later calls return
+ * undefined for it.
+ */
 function readFile(path: string, isFirst: boolean): string | undefined {
   const stats = statSync(path);
   if (stats.size > MAX_FILE_BYTES) throw new Error(`the file has more than ${MAX_FILE_BYTES} bytes: remove entries`);

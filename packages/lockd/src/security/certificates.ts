@@ -27,7 +27,7 @@ const CHAIN_MAX = 10;
 const RELOAD_INTERVAL_MS = 60_000;
 /**
  * The node warns this long before a certificate expires, but only in the last quarter of its lifetime. Short-lived
- * certificates are usually renewed before that.
+ * certificates are usually renewed before that quarter begins.
  */
 const NOTICE_MS = 14 * 24 * 60 * 60 * 1000;
 const NOTICE_SHARE = 1 / 4;
@@ -88,7 +88,7 @@ export class Certificates {
     try {
       this.#read();
     } catch {
-      // The next reload logs the reason.
+      // `#read` has set `isInvalid`. The next periodic reload logs the error.
     }
   }
 
@@ -216,10 +216,10 @@ function issuingCa(
 ): X509Certificate | undefined {
   let signed = certificate;
   for (let steps = 0; steps < CHAIN_MAX; steps++) {
-    // CAs with the same name may have different keys.
+    // Verify the signature too, because CAs with the same name may have different keys.
     const hasSigned = (candidate: X509Certificate): boolean =>
       signed.checkIssued(candidate) && signed.verify(candidate.publicKey);
-    // During a CA's renewal, both of its certificates may be present.
+    // While a CA is renewed, its old and new certificates may both be present. Use the one that expires last.
     const ca = lastOf(trusted.filter(hasSigned));
     if (ca !== undefined) return ca;
     const next = between.find((candidate) => candidate !== signed && hasSigned(candidate));

@@ -4,24 +4,30 @@ import type { CredentialInfo, NameInfo } from '@lockd/client/protocol';
 export const PREFIX_RIGHTS = ['see', 'use', 'force'] as const;
 export type PrefixRight = (typeof PREFIX_RIGHTS)[number];
 
-/** The rights of an entry in the access file. Prefixes are canonical names. */
+/** The rights of an entry in the access file. Prefixes are escaped like lock names, by `canonicalName`. */
 export interface Rights extends Readonly<Record<PrefixRight, readonly string[]>> {
   readonly admin: boolean;
-  /** Most names that the credential's clients may hold or wait for. Undefined means no limit. */
+  /** Maximum number of locks that the credential's clients may hold or wait for. Undefined means no limit. */
   readonly quota: number | undefined;
 }
 
-/** Below cluster level 3, the waiters of a latch are queued under an ordinary name that contains the latch's name. */
+/**
+ * Matches the prefix of a latch's internal queue name. Below cluster level 3, the waiters of a countdown latch are
+ * queued under the lock name `latch:NUMBER:NAME`.
+ */
 const OLD_LATCH_QUEUE = /^latch:\d+:/;
 
 const MAX_PREFIXES_SENT = 20;
 
-/** A named credential of the access file. Its checks do not depend on other credentials. */
+/** A named credential of the access file. Its rights do not depend on other credentials. */
 export class Credential {
   readonly name: string;
   readonly isAdmin: boolean;
   readonly quota: number | undefined;
-  /** Sorted, with implied rights. No prefix begins with another one. */
+  /**
+   * The sorted name prefixes for each right, including those that a higher right implies. No prefix begins with
+   * another.
+   */
   readonly #prefixes: Readonly<Record<PrefixRight, readonly string[]>>;
 
   constructor(name: string, { see, use, force, admin, quota }: Rights) {
@@ -41,7 +47,7 @@ export class Credential {
     return covers(prefixes, name) && (level >= 3 || covers(prefixes, name.replace(OLD_LATCH_QUEUE, '')));
   }
 
-  /** The prefixes of the names that it may use. None begins with another one. */
+  /** The prefixes of the lock names that this credential may use. No prefix begins with another. */
   get usePrefixes(): readonly string[] {
     return this.#prefixes.use;
   }
@@ -55,23 +61,23 @@ export class Credential {
     return { name: this.name, prefixes: see.slice(0, MAX_PREFIXES_SENT), prefixCount: see.length };
   }
 
-  /** Includes those of the rights that imply it. */
+  /** Returns the name prefixes for which this credential has the right, directly or through a higher right. */
   prefixesOf(right: PrefixRight): readonly string[] {
     return this.#prefixes[right];
   }
 
-  /** Returns the sorted prefixes of the names that begin with `prefix` and that it may see. */
+  /** Returns the sorted prefixes that cover the lock names under `prefix` that this credential may see. */
   visibleUnder(prefix: string): readonly string[] {
     const { see } = this.#prefixes;
     return covers(see, prefix) ? [prefix] : see.filter((each) => each.startsWith(prefix));
   }
 
-  /** Whether it can free locks of others or change the cluster. */
+  /** Whether this credential may force-release other clients' locks or change the cluster. */
   get mayOperate(): boolean {
     return this.isAdmin || this.#prefixes.force.length > 0;
   }
 
-  /** Equal for entries that grant the same. */
+  /** Returns a normalized form, which is equal for entries with the same name, rights and quota. */
   toJSON(): unknown {
     return [this.name, this.#prefixes, this.isAdmin, this.quota];
   }
@@ -86,9 +92,9 @@ function shortest(prefixes: readonly string[]): readonly string[] {
   return kept;
 }
 
-/** Whether one of the prefixes begins the name. They must be sorted, and none may begin with another. */
+/** Whether `name` starts with one of the prefixes. They must be sorted, and none may begin with another. */
 export function covers(prefixes: readonly string[], name: string): boolean {
-  // Only the last prefix that sorts before the name can begin it.
+  // Binary search: only the last prefix that sorts at or before the name can match.
   let [low, high] = [0, prefixes.length];
   while (high - low > 1) {
     const middle = (low + high) >> 1;

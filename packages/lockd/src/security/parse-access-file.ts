@@ -18,13 +18,16 @@ export class AccessFileError extends Error {
   }
 }
 
-/** A credential, and the line of the hash or subject that proves it. */
+/** A credential, and the line of the access file that lists its auth token hash or certificate subject. */
 export interface Listed {
   readonly credential: Credential;
   readonly line: number;
 }
 
-/** The credentials by their proofs: results of `hashOf` and `subjectKey`. Only the latter begin with `[`. */
+/**
+ * Maps auth token hashes (`hashOf`) and certificate subjects (`subjectKey`) to credentials. Only subject keys begin
+ * with `[`.
+ */
 export type Proofs = ReadonlyMap<string, Listed>;
 
 /** A JSON value with its source text. Unlike the result of `JSON.parse`, it keeps lines and duplicate keys. */
@@ -32,7 +35,7 @@ interface Value {
   readonly line: number;
   /** A scalar as it was written, or the opening bracket. */
   readonly text: string;
-  /** The elements of an array, or the keys and values of an object in turns. */
+  /** The elements of an array, or the alternating keys and values of an object. */
   readonly items: Value[];
 }
 
@@ -92,7 +95,7 @@ function fail({ line }: Pick<Value, 'line'>, problem: string): never {
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\]\n]|[^\s,:{}[\]]+/g;
 
 function treeOf(content: string): Value {
-  // PowerShell writes UTF-16, of which every second byte is 0 here.
+  // NUL characters indicate UTF-16, which PowerShell writes by default.
   if (content.includes('\0')) fail({ line: 1 }, NO_UTF8);
   const json = withoutComments(content.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'));
   if (json.trim() === '') fail({ line: 1 }, 'the file is empty: write {} for a file without credentials');
@@ -122,7 +125,7 @@ function lineAt(text: string, offset: number): number {
   return text.slice(0, Math.min(offset, text.trimEnd().length)).split('\n').length;
 }
 
-/** `rest` is the text from the mistake on. */
+/** Returns the message for a JSON syntax error. `rest` is the text from the error's position on. */
 function syntaxProblem(rest: string): string {
   if (rest.startsWith('```')) return 'not JSON: remove the ``` lines of the Markdown code block';
   if (!rest.includes('}') && !rest.startsWith('#'))
@@ -148,7 +151,10 @@ function textOf({ text }: Value): string {
   return JSON.parse(text) as string;
 }
 
-/** A longer key may be an auth token in the wrong place. */
+/**
+ * Returns a JSON key for an error message. A long or unusual key is not quoted, because it may be a misplaced auth
+ * token.
+ */
 function shownKey(key: string): string {
   return /^[\w .@-]{1,24}$/.test(key) ? `"${key}"` : 'this key';
 }
@@ -170,7 +176,10 @@ function stringsOf(value: Value | undefined, field: string): readonly Value[] {
   return items;
 }
 
-/** What people write into a prefix with another meaning in mind. A character that is written as `\uXXXX` passes. */
+/**
+ * Common mistakes in a prefix, such as wildcards, with their error messages. A character written as `\uXXXX` is not
+ * checked.
+ */
 const PREFIX_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [
     /\*|^\^|[$%]$/,
@@ -189,7 +198,8 @@ function prefixOf(value: Value): string {
     if (mistake.test(written)) fail(value, `${problem}. ${ESCAPE_HINT}`);
   if (/[\ud800-\udfff]/u.test(prefix))
     fail(value, 'a prefix contains half of a surrogate pair: write the whole character');
-  // Names are compared exactly, so this would look like a prefix of names that it does not match.
+  // Reject invisible characters and text that is not NFC. Names are compared exactly, so the prefix would not match
+  // names that look the same.
   if (printable(written) !== written)
     fail(
       value,
@@ -209,7 +219,7 @@ function adminOf(value: Value | undefined): boolean {
 
 function quotaOf(value: Value | undefined): number | undefined {
   if (value === undefined) return undefined;
-  // `10.000` is ten in JSON, and ten thousand to many people.
+  // Accept only plain digits: `10.000` is ten in JSON, but ten thousand to many people.
   if (!/^[1-9]\d{0,14}$/.test(value.text))
     fail(value, '"quota" must be a whole number of at least 1, without quotes or separators. Omit it for no limit');
   return Number(value.text);
@@ -217,7 +227,7 @@ function quotaOf(value: Value | undefined): number | undefined {
 
 const HASHES_OF_NOTHING: readonly string[] = ['', '\n'].map(hashOf);
 
-/** Also accepts the whole output of `sha256sum` and `openssl dgst`. */
+/** Parses a `sha256` value of the access file. Also accepts the whole output of `sha256sum` and `openssl dgst`. */
 function listedHash(value: Value): string {
   const hash = /^(?:sha256:|\S*\(stdin\)= )?([\da-f]{64})(?: +\*?-)?$/.exec(textOf(value).trim().toLowerCase())?.[1];
   if (hash === undefined)
@@ -239,12 +249,15 @@ function listedSubject(value: Value): string {
   );
 }
 
-/** Only plain spaces around a value are dropped: with another kind of space, it is another subject. */
+/**
+ * Matches one `TYPE=value` attribute of a certificate subject. Other Unicode spaces around the value stay part of it,
+ * because they make a different subject.
+ */
 const ATTRIBUTE = /\s*([\w.]+)\s*= *("(?:[^"\\]|\\.)*"\s*|(?:[^,\\]|\\.)+)(?:,|$)/gy;
 
 /**
- * Returns one text for all spellings of a certificate's subject, or undefined if `subject` is none. Tools differ in the order of the attributes, in spaces and
- * in quoting.
+ * Normalizes a certificate subject, because tools differ in attribute order, spaces and quoting. Returns undefined if
+ * `subject` is not a valid subject.
  */
 export function subjectKey(subject: string): string | undefined {
   const matches = [...subject.matchAll(ATTRIBUTE)];
@@ -253,7 +266,7 @@ export function subjectKey(subject: string): string | undefined {
     const value = written
       .replace(/(?<!\\)[ \t\r\n]+$/, '')
       .replace(/^"(.*)"$/, '$1')
-      // OpenSSL writes the bytes of other characters than ASCII in hexadecimal.
+      // OpenSSL writes non-ASCII characters as hexadecimal bytes.
       .replace(/((?:\\[\dA-F]{2})+)|\\(.)/gi, (_, bytes: string | undefined, character: string) =>
         bytes === undefined ? character : Buffer.from(bytes.replaceAll('\\', ''), 'hex').toString(),
       );
@@ -266,7 +279,10 @@ export function isSubject(proof: string): boolean {
   return proof.startsWith('[');
 }
 
-/** Returns the hash under which an auth token is listed, or undefined. `echo TOKEN | sha256sum` includes a line feed. */
+/**
+ * Returns the hash under which an auth token is listed, or undefined. The token is also tried with a trailing line
+ * feed, which `echo TOKEN | sha256sum` adds.
+ */
 export function listedHashOf(proofs: Proofs, given: string): string | undefined {
   const token = bareToken(given);
   const exact = hashOf(token);

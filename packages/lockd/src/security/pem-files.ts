@@ -37,7 +37,7 @@ export function readPem(content: string | Buffer): PemContent {
   return { pem, unreadable };
 }
 
-/** Returns the certificates in what {@link readPem} has read. */
+/** Parses the certificates in PEM text that {@link readPem} has normalized. */
 export function certificatesIn(pem: string | Buffer = ''): X509Certificate[] {
   return (String(pem).match(CERTIFICATE) ?? []).map((certificate) => new X509Certificate(certificate));
 }

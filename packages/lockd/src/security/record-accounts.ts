@@ -1,17 +1,18 @@
 import type { NameGroups } from '../lock-table/state/record-tally.ts';
 import type { Credential } from './credential.ts';
 
-/** The account of the names that no credential may use. */
+/** The index of the account for lock names that no credential may use. */
 export const NO_CREDENTIAL = 0;
 
 /**
- * Attributes records to credentials, although records do not name one. A name belongs to the longest `use` prefix that begins it. All prefixes that the same
- * credentials list form one account, so a team gains nothing from more prefixes, or from a second credential.
+ * Attributes job completion records to credentials by lock name, because a record does not store its credential. A name
+ * belongs to its longest matching `use` prefix. Prefixes that the same set of credentials may use form one account, so
+ * a team cannot get a larger share by adding prefixes or credentials.
  */
 export class RecordAccounts implements NameGroups {
   /** The sorted names of each account's credentials. */
   readonly owners: readonly (readonly string[])[];
-  /** Equal for access files that attribute all names alike. */
+  /** A string that is equal for two access files if they assign all names to the same accounts. */
   readonly signature: string;
   readonly #byPrefix = new Map<string, number>();
   /** Lengths of the prefixes, the longest first. */

@@ -6,7 +6,10 @@ export function mayKnow(viewer: Credential | undefined, credential: string | nul
   return viewer === undefined || viewer.isAdmin || viewer.seesAll || viewer.name === credential;
 }
 
-/** Returns the status for a caller: with its own credential, and without those that it may not know. */
+/**
+ * Returns the node's status as `viewer` may see it: with the viewer's own credential, and without data on credentials
+ * that are hidden from the viewer.
+ */
 export function statusFor(viewer: Credential | undefined, status: NodeStatus): NodeStatus {
   if (viewer === undefined) return status;
   const visible = (conditions: readonly Condition[] | undefined): Condition[] | undefined =>

@@ -1,27 +1,30 @@
-/** Creates conditions, and prepares them for `lockd status`, the dashboard and `cluster.status()`. */
+/**
+ * Helpers for conditions, which are the health problems that nodes report in `lockd status`, the dashboard and
+ * `cluster.status()`.
+ */
 import { CONDITION_EFFECTS, type Condition, type ConditionCode, type NodeStatus } from '@lockd/client/protocol';
 
 export function condition(code: ConditionCode, message: string, credential = ''): Condition {
   return { code, effect: CONDITION_EFFECTS[code], message, ...(credential !== '' && { credential }) };
 }
 
-/** A node's own report. Versions before 0.4.0 have no conditions, which is no fault. */
+/** The health problems that one node reports. Versions before 0.4.0 omit `conditions`, which is not an error. */
 export interface NodeConditions {
   readonly name: string;
   readonly conditions?: readonly Condition[] | null | undefined;
 }
 
-/** A condition, and the nodes that have it. */
+/** A health problem, and the nodes that report it. */
 export interface SharedCondition extends Condition {
   readonly nodes: readonly string[];
 }
 
-/** Returns the node itself, and the members whose conditions it has received. */
+/** Returns the health reports in a status: the node's own, and those that it has received from other members. */
 export function reportsIn(status: NodeStatus): NodeConditions[] {
   return [status, ...(status.memberViews ?? []).filter(({ name }) => name !== status.name)];
 }
 
-/** Merges the equal conditions of several nodes. */
+/** Merges the health problems that several nodes report with the same message. */
 export function sharedConditions(reports: readonly NodeConditions[]): SharedCondition[] {
   const byMessage = new Map<string, SharedCondition>();
   for (const { name, conditions } of reports)
@@ -36,11 +39,15 @@ export function conditionText({ nodes, message }: SharedCondition): string {
   return `${nodes.join(', ')}: ${message}`;
 }
 
-/** Returns the warnings for `cluster.status()`: the node's own, and what else is wrong with it or another member, except for `reason`. */
+/**
+ * Returns the warnings for `cluster.status()`: the node's own warnings, and the lasting health problems of all members.
+ * A problem whose message equals `reason` is left out.
+ */
 export function instanceWarnings(status: NodeStatus | null, reason?: string): string[] {
   if (status === null) return [];
   const { warnings = [] } = status;
-  // Members join and elect leaders in every deploy. `state` reports it if this process is affected.
+  // Leave out problems that occur in every deploy, while members join and elect a leader. The status field `state`
+  // shows them if they affect this process.
   const lasting = sharedConditions(reportsIn(status)).filter(
     ({ code, message }) =>
       !['not-serving', 'no-leader', 'connectivity'].includes(code) && message !== reason && !warnings.includes(message),

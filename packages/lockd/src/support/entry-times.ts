@@ -1,15 +1,15 @@
-/** Holds and waits count as long after this time. */
+/** A lock that is held or awaited for longer than this counts as long in the history and statistics. */
 export const LONG_MS = 1000;
 
-/** Marks that are added between two thinnings. */
+/** Number of marks (pairs of log index and time) that are added before old marks are thinned out again. */
 const MARKS_PER_THINNING = 2048;
-/** Older ranges of exact entries are forgotten, so their times count as inexact. */
+/** Maximum number of index ranges with exact times. Entries in older ranges count as inexact. */
 const MAX_EXACT_RANGES = 32;
 
 /**
- * When this node applied each log entry, on its monotonic clock. Grants and waits know their entry's index, so their
- * ages need no clock reading and no memory of their own. An age is too high by at most 2 %. From a minute on, it is too
- * high by at most a second or 0.1 %. The number of marks grows with the logarithm of the uptime.
+ * Records when this node applied each log entry, on its monotonic clock. Holders and waiters store a log index, so
+ * their ages can be computed without a timestamp of their own. An age is too high by at most 2 %, and from a minute on
+ * by at most a second or 0.1 %. Memory use grows with the logarithm of the uptime.
  */
 export class EntryTimes {
   /** Whether entries are applied as they commit. False while the node replays its log or catches up. */
@@ -18,19 +18,19 @@ export class EntryTimes {
   nowMs = 0;
   /** Entries up to this index were applied more than `LONG_MS` before the latest ones, or may have committed that early. */
   longIndex = 0;
-  /** The last entry of the latest snapshot that replaced the table, or 0. */
+  /** The last index of the latest snapshot that replaced the lock table, or 0. */
   snapshotIndex = 0;
-  /** Each mark has the first index that was applied at its time. */
+  /** The marks, as parallel arrays: `#indexes[i]` is the first log index that was applied at `#times[i]`. */
   #indexes: number[] = [];
   #times: number[] = [];
   #thinAt = MARKS_PER_THINNING;
   #lastIndex = 0;
-  /** Ranges of entries that were applied while live, newest first. */
+  /** Index ranges of the entries that were applied as they committed, newest first. */
   #exact: { readonly first: number; last: number }[] = [];
 
-  /** Call this before a run of entries is applied. */
+  /** Call this before a batch of log entries is applied. */
   onApply(firstIndex: number, lastIndex: number, nowMs: number): void {
-    // The log is applied again from its beginning.
+    // An index that was already applied means that the log is being replayed, so forget all recorded times.
     if (firstIndex <= this.#lastIndex) [this.#indexes, this.#times, this.#exact, this.longIndex] = [[], [], [], 0];
     this.#lastIndex = lastIndex;
     this.nowMs = nowMs;
@@ -44,7 +44,10 @@ export class EntryTimes {
     this.longIndex = Math.max(this.longIndex, (this.#indexes[firstRecent] as number) - 1);
   }
 
-  /** Call this when a snapshot has replaced the table. Otherwise its entries would get the time of the last entry before them. */
+  /**
+   * Call this when a snapshot has replaced the lock table. Otherwise the entries in the snapshot would get the time of
+   * the last entry before them.
+   */
   onReplaced(index: number, nowMs: number): void {
     this.isLive = false;
     this.snapshotIndex = index;
@@ -56,7 +59,7 @@ export class EntryTimes {
     return nowMs - (this.#times[Math.max(0, lastAtMost(this.#indexes, index))] ?? nowMs);
   }
 
-  /** Whether the entry was applied while this node was live. */
+  /** Whether the entry was applied as it committed, and not during replay or catch-up. */
   isExact(index: number): boolean {
     for (const range of this.#exact) if (index >= range.first) return index <= range.last;
     return false;
@@ -68,12 +71,14 @@ export class EntryTimes {
     else this.#exact = [{ first, last }, ...this.#exact.slice(0, MAX_EXACT_RANGES - 1)];
   }
 
-  /** Removes marks that are close to the one before, compared with their age. */
+  /**
+   * Thins out the recorded times: removes each mark whose distance from the previous one is small relative to its age.
+   */
   #thin(nowMs: number): void {
     const [indexes, times] = [this.#indexes, this.#times];
     let kept = 1;
     for (let place = 1; place < times.length; place++) {
-      // The entries of a removed mark, and of those that it has absorbed, are all earlier than the next mark.
+      // Measure up to the next mark, which bounds the times of all entries that this mark covers.
       const [timeMs, nextMs] = [times[place] as number, times[place + 1] ?? nowMs];
       const ageMs = nowMs - nextMs;
       if (nextMs - (times[kept - 1] as number) <= Math.max(Math.min(ageMs / 50, 1000), ageMs / 1000)) continue;

@@ -11,7 +11,10 @@ export interface FrameSocket {
   send(frame: Uint8Array | string, onWritten?: () => void): void;
   /** Closes the connection. Frames that were sent before still arrive if that is possible. */
   close(code?: number, reason?: string): void;
-  /** Stops reading from the other side until `resume`. A few frames may still come. Absent if the other side never sends that much. */
+  /**
+   * Stops reading from the socket until `resume`. A few frames may still arrive. Absent on sockets that need no
+   * backpressure.
+   */
   pause?(): void;
   resume?(): void;
   /** Destroys the connection immediately, without a closing handshake. */

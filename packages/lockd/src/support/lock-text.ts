@@ -22,10 +22,13 @@ type Waiter = NameInfo['waiters'][number];
 
 export const RECOVERED = 'the recovery of a keyed lock from a lost cluster';
 
-/** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
+/**
+ * The metadata that marks a reservation as the waiting period after `lockd release --force`, and not an application's
+ * `minHold`.
+ */
 export const BREAK_MARK = { command: 'lockd release' } as const;
 
-/** Whether the reservation is the break of a forced release. */
+/** Whether the reservation is the waiting period (break) that follows a forced release. */
 export function isBreak({ metadata }: ReservationInfo): boolean {
   return metadata?.['command'] === BREAK_MARK.command;
 }
@@ -34,7 +37,10 @@ export function reservedText({ restMs, isPermanent }: ReservationInfo): string {
   return isPermanent === true ? 'reserved without expiry' : `reserved for ${durationText(restMs)}`;
 }
 
-/** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
+/**
+ * Describes the waiting period (break) after a forced release, in which the lock is not granted. Returns undefined if
+ * there is none.
+ */
 export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
   const found = reservations.find(isBreak);
   if (found === undefined) return undefined;
@@ -42,12 +48,15 @@ export function describeBreak({ reservations = [] }: NameInfo): string | undefin
   return `the break after a forced release (${metadataWords(statement).join(', ')}), with ${durationText(found.restMs)} left`;
 }
 
-/** Joins the first of `total` keys. */
+/** Joins the keys with commas, and appends an ellipsis if there are fewer than `total`. */
 export function keyList(keys: readonly string[], total: number): string {
   return [...keys.map((key) => printable(key, 'name')), ...(total > keys.length ? ['…'] : [])].join(', ');
 }
 
-/** The step from one name of a chain to the next: a holder's wait, or else the other name of the next waiter's `acquireAll`. */
+/**
+ * An edge of the wait-for graph. It leads to the lock that a holder waits for, or else to the lock that blocks the next
+ * waiter's `acquireAll`.
+ */
 interface Link {
   readonly name: string;
   readonly holder?: HolderInfo;
@@ -55,13 +64,15 @@ interface Link {
 }
 
 export interface Chain {
-  /** The state of the name, then that of the name that blocks it, and so on. */
+  /** The state of the inspected lock, then of the lock that blocks it, and so on. */
   readonly names: readonly NameInfo[];
-  /** Whether the chain ends in a cycle of waits that are all certain, and that existed at the same time. */
+  /**
+   * Whether the chain ends in a cycle of waits that existed at the same time, and that each certainly block a holder.
+   */
   readonly isDeadlock: boolean;
 }
 
-/** Follows what blocks a name. */
+/** Follows the wait-for graph from a lock: to the lock that its holder waits for, and so on. */
 export async function chainFrom(name: string, inspect: (name: string) => Promise<NameInfo>): Promise<Chain> {
   const names: NameInfo[] = [];
   let next: string | undefined = name;
@@ -72,15 +83,17 @@ export async function chainFrom(name: string, inspect: (name: string) => Promise
   }
   const cycle = cycleIn(names);
   let isDeadlock = isCertainCycle(cycle);
-  // The names were read one after the other. Waits that are all still there in a second round existed together.
+  // The locks were read at different log indexes, so read them again. Waits that are unchanged existed at the same
+  // time.
   if (cycle.some(({ index }) => index !== cycle[0]?.index))
     for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await inspect(info.name)));
   return { names, isDeadlock };
 }
 
 /**
- * Whether the wait may delay the holder of `held`. A standby that the holder did not declare is usually a candidacy, and
- * the tasks of one process often queue for one lock.
+ * Whether a wait of the same session may delay the holder of the lock `held`. Unless the wait is certain to block the
+ * holder, two kinds are ignored: a wait without a timeout, usually for an election, and a wait for `held` itself,
+ * usually by another task of the process.
  */
 function mayDelay({ name, isCertain, isStandby, latchCount }: BlockedBy, held: string): boolean {
   return isCertain || latchCount !== undefined || (isStandby !== true && name !== held);
@@ -128,19 +141,24 @@ function isCertainCycle(cycle: readonly NameInfo[]): boolean {
   return cycle.length > 0 && cycle.every(isStuck);
 }
 
-/** Whether the holder through which the chain continues blocks `wait` by itself, even after all others have released. */
+/**
+ * Whether the lock's next holder in the wait-for chain would block `wait` even after all other holders have released.
+ */
 function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
   const holder = linkOf(info)?.holder;
   if (holder === undefined) return false;
   if (holder.mode === 'exclusive') return true;
   // Servers before 0.4.0 do not report the mode.
   if (mode !== holder.mode) return mode !== undefined;
-  // The limit may rise when another holder leaves.
+  // With other holders or reservations, the semaphore's limit may rise when one of them leaves.
   const isAlone = info.holderCount === 1 && info.reservationCount === undefined;
   return mode === 'permit' && isAlone && (holder.permits ?? 1) + permits > (info.limit ?? Number.POSITIVE_INFINITY);
 }
 
-/** Describes who holds each lock of the chain, and what its holders and its next waiter are waiting for. `isDeadlock` is that of `chainFrom`. */
+/**
+ * Describes who holds each lock of the chain, and what its holders and its next waiter are waiting for. `isDeadlock`
+ * comes from `chainFrom`.
+ */
 export function explain(names: readonly NameInfo[], nowMs: number, isDeadlock = false): string[] {
   const since = (time: number | undefined): string => (time === undefined ? '' : elapsedText(time, nowMs));
   const sentences = names.flatMap((info) => [
@@ -257,7 +275,7 @@ function latchWaitersOf(
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
   const sentences: string[] = [];
-  // `explainSchedule` describes the records of a schedule.
+  // Skip the completion records of a schedule, because `explainSchedule` describes them.
   if (completions.length > 0 && !completions.some(isScheduleRecord)) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
@@ -292,10 +310,12 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. The lock is not granted during this break, because the former holder may still be working. Wait for it to end.`;
   const { reservations = [] } = info;
-  // Other reservations protect against a holder that has not detected its loss, so they matter more than a minHold.
+  // Prefer a reservation other than `minHold`. The others matter more, because they protect against a holder that has
+  // not detected its loss.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
-    // Always warn: below level 3, the break of a forced release looks like any other minHold.
+    // Always add the warning: below cluster level 3, the waiting period after a forced release looks like any other
+    // `minHold`.
     return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 || info.latchWaiterCount !== undefined ? `Nobody holds ${name}.` : `${name} is free.`;
@@ -308,7 +328,10 @@ function causeOf({ why, metadata, isRecovered }: ReservationInfo): string {
   return words.length === 0 ? what : `${what} (${words.join(', ')})`;
 }
 
-/** A semaphore or a shared lock can have both holders and reservations. The break of a forced release has a sentence of its own. */
+/**
+ * Describes the reservations of a semaphore or shared lock that also has holders. Those from a forced release are left
+ * to `describeBreak`.
+ */
 function reservationsBeside({ reservations = [], reservationCount = reservations.length }: NameInfo): string {
   const first = reservations.find((reservation) => !isBreak(reservation));
   if (first === undefined) return '';

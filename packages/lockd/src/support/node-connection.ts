@@ -19,7 +19,7 @@ export interface Access {
   readonly credentials: string | undefined;
   /** The file that `credentials` came from. A command that runs for long reads it again for each connection. */
   readonly credentialsFile?: string | undefined;
-  /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
+  /** The expected cluster ID. Nodes of another cluster refuse the connection. Undefined accepts any cluster. */
   readonly clusterId?: string | undefined;
   readonly headers?: HttpHeaders | undefined;
   /** PEM contents, from files or from a secret. Without `ca`, the default CAs of Node.js are trusted. */
@@ -37,7 +37,7 @@ const ADMIN_TIMEOUT_MS = 20_000;
 const STATUS_ATTEMPTS = 4;
 const RETRY_MS = 50;
 
-/** The requests that need no session, to one particular node. */
+/** A connection to one particular node, for requests that need no session. */
 export class NodeConnection extends RequestConnection {
   constructor(url: string, access: Access, clock: Clock, connectTimeoutMs: number = CONNECT_TIMEOUT_MS) {
     super({

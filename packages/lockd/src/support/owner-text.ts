@@ -16,7 +16,7 @@ export function ownerParts(owner: Owner): readonly string[] {
 
 /** Returns the identity and the metadata. */
 export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly string[] {
-  // `lockd run` and many applications repeat the host and the pid in their metadata.
+  // Omit the metadata `host` and `pid` if they repeat the identity, as they do for `lockd run` and many applications.
   const own = Object.entries(metadata).filter(
     ([key, value]) =>
       !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
@@ -24,7 +24,7 @@ export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly st
   return [...identityWords(identity), ...metadataWords(Object.fromEntries(own))];
 }
 
-/** Returns the known ones of `PROGRAM on HOST`, `pid PID`, the address and `credential NAME`. */
+/** Returns `PROGRAM on HOST`, `pid PID`, the address and `credential NAME`, omitting those that are unknown. */
 export function identityWords({ program, host, pid, address, credential }: Identity): readonly string[] {
   const word = (text: string | undefined): string[] => (text === undefined ? [] : [printable(text, 'word')]);
   const process = [...word(program), ...word(host)].join(' on ');

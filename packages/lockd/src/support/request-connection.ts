@@ -63,8 +63,8 @@ interface Pending {
 }
 
 /**
- * Requests and responses, in JSON, on one connection to one server. The SDK cannot make these, because it fails over to
- * other nodes. Requests may overlap, and reject with a {@link RequestFailure}. A timeout ends the connection.
+ * Requests and responses, in JSON, on one connection to one server. The SDK cannot be used for this, because it fails
+ * over to other nodes. Requests may overlap, and reject with a {@link RequestFailure}. A timeout ends the connection.
  */
 export class RequestConnection {
   readonly #options: ConnectionOptions;

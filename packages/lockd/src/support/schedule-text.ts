@@ -2,10 +2,11 @@
 import { isScheduleRecord, type NameInfo, printable, type TickInfo, tickKey, ticksOf } from '@lockd/client/protocol';
 import { durationText, elapsedText } from './duration-text.ts';
 
-/** Time after which a tick that has not started is overdue. It covers clock skew and a failover. */
+/** Time after which a scheduled run that has not started is overdue. It allows for clock skew and a failover. */
 const OVERDUE_MS = 60_000;
 
 /**
+ * The outcome of a tick, which is one scheduled run.
  * - `running`, `succeeded`, `failed` (the function threw), `skipped` (an earlier run was in progress).
  * - `interrupted`: the latest run ended without a result, and another instance may resume the tick.
  * - `crashed`: too many runs ended without a result, so the tick has failed.
@@ -26,17 +27,17 @@ export interface TickReport extends Omit<TickInfo, 'state'> {
   readonly outcome: TickOutcome;
 }
 
-/** Times are milliseconds since the Unix epoch. */
+/** The recent runs of a schedule. Times are milliseconds since the Unix epoch. */
 export interface ScheduleReport {
-  /** The latest ticks, starting with the one that was recorded last. */
+  /** The latest scheduled runs, starting with the one that was recorded last. */
   readonly ticks: readonly TickReport[];
-  /** The latest ticks that have failed or crashed, which may be older than all of `ticks`. */
+  /** The latest runs that have failed or crashed, which may be older than all of `ticks`. */
   readonly failures: readonly TickReport[];
   /** Number of failures among all records that the cluster keeps. Null if the node is too old to report it. */
   readonly failureCount: number | null;
-  /** The tick that follows the latest run. Null if that is unknown. */
+  /** The time at which the next run is due. Null if it is unknown. */
   readonly next: number | null;
-  /** Whether no instance has started `next`, although it is due and the lock is free. */
+  /** Whether no process has started the run that was due at `next`, although the lock is free. */
   readonly isOverdue: boolean;
 }
 
@@ -49,9 +50,10 @@ export function scheduleOf(info: NameInfo, nowMs: number): ScheduleReport | unde
     const prefix = tickKey(scheduledAt, { type: 'finished' });
     return completions.findIndex(({ key }) => key.startsWith(prefix));
   };
-  // A tick that a wrong clock has recorded in the future must not hide the runs after it.
+  // Sort by the order of recording, not by time. Otherwise a run that a wrong clock has dated in the future would hide
+  // later runs.
   const all = ticksOf(info).sort((a, b) => positionOf(a) - positionOf(b));
-  // The start of the oldest tick may be cut off.
+  // If the node truncated the records, the oldest run may lack its start record. Drop that run.
   const whole = all.filter((tick, at) => !isCut || at === 0 || at < all.length - 1 || tick.runs.length > 0);
   const latestRun = whole.find(({ runs }) => runs.length > 0);
   const [run] = latestRun?.runs ?? [];
@@ -82,7 +84,7 @@ function isFailure({ outcome }: TickReport): boolean {
   return outcome === 'failed' || outcome === 'crashed';
 }
 
-/** Returns the latest ticks, followed by the failures that are older. */
+/** Returns the latest scheduled runs, followed by older failed ones. */
 export function ticksToList({ ticks, failures }: ScheduleReport): TickReport[] {
   return [...ticks, ...failures.filter(({ scheduledAt }) => ticks.every((tick) => tick.scheduledAt !== scheduledAt))];
 }
@@ -97,7 +99,7 @@ export function placesOf({ runs }: TickReport): string {
   return `${last}, after ${earlier.length === 1 ? 'an attempt' : 'attempts'} on ${earlier.toReversed().join(' and ')}`;
 }
 
-/** Answers whether the latest tick ran, where, and whether any has failed. */
+/** Returns sentences that say whether and where the latest scheduled run took place, and whether any run has failed. */
 export function explainSchedule(
   name: string,
   { ticks, failures, failureCount, next, isOverdue }: ScheduleReport,
@@ -122,7 +124,7 @@ export function explainSchedule(
   const [failure] = failures;
   const failed =
     (failureCount ?? 0) > 1 ? `${failureCount} recorded ticks have` : `${failureCount || 'No'} recorded tick has`;
-  // A frequent job has no records of last night.
+  // Mention the retention, because a frequent job may no longer have records of last night.
   if (failureCount !== null) sentences.push(`${failed} failed. Records last 100 intervals, at most 366 days.`);
   if (failure !== undefined && failure.scheduledAt !== latest?.scheduledAt)
     sentences.push(`The latest failure, ${told(failure)}.`);

@@ -2,17 +2,21 @@ interface FakeTimers {
   readonly clock?: { readonly _setInterval?: typeof setInterval; readonly _clearInterval?: typeof clearInterval };
 }
 
-// Tests may fake timers before or after this module is loaded. The fakes of Jest, Vitest and Sinon keep the originals here.
+// Tests may fake timers before or after this module is loaded. The fakes of Jest, Vitest and Sinon keep the real
+// functions in their `clock` property.
 const realSetInterval = (setInterval as FakeTimers).clock?._setInterval ?? setInterval;
 const realClearInterval = (clearInterval as FakeTimers).clock?._clearInterval ?? clearInterval;
 
-/** Several short checks make up the second, so that one stall of the process does not count as a standstill. */
+/**
+ * The second is measured in several short checks, so that one pause of the process is not taken for a stopped virtual
+ * clock.
+ */
 const CHECK_MS = 200;
 const CHECKS = 5;
 
 /**
- * Calls `callback` once, after a real second in which `virtualNow` has not changed. Keeps the process alive until
- * then. Returns a function that cancels it.
+ * Calls `callback` once, after a real second in which `virtualNow` has not changed. Keeps the process alive until then.
+ * Returns a function that cancels the timer.
  */
 export function afterStandstill(virtualNow: () => number, callback: () => void): () => void {
   let last = virtualNow();

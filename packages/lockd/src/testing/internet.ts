@@ -11,12 +11,12 @@ export interface Party {
 
 /** A simulated process that listens for connections, with the callbacks that accept them. */
 export interface Listening extends Party {
-  /** Chooses one of the offered subprotocols. */
+  /** Chooses one of the WebSocket subprotocols that the client offers. */
   readonly choose: (offered: readonly string[]) => string;
   readonly onSocket: (socket: SimulatedSocket) => void;
 }
 
-/** Counts what happens to streams, by a description in words. */
+/** Counts network events, such as retransmissions, by their description. */
 export interface StreamCounters {
   add(what: string): void;
 }
@@ -25,26 +25,29 @@ export interface StreamCounters {
 export interface StreamShape {
   readonly minDelayUs: number;
   readonly maxDelayUs: number;
-  /** Share of segments, in a thousand, that are lost and sent again. Everything behind such a segment waits. */
+  /** Packet loss, in segments per thousand. A lost segment is retransmitted, and delays all data behind it. */
   retransmitPerMille: number;
   extraDelayUs: number;
 }
 
-/** Time until a lost segment arrives, as with TCP. */
+/** The range of the delay until a lost segment is retransmitted, as in TCP. */
 const RETRANSMIT_MIN_US = 200_000;
 const RETRANSMIT_MAX_US = 1_000_000;
 const SOON_US = 100_000;
-/** Time after which a host that does not answer is dialled again. */
+/** Time between connection attempts to a host that does not respond. */
 const DIAL_AGAIN_US = 1_000_000;
-/** After this time the dial has failed. */
+/** Time after which connecting fails. */
 const DIAL_TIMEOUT_US = 10_000_000;
 
-/** One direction of a stream. Bytes arrive in order. They may be late, and a cut holds them back until it is mended. */
+/**
+ * One direction of a stream. Data arrives in order, but may be late. A partition holds it back until the partition
+ * heals.
+ */
 export interface Direction {
   readonly from: string;
   readonly to: string;
   lastArrivalUs: number;
-  /** Segments that arrived at a cut, in order. */
+  /** Segments that a partition is holding back, in order. */
   held: (() => void)[];
 }
 
@@ -89,7 +92,10 @@ export class Internet {
     return socket;
   }
 
-  /** The process has ended. If `how` is `dark`, its machine has failed too, so its peers are not notified. */
+  /**
+   * Ends the sockets of a process that has exited. If `how` is `dark`, its machine has lost power, so its peers are not
+   * notified.
+   */
   ended(process: SimulatedProcess, how: 'closed' | 'dark'): void {
     for (const [address, { process: listener }] of this.#listeners)
       if (listener === process) this.#listeners.delete(address);
@@ -107,12 +113,12 @@ export class Internet {
     this.#dark.add(host);
   }
 
-  /** The machine runs again. Senders now get answers to what they sent while it was dark. */
+  /** Powers the host on again. Data that was sent to it while it was off is now delivered. */
   lit(host: string): void {
     if (this.#dark.delete(host)) this.#release((direction) => direction.to === host);
   }
 
-  /** Cuts one direction between two hosts. Returns a function that mends this cut, but no other one. */
+  /** Blocks traffic from one host to another. Returns a function that removes this block, but no other one. */
   cut(from: string, to: string): () => void {
     const mend = this.#cuts.cut(from, to);
     return () => {
@@ -120,7 +126,7 @@ export class Internet {
     };
   }
 
-  /** Mends all cuts of this host. Everything that was held back arrives soon. */
+  /** Heals all partitions of this host. Data that was held back arrives soon. */
   mendHost(host: string): void {
     this.#cuts.mendHost(host);
     this.#release((direction) => direction.from === host || direction.to === host, SOON_US);
@@ -145,8 +151,8 @@ export class Internet {
   }
 
   /**
-   * Ends every connection between two hosts at once, and notifies both sides. Returns the number of ends that `one`
-   * had.
+   * Resets every connection between two hosts, and notifies both sides. Returns the number of sockets that were closed
+   * on `one`.
    */
   reset(one: string, other: string): number {
     let count = 0;
@@ -172,7 +178,7 @@ export class Internet {
     this.#world.at(atUs, () => this.#comeOver(direction, arrive));
   }
 
-  /** Calls `arrive` when a reset has arrived. It may overtake other segments, and is lost in a cut. */
+  /** Calls `arrive` when a TCP reset has arrived. A reset may overtake other segments, and is lost in a partition. */
   carryReset(direction: Direction, arrive: () => void): void {
     this.#world.in(this.#delayUs(), () => {
       if (!this.#isBlocked(direction)) arrive();
@@ -187,7 +193,7 @@ export class Internet {
     this.#world.in(delayUs, run);
   }
 
-  /** To be called after events that may have settled promises. */
+  /** Call this after an event that may have settled promises, so that the simulation lets their callbacks run. */
   touch(): void {
     this.#world.touch();
   }

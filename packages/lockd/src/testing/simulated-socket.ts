@@ -33,7 +33,7 @@ export class SimulatedSocket implements FrameSocket {
   #remote: SimulatedSocket | undefined;
   readonly #listeners: Listeners = { open: [], message: [], error: [], close: [] };
   #underwayBytes = 0;
-  /** Whether the kernel takes nothing more from the network. The process may still have to read earlier frames. */
+  /** Whether the connection has ended at the TCP level. The process may still have earlier frames to read. */
   #isDead = false;
 
   constructor(internet: Internet, party: Party, remoteHost: string) {
@@ -65,7 +65,7 @@ export class SimulatedSocket implements FrameSocket {
     // Copy the frame, as a network does: the two sides must not share memory.
     const data = Buffer.from(frame as string);
     this.#underwayBytes += data.length;
-    // `onTaken` is only for senders that had to wait for room.
+    // Call `onTaken` only if the frame did not fit into the kernel buffer at once.
     const isTakenAtOnce = this.bufferedAmount === 0;
     this.#internet.carry(this.outgoing, () => {
       this.#underwayBytes -= data.length;
@@ -92,7 +92,7 @@ export class SimulatedSocket implements FrameSocket {
 
   // From the network -----------------------------------------------------------------------------------
 
-  /** The other side has accepted the connection. */
+  /** Completes the handshake after the server has accepted the connection. `other` is the server's socket. */
   meet(other: SimulatedSocket, protocol: string): void {
     this.#remote = other;
     other.#remote = this;
@@ -161,7 +161,7 @@ export class SimulatedSocket implements FrameSocket {
     });
   }
 
-  /** This side sent something to a connection that has ended. */
+  /** Delivers a TCP reset to this side, because it sent data on a connection that the other side has ended. */
   resetFromAfar(): void {
     const remote = this.#remote;
     if (this.#isDead || remote === undefined) return;

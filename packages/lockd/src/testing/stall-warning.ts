@@ -1,6 +1,9 @@
 import type { Clock } from '../support/clock.ts';
 
-/** The warning is emitted if nothing happens for this long, in real time. A test that only computes seldom takes longer. */
+/**
+ * Real time without activity in the cluster after which the warning is emitted. A test that is merely busy seldom takes
+ * longer.
+ */
 const TIMEOUT_MS = 1000;
 
 /**
@@ -26,7 +29,7 @@ export class StallWarning {
     this.#warn = warn;
   }
 
-  /** To be called when something happens in the cluster, or a wait begins. */
+  /** Call this when something happens in the cluster or a wait begins. It postpones the warning. */
   moved(): void {
     if (this.#isChecking) return;
     this.#moves += 1;
@@ -37,7 +40,10 @@ export class StallWarning {
     this.#isOver = true;
   }
 
-  /** The timer is never cancelled: it may be a real one, and fake timers may have come since. */
+  /**
+   * Starts the timer. It is never cancelled, because the test may install fake timers later, which cannot clear a real
+   * one.
+   */
   #arm(): void {
     if (this.#isArmed || this.#isOver) return;
     this.#isArmed = true;
@@ -52,7 +58,7 @@ export class StallWarning {
   async #check(): Promise<void> {
     if (this.#isOver) return;
     this.#isChecking = true;
-    // A cluster that is closed meanwhile gives no answer.
+    // The query fails if the test closes the cluster meanwhile.
     const cause = await this.#findCause().catch(() => undefined);
     this.#isChecking = false;
     if (cause === undefined || this.#isOver) return;

@@ -50,7 +50,7 @@ export interface OpenTestCluster {
   readonly nodes: readonly string[];
   readonly hostOf: (client: LockClient) => string;
   readonly nowMs: () => number;
-  /** Reads the lock history through the leader. Resolves to undefined if there is none. */
+  /** Reads the lock history through the leader. Resolves to undefined if there is no leader. */
   readonly history: (query: HistoryQuery) => Promise<LockHistory | undefined>;
 }
 
@@ -77,7 +77,7 @@ export class TestCluster {
   /** The clocks that all clients share, before their offsets. */
   readonly #clock: ClientClock;
   #connects = 0;
-  /** The client that steals locks in `loseLock`, and takes them first in `delayGrant`. */
+  /** An internal client that steals locks for `loseLock`, and holds them for `delayGrant`. */
   #rival: Promise<LockClient> | undefined;
   #closing: Promise<void> | undefined;
   /** Number of callers that wait in `sleep`. */
@@ -108,15 +108,16 @@ export class TestCluster {
     const startMs = startDate === undefined ? undefined : instantOf(startDate, '`startDate`');
     const cluster = await TestCluster.#atLatestLevel(seed);
     if (startMs !== undefined) await cluster.setDate(startMs);
-    // Set this only now: the first election is no part of the test.
+    // Attach the test's fake timers only now, so that the first election does not advance them.
     cluster.#time.passElsewhere = advanceTimers;
     cluster.#time.onMove = () => cluster.#stallWarning.moved();
     return cluster;
   }
 
   /**
-   * A new cluster raises its level only until its first client arrives. With some seeds the client wins that race, and
-   * the cluster is started again without it. Waiting with every seed would change the tokens that users' tests expect.
+   * Starts a cluster at the latest feature level. A new cluster raises its level only until its first client connects.
+   * With some seeds the client wins that race, so the cluster is started again and the client waits. Waiting with every
+   * seed would change the fencing tokens that users' tests expect.
    */
   static async #atLatestLevel(seed: number): Promise<TestCluster> {
     const first = new TestCluster(seed);
@@ -201,7 +202,8 @@ export class TestCluster {
   }
 
   async #noticeJump(): Promise<void> {
-    // Every method of a client first compares its two clocks.
+    // Make each client detect the jump: any of its methods, such as `on`, first compares the wall clock with the
+    // monotonic one.
     for (const client of this.#clients.keys()) client.on('lost', () => {})();
     await this.#time.settle();
   }
@@ -321,7 +323,7 @@ export class TestCluster {
 
   async #close(): Promise<void> {
     this.#stallWarning.stop();
-    // The test may have restored the real timers by now.
+    // Stop advancing the test's fake timers, because the test may have restored the real ones by now.
     this.#time.passElsewhere = undefined;
     await this.advanceUntil(Promise.all([...this.#clients.keys()].map((client) => client.close())));
     for (const node of this.#nodes) node.kill();
@@ -333,8 +335,8 @@ export class TestCluster {
   }
 
   /**
-   * Resolves when every client is served. Each client reads something, because a read must reach the leader, and a
-   * client that knows no leader looks for one.
+   * Resolves when every client is connected to a leader. A read from each client forces this, because reads must reach
+   * the leader.
    */
   async #untilServed(): Promise<void> {
     await this.#connectRival();

@@ -15,15 +15,15 @@ interface Waiter {
  * so a caller can await a response that takes no simulated time.
  */
 export class VirtualTime extends World {
-  /** Moves other clocks along. Called for each millisecond, before the events at its end happen here. */
+  /** Advances the test's fake timers. Called for each virtual millisecond, before the events at its end run. */
   passElsewhere: ((ms: number) => unknown) | undefined;
-  /** Called when something is to happen, after nothing was. */
+  /** Called when the clock stops being idle, because an event is due or a caller advances the time. */
   onMove: () => void = () => {};
   readonly #waiters = new Set<Waiter>();
   #isGoing = false;
   /**
-   * Everything runs in a context of its own. Otherwise it would inherit that of its first caller, which may be inside a
-   * `withLock`.
+   * Events run in their own async context. Otherwise they would inherit the context of the first caller, which may be
+   * inside a `withLock` callback.
    */
   readonly #context = new AsyncResource('LockdVirtualTime');
 
@@ -34,8 +34,8 @@ export class VirtualTime extends World {
   }
 
   /**
-   * Resolves when this much time has passed, or earlier if `isDone` returns true, and nothing is left to do at that
-   * moment. Several callers may wait at once. They share the same time.
+   * Advances the clock by `ms`, or until `isDone` returns true. Resolves when all events that are due by then have run.
+   * Concurrent callers advance the same clock.
    */
   pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -44,12 +44,12 @@ export class VirtualTime extends World {
     });
   }
 
-  /** Nothing happens until a caller advances time or schedules an event. */
+  /** Whether the clock is idle until a caller advances it or schedules an event. */
   get isAtRest(): boolean {
     return !this.#isGoing;
   }
 
-  /** Resolves when nothing is left to do at this moment. */
+  /** Resolves when all events that are due now have run, without advancing the clock. */
   settle(): Promise<void> {
     return this.pass(0);
   }
@@ -64,7 +64,7 @@ export class VirtualTime extends World {
   async #run(): Promise<void> {
     try {
       do {
-        // Before time passes, do everything that takes none. That may end a wait.
+        // Run the events that are due now before advancing the clock, because they may end a wait.
         await this.run(this.nowUs);
         const untilUs = this.#nextUs();
         if (untilUs <= this.nowUs) {
@@ -86,7 +86,7 @@ export class VirtualTime extends World {
     }
   }
 
-  /** The time until which the clock may move before a wait ends. */
+  /** Returns the time at which the first wait ends. */
   #nextUs(): number {
     let next = Number.POSITIVE_INFINITY;
     for (const waiter of this.#waiters) {

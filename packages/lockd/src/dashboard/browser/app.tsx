@@ -48,7 +48,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
   useEffect(() => {
     scrollTo(0, 0);
   }, [route]);
-  // The login may still follow.
+  // Render nothing until the node has responded, because it may ask for a login first.
   if (status === undefined && error === undefined) return null;
 
   return (
@@ -103,7 +103,10 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
   );
 }
 
-/** A hidden lock must not look like one that is not in use. */
+/**
+ * Describes which locks the credential may see, so that the user does not take a hidden lock for one that is not in
+ * use.
+ */
 function scopeText({ name, prefixes, prefixCount }: NonNullable<NodeStatus['credential']>): string {
   const shown = prefixes.slice(0, PREFIXES_SHOWN).map((prefix) => printable(prefix, 'name'));
   const more = prefixCount > shown.length ? ` and ${prefixCount - shown.length} more` : '';
@@ -147,12 +150,13 @@ function Search({ route }: { readonly route: Route }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   const searched = route.view === 'locks' ? route.text : '';
   useEffect(() => {
-    // The route follows the field with a delay, so writing it back could drop characters.
+    // The URL follows the search field with a delay. Copying it back into the field while the user types could drop
+    // characters.
     if (input.current !== null && (input.current !== document.activeElement || route.view !== 'locks'))
       input.current.value = searched;
   }, [searched, route.view]);
   const search = (text: string): void => {
-    // One entry in the browser's history for the whole search.
+    // Replace the URL while the user types, so that the whole search is one entry in the browser's history.
     if (route.view === 'locks') location.replace(linkTo('locks', text));
     else location.assign(linkTo('locks', text));
   };

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { clockText } from './parts.tsx';
 
-/** Charts begin with the first span, and grow to the second one. */
+/** A chart's time axis covers `MIN_SPAN_MS` at first, and grows to `MAX_SPAN_MS` while the page stays open. */
 const MIN_SPAN_MS = 30_000;
 export const MAX_SPAN_MS = 600_000;
 const WIDTH = 300;
@@ -20,7 +20,7 @@ interface ChartProps {
   readonly format: (value: number) => string;
 }
 
-/** The newest value, and a small area chart of the earlier ones. The pointer selects an earlier value. */
+/** Shows the latest value above a small area chart. Pointing at the chart shows the value at that time instead. */
 export function Chart({ title, points, format }: ChartProps): JSX.Element {
   const [share, setShare] = useState<number>();
   const endMs = points.at(-1)?.atMs ?? 0;

@@ -12,7 +12,10 @@ import {
 
 const TIMEOUT_MS = 5000;
 const STORAGE_KEY = 'credentials';
-/** Includes the path: behind a proxy, the root may belong to another service, which must not get the auth token. */
+/**
+ * The WebSocket URL of this page's server. It includes the path, because behind a proxy the root path may belong to
+ * another service, which must not get the auth token.
+ */
 const OWN_URL = `${location.protocol === 'https:' ? 'wss' : 'ws'}://${location.host}${location.pathname}`;
 /** Whether `lockd dashboard` has served the page, instead of a node. */
 export const IS_FROM_COMMAND: boolean = document.documentElement.hasAttribute('data-command');
@@ -44,14 +47,20 @@ export class Connection {
   #unsent: ClientMessage[] = [];
   readonly #pending = new Map<number, Pending>();
   #nextId = 1;
-  /** Rejected credentials are not sent again, because the node counts every failed attempt. */
+  /**
+   * The error with which the node rejected the auth token. While it is set, requests fail locally, because the node
+   * counts every failed attempt.
+   */
   #refusal: RequestError | undefined;
 
   get hasCredentials(): boolean {
     return this.#credentials !== null;
   }
 
-  /** Resolves with the result, in which names and metadata are as users wrote them. Rejects with a {@link RequestError}. */
+  /**
+   * Sends a request, and resolves with its result. Escaped lock names and metadata in the result are decoded. Rejects
+   * with a {@link RequestError}.
+   */
   request<Result>(build: (id: number) => ClientMessage): Promise<Result> {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal);
     const id = this.#nextId++;
@@ -110,7 +119,10 @@ export class Connection {
     this.#close(error);
   }
 
-  /** A port-forward that has died may leave the socket open, so only a new one can recover. */
+  /**
+   * Closes the socket if the request is still pending. A dead port-forward may leave the socket open, so only a new
+   * socket can recover.
+   */
   #timeOut(id: number): void {
     if (this.#pending.has(id)) this.#close(new RequestError(`${SERVER} does not respond`));
   }
@@ -138,7 +150,9 @@ function unescaped(_key: string, value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [originalName(key), item]));
 }
 
-/** A browser that blocks site data throws on each use of `sessionStorage`. */
+/**
+ * Returns the result of `use`, or undefined if it throws, as `sessionStorage` does in a browser that blocks site data.
+ */
 function stored<Value>(use: () => Value): Value | undefined {
   try {
     return use();

@@ -8,13 +8,15 @@ export interface Verdict {
   readonly sentences: readonly string[];
 }
 
-/** `status` is undefined if the node did not respond. */
+/** The result of one status poll. `status` is undefined if the node did not respond. */
 export interface Sample {
   readonly atMs: number;
   readonly status: NodeStatus | undefined;
 }
 
-/** Returns the requests that were refused, and the locks that were lost, before each sample. */
+/**
+ * Returns for each status sample how many requests were refused, and how many locks were lost, since the previous one.
+ */
 export function troubleIn(samples: readonly Sample[]): { atMs: number; refused: number; lost: number }[] {
   const refusedBy = new Map<string, number>();
   let before: NodeStatus | undefined;
@@ -23,11 +25,12 @@ export function troubleIn(samples: readonly Sample[]): { atMs: number; refused: 
     let refused = 0;
     for (const { name, refusedCount } of status.memberViews ?? []) {
       if (refusedCount === undefined) continue;
-      // The count of a member that has restarted is lower.
+      // A member's counter starts again at zero when the member restarts, so ignore a decrease.
       refused += Math.max(0, refusedCount - (refusedBy.get(name) ?? refusedCount));
       refusedBy.set(name, refusedCount);
     }
-    // Behind a load balancer the node may change, and a node that starts counts the losses in its log again.
+    // Compare only counters of the same process. Behind a load balancer another node may respond, and a restarted node
+    // counts lost locks again while it replays its log.
     const isComparable = before?.name === status.name && before.pid === status.pid;
     const lost = isComparable ? Math.max(0, (status.lostCount ?? 0) - (before?.lostCount ?? 0)) : 0;
     if (status.isReady === true || isComparable) before = status;
@@ -43,12 +46,12 @@ export function isReachable({ name: own, peers = [] }: NodeStatus, { name }: Mem
 export function verdictOf(status: DashboardStatus): Verdict {
   const { name, role, leader, members, others } = status;
   const nodes = [status, ...(others ?? [])];
-  // What a node reports itself is newer than what it has sent to its peers.
+  // Prefer a node's own status to the copy that its peers relay, which is older.
   const relayed = reportsIn(status).filter((report) => !nodes.some((node) => node.name === report.name));
   const conditions = sharedConditions([...nodes, ...relayed]).filter(
     ({ code }) => code !== 'no-leader' || leader !== null,
   );
-  // Old nodes and embedded instances report problems that are in no condition.
+  // Old nodes and embedded instances report some problems only as text. Add those that no condition already contains.
   const isListed = (text: string): boolean =>
     conditions.some(({ message }) => message.includes(text.replace(/\.$/, '')));
   const reasons = [...new Set(nodes.flatMap(({ reason }) => reason ?? []))].filter((reason) => !isListed(reason));

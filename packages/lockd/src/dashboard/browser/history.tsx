@@ -17,9 +17,11 @@ import { Badge, Card, type Column, clockText, countText, Missing, Table, type To
 import { usePoll } from './polling.ts';
 
 const HOLDS_SHOWN = 50;
-/** Holds that overlap, such as permits, get rows of their own in the timeline, up to this many. */
+/**
+ * Maximum number of rows in the timeline. Holders that overlap in time, as in a semaphore, are drawn in separate rows.
+ */
 const MAX_LANES = 6;
-/** Each request reads files on all nodes. */
+/** The history is polled seldom, because each request reads files on all nodes. */
 const POLL_INTERVAL_MS = 10_000;
 
 type Hold = HoldInfo & Partial<PastHold>;
@@ -59,7 +61,7 @@ function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): strin
   ];
 }
 
-/** The notable holds of a lock, as a timeline and as a list. */
+/** Shows the past and current holders of a lock, as a timeline and as a table. */
 export function History({ name }: { readonly name: string }): JSX.Element {
   const [until, setUntil] = useState<number | null>(null);
   const polled = usePoll(
@@ -74,7 +76,7 @@ export function History({ name }: { readonly name: string }): JSX.Element {
       <input
         type="datetime-local"
         onChange={({ currentTarget }) => {
-          // The field has minutes, and the user means all of the minute.
+          // The input field has no seconds, so include the whole selected minute.
           const wallMs = new Date(currentTarget.value).getTime() + 59_999;
           setUntil(wallMs >= 0 ? wallMs : null);
         }}

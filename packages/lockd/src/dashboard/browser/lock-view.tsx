@@ -22,7 +22,7 @@ import {
 import { useViewData } from './polling.ts';
 import { ScheduleBadge, Ticks } from './schedule.tsx';
 
-/** Rows of a list until the user asks for all. */
+/** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
 
 type Waiter = NameInfo['waiters'][number];
@@ -99,7 +99,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
   );
 }
 
-/** Tones down the parentheses that end in an ID, so that names and ages stand out. */
+/** Renders parenthesized details that end in an ID as small text, so that names and ages stand out. */
 function withSoftDetails(sentence: string): (string | JSX.Element)[] {
   return sentence
     .split(/(\([^()]*(?:session|keyed lock) \d+\))/)
@@ -115,7 +115,7 @@ function StateBadge({ info }: { readonly info: NameInfo }): JSX.Element {
 
 interface RequestsProps<Row> {
   readonly title: string;
-  /** The first ones of `total`. */
+  /** The rows that the node returned. There may be fewer than `total`. */
   readonly rows: readonly Row[];
   readonly total: number;
   readonly columns: readonly Column<Row>[];

@@ -44,13 +44,15 @@ function holderOf({ holders: [holder], holderCount, reservations: [reservation] 
 }
 
 interface Page extends LockSearchResult {
-  /** Set if the node is older than 0.4.0. The locks then start with the text, and are sorted by name. */
+  /**
+   * Set if the node is older than 0.4.0. Such a node matches the search text only as a prefix, and sorts only by name.
+   */
   readonly isByPrefix?: true;
 }
 
 async function loadPage(text: string, order: LockOrder, after: string | undefined): Promise<Page> {
   const [contains, cursor] = [canonicalName(text), after === undefined ? null : canonicalName(after)];
-  // One more row shows whether there is another page.
+  // Request one extra row, to learn whether there is another page.
   const limit = PAGE_ROWS + 1;
   const found = await connection.request<LockSearchResult | NameInfo[]>((id) => [
     'list',
@@ -66,7 +68,7 @@ async function loadPage(text: string, order: LockOrder, after: string | undefine
   return { locks, isByPrefix: true };
 }
 
-/** The locks in use whose names contain `text`. Sorted by name they have pages, and otherwise the first ones are shown. */
+/** Lists the locks in use whose names contain `text`. The list has further pages only while it is sorted by name. */
 export function LocksView({ text }: { readonly text: string }): JSX.Element {
   const [order, select] = useState<LockOrder>('name');
   const query = JSON.stringify([text, order]);

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { connection, IS_FROM_COMMAND, type RequestError } from './connection.ts';
 import { Logo } from './parts.tsx';
 
-/** The node's reply to a page without an auth token. That is the expected first step, and no error. */
+/** The node's reply to a connection without an auth token. The login form does not show it as an error. */
 const NEEDS_TOKEN = 'Enter an auth token.';
 const NOT_ACCEPTED = 'This node does not accept that token.';
 const TEXTS = IS_FROM_COMMAND
@@ -62,7 +62,10 @@ export function Login({ problem, onSignedIn }: LoginProps): JSX.Element {
   );
 }
 
-/** The node's own text for a wrong auth token is about options of the SDK. */
+/**
+ * Returns the error text of the login form. The node's message for a wrong auth token is replaced, because it names SDK
+ * options.
+ */
 function problemText({ message }: RequestError): string {
   return message.includes('LOCKD_CREDENTIALS') ? NOT_ACCEPTED : `Cannot sign in: ${message}.`;
 }

@@ -74,7 +74,8 @@ function Usage({ usage }: { readonly usage: readonly CredentialUsage[] }): JSX.E
 function commandRates(samples: readonly Sample[]): Point[] {
   return samples.map(({ atMs, status }, at) => {
     const { atMs: beforeMs = atMs, status: before } = samples[at - 1] ?? {};
-    // Behind a load balancer the node may change, and a node that starts counts up from its snapshot.
+    // Compare commit indexes only if the same node reported both and was ready. Behind a load balancer another node may
+    // respond, and the index of a starting node jumps while it catches up.
     const isComparable = before?.name === status?.name && before?.isReady === true && atMs > beforeMs;
     const count = status === undefined || !isComparable ? -1 : status.commitIndex - before.commitIndex;
     return { atMs, value: count < 0 ? undefined : (1000 * count) / (atMs - beforeMs) };
@@ -126,7 +127,7 @@ interface MemberProps {
   readonly own: NodeSummary | undefined;
 }
 
-/** A member, from the view of the node that `status` is from. */
+/** Shows one cluster member, as seen by the node that reported `status`. */
 function MemberItem({ status, member, own }: MemberProps): JSX.Element {
   const { name } = member;
   const isSource = name === status.name;
@@ -197,7 +198,8 @@ function Contention(): JSX.Element {
     { title: 'Waiting', kind: 'number', cell: (row) => figureText(row, 'waiting') },
     waited,
     grants,
-    // Clients that only try, such as those of Redlock, never wait.
+    // Show refusals if there are any. For clients that never wait, such as Redlock, they are the only sign of
+    // contention.
     ...(data?.names.some(({ busy }) => busy > 0) === true ? [refused] : []),
   ];
   const prefixLink = (row: TopRow): JSX.Element => (

@@ -34,7 +34,7 @@ export function Logo(): JSX.Element {
   );
 }
 
-/** With `bdi`, right-to-left text does not reorder its neighbors. */
+/** Shows a lock name. The `bdi` element keeps right-to-left text from reordering the text around it. */
 export function Name({ name }: { readonly name: string }): JSX.Element {
   return <bdi class="name">{printable(name, 'name')}</bdi>;
 }
@@ -57,13 +57,13 @@ interface WhoProps {
   readonly owner: Owner;
   /** Leaves out the session ID, unless nothing else is known. */
   readonly isBrief?: boolean;
-  /** Follows the details. */
+  /** Further text for the second line, after the owner's details. */
   readonly more?: readonly string[];
   /** Badges next to the name. */
   readonly children?: ComponentChildren;
 }
 
-/** A holder, waiter or session: its name, and the details in a second line. */
+/** Shows a holder, waiter or session: its name in the first line, and its details in the second. */
 export function Who({ owner, isBrief = false, more = [], children }: WhoProps): JSX.Element {
   const [first, ...others] = ownerParts(owner);
   const details = [...(isBrief ? others.slice(0, -1) : others), ...more];
@@ -82,7 +82,7 @@ export function Who({ owner, isBrief = false, more = [], children }: WhoProps): 
 
 interface CardProps {
   readonly title: ComponentChildren;
-  /** At the right end of the header. */
+  /** Content for the right end of the card's header. */
   readonly aside?: ComponentChildren;
   readonly footer?: ComponentChildren;
   readonly children: ComponentChildren;
@@ -101,14 +101,14 @@ export function Card({ title, aside, footer, children }: CardProps): JSX.Element
   );
 }
 
-/** Stands in for data that has not been loaded. */
+/** A placeholder for data that is still loading, or that failed to load. */
 export function Missing({ polled: { error } }: { readonly polled: Polled<unknown> }): JSX.Element {
   return <p class="empty">{error === undefined ? 'Loading…' : `Not available: ${error.message}.`}</p>;
 }
 
 export interface Column<Row, Order = never> {
   readonly title: string;
-  /** Narrow columns. The others share the rest of the width. */
+  /** Makes the column narrow. Columns without a kind share the rest of the width. */
   readonly kind?: 'number' | 'short';
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the title a button that selects this order. Names ascend, and numbers descend. */
@@ -120,7 +120,7 @@ interface TableProps<Row, Order> {
   readonly columns: readonly Column<Row, Order>[];
   readonly sorting?: { readonly order: Order; readonly select: (order: Order) => void } | undefined;
   readonly keyOf: (row: Row) => string | number;
-  /** Shown instead of a table without rows. */
+  /** The content to show instead of the table if there are no rows. */
   readonly empty: ComponentChildren;
 }
 

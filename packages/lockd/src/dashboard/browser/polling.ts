@@ -59,10 +59,13 @@ export function usePoll<Data>(
 
 type Reporter = (polled: Polled<unknown>) => void;
 
-/** Takes the state of the current view's data, for the notice at the top of the page. */
+/**
+ * The callback through which a view reports when its data was loaded, and any error, for the notice at the top of the
+ * page.
+ */
 export const ReportFreshness: Context<Reporter> = createContext<Reporter>(() => {});
 
-/** Like `usePoll`, for the main data of a view. */
+/** Like `usePoll`, but also reports failed loads to the notice at the top of the page. */
 export function useViewData<Data>(key: string, load: () => Promise<Data>): Polled<Data> {
   const polled = usePoll(key, load);
   const report = useContext(ReportFreshness);

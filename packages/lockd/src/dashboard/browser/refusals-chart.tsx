@@ -4,7 +4,7 @@ import { Card, clockText, countText } from './parts.tsx';
 
 const BARS = 60;
 const HEIGHT = 60;
-/** The bars get wider as the page stays open. */
+/** The periods that one bar may cover. The longer the page stays open, the longer the period. */
 const BAR_WIDTHS_MS = [2000, 4000, 10_000] as const;
 const TICKS = [0, 1 / 3, 2 / 3, 1];
 

@@ -1,4 +1,7 @@
-/** The view is in the URL's fragment, so links can be shared, work behind any path prefix, and put no lock names into a proxy's log. */
+/**
+ * The views of the dashboard. The current view is kept in the URL fragment, so links can be shared, work behind any
+ * path prefix, and put no lock names into a proxy's log.
+ */
 import { canonicalName, originalName } from '@lockd/client/protocol';
 import { useEffect, useState } from 'preact/hooks';
 
@@ -6,12 +9,12 @@ const VIEWS = ['overview', 'locks', 'lock', 'sessions'] as const;
 
 export interface Route {
   readonly view: (typeof VIEWS)[number];
-  /** The search text of `locks`, or the name of `lock`. */
+  /** The search text in the `locks` view, or the lock name in the `lock` view. */
   readonly text: string;
 }
 
 export function linkTo(view: Route['view'], text = ''): string {
-  // A URL cannot contain a lone surrogate, but it can contain its wire form.
+  // `encodeURIComponent` throws on a lone surrogate, so `canonicalName` escapes those first.
   const encoded = encodeURIComponent(canonicalName(text)).replaceAll('%2F', '/').replaceAll('%3A', ':');
   return `#${view}${text === '' ? '' : `/${encoded}`}`;
 }
@@ -33,7 +36,7 @@ function currentRoute(): Route {
   return { view: view === 'lock' && text === '' ? 'locks' : view, text };
 }
 
-/** A link that was typed by hand may contain a plain `%`. */
+/** Decodes a URL component. Returns invalid input unchanged, because a link typed by hand may contain a plain `%`. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);

@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<TickReport>[] = [
   { title: 'Where', cell: (tick) => (tick.runs.length === 0 ? undefined : <bdi>{placesOf(tick)}</bdi>) },
 ];
 
-/** The outcome of the latest run. */
+/** A badge with the outcome of a schedule's latest run. */
 export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element | null {
   if (schedule.isOverdue) return <Badge tone="bad">overdue</Badge>;
   const outcome = schedule.ticks.find((tick) => tick.outcome !== 'skipped')?.outcome;

@@ -40,7 +40,7 @@ export function SessionsView(): JSX.Element {
     connection.request<SessionList>((id) => ['sessions', id, SESSIONS_SHOWN, order]),
   );
   const { total = 0, order: applied } = polled.data ?? {};
-  // A node before 0.4.0 always returns the sessions with the most locks.
+  // Sort here too, because a node before 0.4.0 ignores the order and returns the sessions with the most locks.
   const rankOf = (each: SessionInfo): number => (order === 'age' ? each.session : -each[order]);
   const sessions = polled.data?.sessions.toSorted((a, b) => rankOf(a) - rankOf(b));
   const first = applied === undefined ? `the ${sessions?.length} with the most locks` : `first ${sessions?.length}`;

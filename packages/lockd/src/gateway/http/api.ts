@@ -38,13 +38,16 @@ export interface HttpApiDependencies {
   readonly whyOut: () => string | undefined;
 }
 
-/** The HTTP transport. It authenticates and reads each request, and gives it to the dispatcher with a responder of its own. */
+/**
+ * The HTTP API. It authenticates and parses each request, and passes it to the dispatcher that also serves WebSocket
+ * clients.
+ */
 export class HttpApi {
   readonly #dependencies: HttpApiDependencies;
   readonly #events: ExchangeEvents;
   /** Requests without a response. A pipelined request is not notified when its connection closes, so the sockets are watched. */
   readonly #bySocket = new Map<Socket, Set<Exchange>>();
-  /** Acquires that may wait. */
+  /** The open acquire requests with `waitMs` above 0. */
   readonly #waits = new Set<Exchange>();
   #answered: Exchange[] = [];
 
@@ -73,7 +76,7 @@ export class HttpApi {
     this.#dependencies.requests.add();
     const exchange = new Exchange(response, this.#events);
     const { url = '', headers } = request;
-    // Node.js omits the body of the response.
+    // Treat HEAD as GET. Node.js omits the body of the response.
     const method = request.method === 'HEAD' ? 'GET' : request.method;
     const queryAt = url.indexOf('?');
     const path = queryAt < 0 ? url : url.slice(0, queryAt);
@@ -96,7 +99,7 @@ export class HttpApi {
     } else if (method === 'GET') {
       this.#dispatch(exchange, call, query, arrival);
     } else if (!JSON_TYPE.test(headers['content-type'] ?? '')) {
-      // A web page cannot send this type to another origin without a preflight.
+      // Requiring JSON prevents cross-site requests: a web page cannot send this content type without a CORS preflight.
       exchange.refuse(415, 'LOCKD_INVALID', 'send the header "Content-Type: application/json"');
     } else if (query !== '') {
       exchange.refuse(400, 'LOCKD_INVALID', `${path} takes its fields in the JSON body, not in the query string`);
@@ -108,7 +111,7 @@ export class HttpApi {
     }
   }
 
-  /** Called at the end of a turn. Writes the responses of that turn. */
+  /** Writes the responses that are ready. Called at the end of each main loop iteration. */
   flush(): void {
     const answered = this.#answered;
     if (answered.length === 0) return;
@@ -116,7 +119,7 @@ export class HttpApi {
     for (const exchange of answered) exchange.flush();
   }
 
-  /** Ends all open requests with status 503. Their waiters keep their places. */
+  /** Ends all open requests with status 503. Waiting acquires keep their places in the lock queues. */
   disconnectAll(reason: string): void {
     for (const open of this.#bySocket.values()) for (const exchange of open) exchange.close(1001, reason);
   }
@@ -131,7 +134,7 @@ export class HttpApi {
     }
   }
 
-  /** Browsers send a preflight without credentials. */
+  /** Answers a CORS preflight. It is not authenticated, because browsers send no credentials with it. */
   #preflight(exchange: Exchange, arrival: HttpArrival): void {
     if (arrival.allowedOrigin === undefined) {
       this.#dependencies.authenticator.noteRefused(arrival);
@@ -142,7 +145,10 @@ export class HttpApi {
     exchange.response.writeHead(204, headers).end();
   }
 
-  /** `/metrics` is public, but the names of credentials are not. A scraper gets those that `status` would show it. */
+  /**
+   * Returns a filter for the credential names that a scraper may see in `/metrics`. The endpoint is public, but the
+   * scraper gets only the names that a `status` request would show it.
+   */
   credentialsFor({ arrival, authorization = '' }: Scraper): CredentialFilter {
     const { authenticator } = this.#dependencies;
     const credentials = bearerToken(authorization);
@@ -152,7 +158,7 @@ export class HttpApi {
     return (credential) => caller !== undefined && mayKnow(caller.credential, credential);
   }
 
-  /** Sets the caller. Returns false if it has refused the request. */
+  /** Authenticates the request and sets `exchange.caller`. Otherwise sends an error response and returns false. */
   #authenticate(exchange: Exchange, arrival: HttpArrival, authorization = ''): boolean {
     const { authenticator } = this.#dependencies;
     const credentials = bearerToken(authorization);
@@ -176,7 +182,10 @@ export class HttpApi {
     return false;
   }
 
-  /** Ends the exchange when its connection closes. Returns false if it has refused the request. */
+  /**
+   * Tracks the request, so that it ends when its connection closes. Responds with 503 and returns false if the
+   * connection has too many pipelined requests.
+   */
   #watch(exchange: Exchange, socket: Socket): boolean {
     let open = this.#bySocket.get(socket);
     if (open === undefined) {
@@ -199,7 +208,7 @@ export class HttpApi {
     return true;
   }
 
-  /** `input` is the query string or the body. */
+  /** Parses `input`, which is the query string or the body, and dispatches the request. */
   #dispatch(exchange: Exchange, call: Call, input: string | Uint8Array, { isVisitor }: HttpArrival): void {
     if (exchange.isClosed) return;
     let message: ClientMessage;
@@ -215,7 +224,8 @@ export class HttpApi {
       exchange.close(1001, whyOut);
       return;
     }
-    // Each wait occupies a connection. Extends and releases pass both limits, because they let the waits end.
+    // Only acquires are limited, because each waiting one occupies a connection. Extends and releases must always get
+    // through, so that holders can finish.
     if (message[TYPE] === 'keyed-acquire') {
       const isWait = message[REQUEST['keyed-acquire'].waitMs] > 0;
       if (isVisitor === true || (isWait && this.#waits.size >= GATEWAY_LIMITS.maxHttpWaits)) {

@@ -1,4 +1,7 @@
-/** The calls of the HTTP API (docs/openapi.yaml). Each one translates its input into a request of the request table. */
+/**
+ * The endpoints of the HTTP API (docs/openapi.yaml). Each one translates its input into a message of the WebSocket
+ * protocol.
+ */
 import {
   type ClientMessage,
   canonicalKey,
@@ -19,7 +22,7 @@ export class BadInput extends Error {
   }
 }
 
-/** Each function returns the value of a field for the request, or throws `Invalid`. */
+/** A validator for each input field. It returns the value for the protocol message, or throws `Invalid`. */
 const FIELDS = {
   name(value: unknown): string {
     const name = canonicalName(text(value, 'name'));
@@ -55,7 +58,10 @@ export interface Call {
   message(given: Readonly<Record<string, unknown>>): ClientMessage;
 }
 
-/** Each HTTP request has a responder of its own, so all can have the same id. */
+/**
+ * The message ID of all HTTP requests. One is enough, because each request has its own `Exchange` to receive the
+ * answer.
+ */
 const ID = 1;
 
 export const CALLS: ReadonlyMap<string, Call> = new Map([
@@ -131,7 +137,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-// A lenient decoder would turn different names into the same one.
+// Reject invalid UTF-8. A lenient decoder would turn different lock names into the same one.
 const UTF8 = new TextDecoder('utf-8', { fatal: true });
 
 /** Returns the fields of a JSON body. Throws `BadInput`. */
@@ -140,7 +146,7 @@ export function fieldsOfBody(body: Uint8Array): Readonly<Record<string, unknown>
   try {
     value = JSON.parse(UTF8.decode(body));
   } catch {
-    // The parser's message quotes the body, which contains the secret key.
+    // Do not pass on the parser's message: it quotes the body, which contains the secret key.
     throw new BadInput('the body must be valid JSON in UTF-8');
   }
   if (!isObject(value)) throw new BadInput('the body must be a JSON object');

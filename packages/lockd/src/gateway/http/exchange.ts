@@ -20,7 +20,10 @@ interface Failure extends ErrorDetail {
   readonly field?: string | undefined;
 }
 
-/** Status of the errors that the request table sends. All others mean that the node cannot serve the request now. */
+/**
+ * The HTTP status of each error code. Other codes get 503, because they mean that the node cannot serve the request
+ * now.
+ */
 const STATUS_OF: Readonly<Partial<Record<ErrorCode, number>>> = {
   LOCKD_INVALID: 400,
   LOCKD_UNAUTHORIZED: 403,
@@ -30,11 +33,13 @@ const STATUS_OF: Readonly<Partial<Record<ErrorCode, number>>> = {
 };
 const UNAVAILABLE = 503;
 
-/** How an exchange reports to the API. */
+/** The callbacks through which an `Exchange` reports to `HttpApi`. */
 export interface ExchangeEvents {
-  /** The answer has arrived. The API must call `flush` at the end of the turn. */
+  /** Called when the answer is ready. `HttpApi` must call `flush` at the end of the main loop iteration. */
   onAnswer(exchange: Exchange): void;
-  /** No other call follows. `isAnswered` is false if the request table may still be working on the request. */
+  /**
+   * Called last, when the exchange has ended. `isAnswered` is false if the node may still be processing the request.
+   */
   onEnded(exchange: Exchange, isAnswered: boolean): void;
 }
 
@@ -131,7 +136,10 @@ export class Exchange extends Responder {
   }
 }
 
-/** Shows log indexes as strings, because some JSON tools round 16 digits. Shows names and metadata as their owners wrote them. */
+/**
+ * A `JSON.stringify` replacer for responses. It writes fencing tokens, session IDs and log indexes as strings, because
+ * some JSON tools round 16 digits. It also decodes escaped names and metadata.
+ */
 function publicForm(key: string, value: unknown): unknown {
   if (typeof value === 'string') return originalName(value);
   if (typeof value === 'number') return key === 'token' || key === 'session' || key === 'index' ? `${value}` : value;

@@ -54,8 +54,8 @@ export function handleHttp(
   if (PATHS.has(path) && refuseUnlessRead(request, response)) return;
   switch (path) {
     case '/livez':
-      // Report `whyOut` only as a note. A supervisor restarts a process that fails here, and only this process can show
-      // the operator the remedy.
+      // A state that needs an operator (`whyOut`) does not fail the liveness probe. A restart would not help, and the
+      // process must keep running to show the remedy.
       health(response, views.whyNotLive(), views.whyOut());
       break;
     case '/readyz':
@@ -87,7 +87,7 @@ export function refuseUnlessRead({ method }: IncomingMessage, response: ServerRe
 }
 
 function health(response: ServerResponse, problem: string | undefined, note = 'ok'): void {
-  // The reason may contain text from other nodes.
+  // Escape the reason, because it may contain text from other nodes.
   reply(response, problem === undefined ? 200 : 503, `${printable(problem ?? note)}\n`);
 }
 
