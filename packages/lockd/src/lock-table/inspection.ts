@@ -23,29 +23,35 @@ import type { Completion, TableState } from './state/state.ts';
 import { restMs } from './state/steps.ts';
 import { blockedName, type ReadWork, semaphoreInfo, waitsOf } from './wait-causes.ts';
 
-/** Most holders, and most waiters, that are shown of one name. A list of names shows fewer of each. */
+/** Maximum number of holders, and of waiters, that `inspect` returns for a lock. `list` returns fewer per lock. */
 const SHOWN = 1000;
 const SHOWN_IN_LIST = 20;
-/** Most reservations that are shown of one name. */
+/** Maximum number of reservations that are returned per lock. */
 const RESERVATIONS_SHOWN = 20;
-/** Most completions, and most keys and waiters of a latch, that are shown. */
+/** Maximum number of job completion records, latch keys and latch waiters that are returned. */
 const KEYS_SHOWN = 20;
-/** Most failed ticks of a schedule that are shown, and most records of each. */
+/** Maximum number of failed runs of a scheduled job that are returned, and of records for each run. */
 const FAILURES_SHOWN = 5;
 const RECORDS_OF_FAILURE = 6;
-/** Names that a list visits in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
+/** Number of names that `list` scans before it yields. That takes 2 ms, and a few more if many names must be sorted. */
 const NAMES_PER_STEP = 20_000;
-/** Most names of an acquire-all whose queues `requestState` reads. */
+/** Maximum number of queues that `requestState` reads to estimate the position of an acquire-all. */
 const QUEUES_READ = 64;
-/** Most metadata in one answer: keys and values, in UTF-16 code units. Further holders and waiters are shown without theirs. */
+/**
+ * Maximum total length of the metadata in one response, in UTF-16 code units. Further holders and waiters are returned
+ * without metadata.
+ */
 export const SHOWN_METADATA_LENGTH = 262_144;
 
-/** The same for identities. */
+/** Maximum total length of the client identities in one response. */
 const SHOWN_IDENTITY_LENGTH = 131_072;
 
 /** Maximum number of holders whose own waits `inspect` reports. */
 const WAITS_SHOWN = 20;
-/** Most reservations between holders, and holders between reservations, that one answer walks past. Further ones are only counted. */
+/**
+ * Maximum number of list nodes that one response skips while it collects holders or reservations, which share a list.
+ * Any beyond that are only counted.
+ */
 const MAX_SKIPPED = 200_000;
 /** Characters of metadata and identities that count as one step of work. */
 const CHARACTERS_PER_STEP = 4;
@@ -59,7 +65,7 @@ interface Room {
   /** Number of further holders and reservations that the answer may walk past. */
   skips: number;
   readonly work: ReadWork;
-  /** A list has less detail on each name. Otherwise it would outgrow a frame. */
+  /** Whether the response is for `list`, which has less detail per lock so that it fits into a frame. */
   readonly isList: boolean;
   /** Current time, or undefined if the answer need not include since when a lock is held. */
   readonly wallMs: number | undefined;
@@ -72,7 +78,7 @@ function roomFor(isList: boolean, wallMs: number | undefined, work: ReadWork = {
   return { metadata, identity, waits: isList ? 0 : WAITS_SHOWN, skips: MAX_SKIPPED, work, isList, wallMs };
 }
 
-/** Adds the work that has used up a part of the room. */
+/** Adds the cost of the skipped list nodes, metadata and identities of a response to `work`. */
 function charge({ metadata, identity, skips, work }: Room): void {
   const characters = SHOWN_METADATA_LENGTH - metadata + SHOWN_IDENTITY_LENGTH - identity;
   work.steps += MAX_SKIPPED - skips + Math.floor(characters / CHARACTERS_PER_STEP);
@@ -147,7 +153,7 @@ function latchWaitersOf(state: TableState, name: string, wallMs: number, work: R
   return { latchWaiters, latchWaiterCount: waiters.size };
 }
 
-/** Returns the record of a failure, followed by the earlier records of its tick, which name the hosts. */
+/** Returns the failure record of a scheduled run, followed by the earlier records of that run, which name the hosts. */
 function recordsUpTo(failure: Completion): Completion[] {
   const tick = failure.key.slice(0, failure.key.lastIndexOf(' ') + 1);
   const records: Completion[] = [];
@@ -163,7 +169,8 @@ function completedAt(
   wallMs: number,
 ): Pick<CompletionInfo, 'completedAt'> {
   if (!state.rules.recordsTimes || state.times.isTooOld(generation)) return {};
-  // Both are upper bounds. The time notes are more precise, but they begin anew after a recovery.
+  // The log's timestamps and its minute count both give an upper bound for the completion time. Timestamps are more
+  // precise, but are lost in a recovery from a backup.
   const byMinutes = wallMs - Math.max(0, state.minutes - minute - 1) * MINUTE_MS;
   return { completedAt: Math.min(state.times.timeOf(generation) ?? wallMs, byMinutes) };
 }
@@ -227,7 +234,8 @@ export function* listNames(
   }
   names.observers.delete(visit);
   const standing = [...found].filter(isInUse).sort(byCodeUnits);
-  // So many names were released that some truncated ones belong in the list. Search again, and keep more of them.
+  // So many names were released during the scan that truncated names now belong in the result. Scan again, and keep
+  // more names.
   if (standing.length < limit && worst !== undefined) {
     yield;
     return yield* listNames(state, prefix, limit, after, wallMs, isVisible, 2 * kept);
@@ -296,8 +304,8 @@ function reservationsOn(
 }
 
 /**
- * Whether a row has none of the optional fields. A list has up to 40,000 rows, and nearly all of them are bare. Building
- * them without spreads keeps it from blocking the node.
+ * Whether a holder or waiter row needs none of the optional fields. That is true for nearly all of the up to 40,000
+ * rows of a `list`. Building them without object spreads keeps the event loop responsive.
  */
 function isBare({ session, extra }: LockRequest, room: Room, isFirst: boolean): boolean {
   if (isFirst || !room.isList || session instanceof KeyedLock || (extra?.count ?? 1) > 1) return false;
@@ -393,7 +401,10 @@ export function requestState(state: TableState, session: number, handle: number)
   return [handle, 'granted', request.hold.token, grantDetail(request)];
 }
 
-/** Like `positionOf`, but one `ask` can name 1,000 waits for 1,000 names each. So the result for several names may be too low. */
+/**
+ * Like `positionOf`, but with bounded cost, because one `ask` message can query 1,000 waits for 1,000 names each. For
+ * an acquire-all the result may be too low.
+ */
 function estimatedPosition(request: LockRequest): number {
   let position = 0;
   let counted = 0;

@@ -109,12 +109,12 @@ export interface TableCounters {
   readonly unreadableCommands: number;
 }
 
-/** Numbers of records, which are completions and latches. */
+/** Counts of job completion records and latches. */
 export interface RecordCounts {
   readonly stored: number;
   /** Records that running and waiting jobs may add. */
   readonly reserved: number;
-  /** Beyond this, the table refuses to store another. */
+  /** Maximum number of records. The lock table refuses to store more. */
   readonly limit: number;
 }
 
@@ -123,13 +123,16 @@ export interface RecordCounts {
  * applied the same entries are equal, even if one of them was restored from a snapshot.
  */
 export class LockTable {
-  /** Set it only while it is needed: without one, commands skip the work of reporting names. */
+  /** Notified of each changed lock. Set it only while needed: without a listener, commands skip that work. */
   changeListener: ChangeListener | undefined = undefined;
   #state: TableState;
   #workRounds = 0;
   /** Whether sessions have sent operations since the last `noteTime` command. */
   #hasNewOperations = false;
-  /** Whether a session or a grant has begun since then. That needs no operation: an expiry grants the lock to the next waiter. */
+  /**
+   * Whether a session was opened or a lock granted since the last `noteTime` command. A grant can happen without an
+   * operation, when an expiry passes the lock to the next waiter.
+   */
   #hasNewStarts = false;
   #sum: StateSum | undefined;
 
@@ -150,7 +153,7 @@ export class LockTable {
     start = 0,
     end: number = bytes.length,
   ): void {
-    // A command of a higher level does nothing, as in versions of lockd that do not know it.
+    // Ignore a command of a higher cluster level, just as older versions of lockd do.
     const isKnown = (bytes[start] as number) <= this.#state.level;
     const command = isKnown ? decodeCommand(bytes, start, end) : undefined;
     if (command === undefined) {
@@ -161,7 +164,7 @@ export class LockTable {
     this.apply(command, index, term, sink);
   }
 
-  /** Moves the state on to `index`, for an entry that is not a command. */
+  /** Advances the applied index, for a log entry that is not a command. */
   skip(index: number, term: number): void {
     this.#state.index = index;
     this.#state.term = term;
@@ -202,7 +205,7 @@ export class LockTable {
     this.#dispatch(state, command);
     if (state.due.length > 0) settleDue(state);
     if (state.work.length > 0) {
-      // Work left by earlier entries comes first, and only `continueWork` commands do it.
+      // If earlier entries have deferred work, new work queues behind it, and only a `continueWork` command runs it.
       if (!hadWork || command[OPCODE] === OP.continueWork) continueWork(state);
       if (state.work.length > 0) sink.workLeft();
     }
@@ -341,7 +344,7 @@ export class LockTable {
     return this.#state.index;
   }
 
-  /** True if entries have left work. The leader must then propose a `continue-work` command. */
+  /** True if log entries have deferred work. The leader must then propose a `continue-work` command. */
   get hasWorkLeft(): boolean {
     return this.#state.work.length > 0;
   }
@@ -397,17 +400,20 @@ export class LockTable {
     return undefined;
   }
 
-  /** Minutes that leaders have counted. */
+  /** Elapsed minutes that leaders have recorded in the log. */
   get minutes(): number {
     return this.#state.minutes;
   }
 
-  /** Steps of `STEP_MS` that leaders have counted, or undefined below level 2. */
+  /** Elapsed time steps of `STEP_MS` that leaders have recorded in the log, or undefined below cluster level 2. */
   get steps(): number | undefined {
     return this.#state.rules.countsSteps ? this.#state.steps : undefined;
   }
 
-  /** Whether the `minHold` of a re-entry may still need steps. */
+  /**
+   * Whether the `minHold` of a re-entrant acquire may still be running, so that the leader must keep recording elapsed
+   * time.
+   */
   get hasInnerMinHold(): boolean {
     return this.#state.steps < this.#state.innerMinHoldEndStep;
   }
@@ -430,12 +436,15 @@ export class LockTable {
     return found !== undefined && found.ending === undefined && !(found.isDetached && found.isConnectionBound);
   }
 
-  /** Index of the entry that last attached a live session, or undefined. A proposal to end the session contains it, so that a later attach voids it. */
+  /**
+   * Index of the entry that last attached a live session, or undefined. A proposed expiry contains this index, so that
+   * a later attach invalidates the expiry.
+   */
   attachmentOf(session: number): number | undefined {
     return liveSession(this.#state, session)?.attachment;
   }
 
-  /** Number of the connection to which the session is attached, or undefined if the session is not alive. */
+  /** Returns the session's epoch, which increases with each attach, or undefined if the session is not alive. */
   epochOf(session: number): number | undefined {
     return liveSession(this.#state, session)?.epoch;
   }
@@ -457,12 +466,14 @@ export class LockTable {
     return (liveSession(this.#state, session)?.nonce ?? nonce) === nonce;
   }
 
-  /** The identity of a session or keyed lock, as commands have it. Empty if there is none. */
+  /**
+   * Returns the client identity of a session or keyed lock, as a flat list of keys and values. Empty if there is none.
+   */
   identityOf(owner: number): readonly string[] {
     return this.#state.ownerOf(owner)?.identity ?? [];
   }
 
-  /** The metadata of a session or keyed lock, as commands have it. */
+  /** Returns the metadata of a session or keyed lock, as a flat list of keys and values. */
   metadataOf(owner: number): readonly string[] {
     return this.#state.ownerOf(owner)?.metadata ?? [];
   }
@@ -471,19 +482,25 @@ export class LockTable {
     return liveSession(this.#state, session)?.ttlMs;
   }
 
-  /** All sessions, also ended ones that are not cleared away yet. Entries may be applied while the caller iterates. */
+  /**
+   * Iterates over all sessions, including ended sessions that await cleanup. Log entries may be applied during the
+   * iteration.
+   */
   sessions(): Iterator<{ readonly id: number; readonly ttlMs: number; readonly isDead: boolean }> {
     return this.#state.sessions.values();
   }
 
-  /** Calls `visit` for every deadline that still counts, for a few at most in each step. Entries may be applied between the steps. */
+  /**
+   * Calls `visit` for every running deadline, a few per generator step. Log entries may be applied between the steps.
+   */
   deadlines(visit: DeadlineVisitor): Generator<void, void, void> {
     return standingDeadlines(this.#state, visit);
   }
 
   /**
-   * Returns a name's first 1,000 holders and waiters, or undefined if it has none. `wallMs` is the time now. It is used as the start of requests that are too
-   * new to have a recorded time. Adds to `work` what it costs beyond the rows that it returns.
+   * Returns a name's first 1,000 holders and waiters, or undefined if it has none. `wallMs` is the time now. It is used
+   * as the start of requests that are too new to have a recorded time. Scanning costs that the result does not show are
+   * added to `work`.
    */
   inspect(
     name: string,
@@ -494,7 +511,10 @@ export class LockTable {
     return inspectName(this.#state, name, wallMs, scope, work);
   }
 
-  /** Returns a name's latest completions and failed ticks, and its latch. Has no fields if there are none. */
+  /**
+   * Returns a name's latest job completion records, failed scheduled runs and latch. Returns an empty object if there
+   * are none.
+   */
   inspectJobs(name: string, wallMs: number, work: ReadWork = { steps: 0 }): JobsInfo {
     return inspectJobs(this.#state, name, wallMs, work);
   }
@@ -548,12 +568,15 @@ export class LockTable {
     return hashOf(this.describe());
   }
 
-  /** Another hash of the whole state, for comparing replicas of one process often. */
+  /** A faster hash of the whole state than `stateHash`, for frequent comparisons of replicas within one process. */
   quickHash(): number {
     return quickHashOf(this.#state);
   }
 
-  /** True if the operation has been applied and a repetition would get its answer. Do not refuse it as "not applied" then. */
+  /**
+   * Whether the operation was applied and its response is still stored. Such an operation must not be refused as "not
+   * applied".
+   */
   hasAnswer(session: number, seq: number): boolean {
     return liveSession(this.#state, session)?.answers.get(seq) !== undefined;
   }
@@ -565,18 +588,21 @@ export class LockTable {
     this.changeListener?.replaced();
   }
 
-  /** The hash that a `compareState` command asked for, as far as it is computed. Call `dropSum` when it is finished. */
+  /** The incremental state hash that a `compareState` command started, if any. Call `dropSum` when it is finished. */
   get sum(): StateSum | undefined {
     return this.#sum;
   }
 
-  /** Call when the sum is finished or no longer needed. */
+  /** Discards the incremental state hash. Call this when it is finished or no longer needed. */
   dropSum(): void {
     this.#sum?.cancel();
     this.#sum = undefined;
   }
 
-  /** Begins no sum while a snapshot is being read. This replica is then left out of the comparison. */
+  /**
+   * Starts an incremental state hash, unless a snapshot is being read. In that case this replica is left out of the
+   * comparison.
+   */
   #beginSum(): void {
     this.dropSum();
     if (this.#state.copyOnWrite === undefined) this.#sum = new StateSum(this.#state);
@@ -617,7 +643,7 @@ export class LockTable {
     return this.#state.longestKeyedLeaseMs;
   }
 
-  /** Whether a keyed lock with this hash holds or waits. An acquire with it adds nothing. */
+  /** Whether a keyed lock with this key hash is held or waiting. Another acquire with that key adds no state. */
   hasKey(key: string): boolean {
     return this.#state.byKey.has(key);
   }
@@ -638,7 +664,10 @@ export class LockTable {
     return redisEntry(this.#state, name);
   }
 
-  /** Names of keyed locks without expiry, also of those that an earlier recovery has turned into reservations. Visits all of them. */
+  /**
+   * Returns the names of keyed locks without expiry, including those that a recovery from a backup has turned into
+   * reservations. Scans all keyed locks and reservations.
+   */
   namesWithoutExpiry(): string[] {
     const { keyedLocks, reserved } = this.#state;
     const held = [...keyedLocks.values()].flatMap(({ request }) => (request?.extra?.leaseMs === 0 ? [request] : []));
@@ -666,7 +695,7 @@ export class LockTable {
     return liveSession(this.#state, session)?.requests.get(handle);
   }
 
-  /** Whether a live session has this nonce. An `open` with it adds nothing. */
+  /** Whether a live session has this nonce. Another `open` with that nonce adds no state. */
   hasSessionWith(nonce: string): boolean {
     return this.#state.byNonce.has(nonce);
   }
@@ -734,7 +763,10 @@ export class LockTable {
     return this.#state.usages.get(credential)?.sessions.records ?? 0;
   }
 
-  /** Returns the records of each group. The count starts again with other `groups`, and after the state was replaced. */
+  /**
+   * Returns the counts of job completion records and latches per group of names. Counting restarts if `groups` changes
+   * or the state is replaced.
+   */
   recordTally(groups: NameGroups): RecordTally {
     const state = this.#state;
     if (state.recordTally?.groups !== groups)
@@ -755,7 +787,7 @@ export class LockTable {
     return this.#state.recordOf(name)?.holder !== undefined;
   }
 
-  /** Index of the entry that queued the oldest waiter, for metrics. The search is bounded. */
+  /** Index of the log entry that queued the oldest waiter, for metrics. The search is bounded. */
   oldestWaitIndex(): number | undefined {
     return oldestWaitIndex(this.#state);
   }
@@ -778,7 +810,8 @@ export class LockTable {
 
 function operate(state: TableState, session: Session, command: SessionCommand): void {
   const seq = command[SESSION_COMMAND.seq];
-  // The client of an ending session has given up its pending operations, so nobody would release such a Redis lock.
+  // While an operator ends a session, its client has abandoned its pending operations. Refuse a Redis acquire, because
+  // nobody would release that lock.
   const isAbandoned = command[OPCODE] === OP.redisAcquire && session.ending !== undefined;
   if (isAbandoned || (!session.isEligible && command[OPCODE] <= OP.acquireAll)) {
     const why = session.ending === undefined ? 'the connection to which this session belongs is closed' : ENDING;
@@ -875,7 +908,7 @@ function operate(state: TableState, session: Session, command: SessionCommand): 
     default:
       command satisfies CommandOf<'close'>;
       state.acknowledge(session, seq);
-      // The holder of an ending session was interrupted, so its lock delays apply.
+      // If an operator is ending the session, its client was interrupted, so `lockDelay` applies to its locks.
       endSession(state, session, 'closed', session.ending === undefined);
   }
 }

@@ -1,6 +1,6 @@
 import type { TableState } from './state/state.ts';
 
-/** Waiters that one search visits, which takes a few milliseconds. */
+/** Maximum number of waiters that one search visits. This takes a few milliseconds. */
 const STEPS_MAX = 20_000;
 
 /**

@@ -6,14 +6,14 @@ import { type LockRequest, partsOf } from './state/lock-request.ts';
 import type { Session } from './state/session.ts';
 import type { TableState } from './state/state.ts';
 
-/** Sessions and names that are ranked, and sessions that are described, in one step. */
+/** Batch sizes between yields: sessions and names to rank, and sessions to describe. */
 const RANKED_PER_STEP = 2500;
 const DESCRIBED_PER_STEP = 20;
 const LOCKS_SHOWN = 5;
-/** Most requests of a session that are visited to find its oldest locks. */
+/** Maximum number of a session's requests that are scanned to find its oldest locks. */
 const REQUESTS_VISITED = 500;
 
-/** For a caller that may not see every name. */
+/** Restricts the session list for a caller whose credential may not see every lock. */
 export interface SessionView {
   readonly isVisible: (name: string) => boolean;
   /**
@@ -63,7 +63,7 @@ export function* listSessions(
     worst = ranked.at(-1);
   }
   const sessions: SessionInfo[] = [];
-  // Names and metadata of all sessions together could outgrow a frame.
+  // Limit the total length of lock names and metadata, so that the response fits into a frame.
   const room = { length: SHOWN_METADATA_LENGTH };
   for (const { session, ...counts } of new Map(ranked.sort(byRank).map((each) => [each.session, each])).values()) {
     if (sessions.length === limit) break;

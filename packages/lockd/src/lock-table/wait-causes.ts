@@ -7,23 +7,30 @@ import type { NameRecord } from './state/name-record.ts';
 import type { TableState } from './state/state.ts';
 import { STANDBY, UNDECLARED } from './state/wait-index.ts';
 
-/** Counts the work of a read that its answer does not show. A step takes about as long as following one pointer. */
+/**
+ * Counts the scanning work of a read, which the size of its response does not show. A step takes about as long as
+ * following one pointer.
+ */
 export interface ReadWork {
   steps: number;
 }
 
 const MAX_WAITS_PER_HOLDER = 10;
-/** Waits of one kind that are visited for a holder. Several of them may be for one name. */
+/** Maximum number of waiting requests of each kind that are examined per holder. Several may be for the same lock. */
 const WAITS_VISITED = 20;
 const STEPS_PER_WAIT = 10;
-/** After so many steps, an answer no longer searches the names of an acquire-all, and reports its first name. */
+/**
+ * Once a read has done this much work, it reports the first name of a waiting acquire-all, instead of searching for the
+ * blocked name.
+ */
 const MAX_SEARCH_STEPS = 20_000;
-/** Most holders that are visited to find the one with the smallest limit. */
+/** Maximum number of holders that are scanned to find the holder with the smallest semaphore limit. */
 const HOLDERS_VISITED = 1000;
 
 /**
- * What the session of a holder waits for: first the waits that declare this lock, which are certain, then those that declare none, and then its standbys.
- * Waits that declare only other locks belong to other work.
+ * Returns the locks that a holder's session waits for. First come requests that list this lock in `holding`, which
+ * certainly delay its release, then requests that list no lock, then indefinite waits such as elections. Requests that
+ * list only other locks belong to unrelated callers, and are left out.
  */
 export function waitsOf(state: TableState, holder: LockRequest, work: ReadWork): readonly BlockedBy[] {
   const { waits } = holder.session;
@@ -50,7 +57,7 @@ function firstWaits(waits: ReadonlyMap<number, ReadonlySet<LockRequest>>, keys: 
     if (found.length === WAITS_VISITED) break;
     for (const wait of waits.get(key) ?? []) if (found.push(wait) === WAITS_VISITED) break;
   }
-  // A table that was restored from a snapshot has them in another order.
+  // Sort by handle, because a table that was restored from a snapshot has the waits in another order.
   return found.sort((a, b) => a.handle - b.handle);
 }
 
@@ -102,7 +109,10 @@ export function semaphoreInfo(record: NameRecord, limit: number, work: ReadWork)
   return { ...counts, limitFrom: isGranted ? 'holder' : 'waiter', session: session.id, handle };
 }
 
-/** Returns undefined if the search gives up. A holder was granted within its own limit, so it is among the first `limit` holders. */
+/**
+ * Returns the holder that requested the semaphore limit `limit`, 'none' if there is no such holder, or undefined if the
+ * search gives up. A holder was granted within its own limit, so it is among the first `limit` holders.
+ */
 function holderWithLimit(record: NameRecord, limit: number, work: ReadWork): LockRequest | 'none' | undefined {
   let left = record.holderCount;
   let visited = 0;

@@ -13,7 +13,10 @@ import { grant, grantDetail, indexWaiter, pump, settleDue } from './grants.ts';
 import { Overtaking } from './overtaking.ts';
 import { reservationInfo } from './reservation-info.ts';
 
-/** Acquires one name. The caller has checked that `seq` is new. Without `options` the lock is a plain exclusive one. */
+/**
+ * Applies an acquire of one lock. The caller has checked that the operation `seq` is not a duplicate. Without
+ * `options`, the lock is a plain exclusive lock.
+ */
 export function acquire(
   state: TableState,
   session: Session,
@@ -83,7 +86,7 @@ export function acquire(
   enqueue(state, request);
   if (asksFirst) askHolders(state, request, options?.[OPTION.stealAfterMs] ?? 0);
   if (isStealing) {
-    // Ending many holders may take further entries. Usually there is one holder, and the request is granted at once.
+    // A steal usually evicts one holder and is granted at once. Evicting many holders may take further log entries.
     pump(state, record);
     settleDue(state);
     if (request.isGranted) return;
@@ -91,7 +94,7 @@ export function acquire(
   if (session.requests.get(seq) === request) state.sink.waiting(session.id, seq, record.positionOf(request));
 }
 
-/** Grants a plain lock on a name that nobody holds or waits for. The name needs no record. */
+/** Fast path: grants a plain exclusive lock that nobody holds or waits for, without allocating a `NameRecord`. */
 function acquireAlone(state: TableState, session: Session, seq: number, name: string, waitMs: number): void {
   const request = new LockRequest(session, seq, name, MODE.exclusive, 0, waitMs, undefined, state.freshStamp);
   state.names.add(request);
@@ -100,7 +103,10 @@ function acquireAlone(state: TableState, session: Session, seq: number, name: st
   grant(state, request);
 }
 
-/** Acquires all names in one entry, with one fencing token. If one of them is taken, the request waits in the queues of all. */
+/**
+ * Acquires all names atomically, with one fencing token. If any name is taken, the request waits in the queue of every
+ * name.
+ */
 export function acquireAll(
   state: TableState,
   session: Session,
@@ -174,7 +180,10 @@ export function acquireAll(
   state.sink.waiting(session.id, seq, positionOf(main));
 }
 
-/** Asks the current holders of the name to release it. Later holders are not asked, and the request takes nothing from them. */
+/**
+ * Asks the lock's current holders to release it, for a steal with `stealAfterMs`. Later holders are neither asked nor
+ * evicted.
+ */
 function askHolders(state: TableState, request: LockRequest, stealAfterMs: number): void {
   const { session, handle, name, record } = request;
   const extra = request.extra as RequestExtra;
@@ -206,7 +215,10 @@ export function enqueue(state: TableState, request: LockRequest): void {
   }
 }
 
-/** Position of a waiting request, 1 for the next. For an acquire-all it is the highest of its positions in all queues. */
+/**
+ * Returns the queue position of a waiting request, starting at 1. For an acquire-all, returns the highest position in
+ * any of its queues.
+ */
 export function positionOf(request: LockRequest): number {
   let position = 0;
   for (const part of partsOf(request)) position = Math.max(position, part.record.positionOf(part));
@@ -220,7 +232,10 @@ export function reportRequest(state: TableState, request: LockRequest): void {
   else state.sink.waiting(session, request.handle, positionOf(request));
 }
 
-/** Checks the options, and handles a re-entry or `once` work that is already done. Returns false if the acquire has been answered. */
+/**
+ * Validates the options of an acquire, and handles re-entries and `once` jobs that have already run. Returns false if
+ * the acquire has been answered.
+ */
 function passesOptions(
   state: TableState,
   session: Session,
@@ -266,7 +281,10 @@ function runsAnotherKey(state: TableState, record: NameRecord, onceKey: string):
   return runningKey !== '' && runningKey !== onceKey && !state.completions.has(completionKey(record.name, runningKey));
 }
 
-/** The holds behind these handles, each once and in the order of the handles. */
+/**
+ * Returns the granted locks for these request handles, in order and without duplicates. A re-entry maps to its outer
+ * lock.
+ */
 function holdsOf(session: Session, handles: readonly number[]): ReadonlySet<LockRequest> {
   const holds = new Set<LockRequest>();
   for (const handle of handles) {
@@ -276,14 +294,14 @@ function holdsOf(session: Session, handles: readonly number[]): ReadonlySet<Lock
   return holds;
 }
 
-/** The grants that these holds have on `record`, in the order of the holds. An acquire-all has one grant for each of its names. */
+/** Returns the grants that `holds` have on the lock `record`, in order. An acquire-all has one grant per name. */
 function grantsOn(holds: ReadonlySet<LockRequest>, record: NameRecord): LockRequest[] {
   const first = record.firstHolding;
   if (first === undefined) return [];
   if (first.mode === MODE.exclusive) return holds.has(first.main) ? [first] : [];
   const grants: LockRequest[] = [];
   for (const hold of holds) {
-    // A shared acquire-all comes from a downgrade. It was the only holder then, so it is the first one now.
+    // An acquire-all is shared only after a downgrade. It was the sole holder then, so it is the first holder now.
     if (hold === first.main) grants.push(first);
     else if (hold.extra?.parts === undefined && hold.name === record.name) grants.push(hold);
   }
@@ -291,16 +309,18 @@ function grantsOn(holds: ReadonlySet<LockRequest>, record: NameRecord): LockRequ
 }
 
 /**
- * Whether a request that has to wait for `record` would wait for its own caller, which has `holds`. A shared request can too: it is queued behind a waiter that
- * waits for the caller's shared hold to end. Two permits do not block each other: another one may come free.
+ * Whether waiting for `record` would deadlock on a lock in `holds`, which the same caller holds. This includes a shared
+ * request, which would queue behind a writer that waits for the caller's shared lock. A permit does not block another
+ * permit, because other holders may release theirs.
  */
 function holdsItself(holds: ReadonlySet<LockRequest>, record: NameRecord, mode: number): boolean {
   return grantsOn(holds, record).some((held) => !(mode === MODE.permit && held.mode === MODE.permit));
 }
 
 /**
- * Whether the caller shares the name by a grant that did not bypass the queue. From level 3 on its further shared requests do bypass it: the waiters wait for
- * this caller anyway. A grant that bypassed the queue gives no such right, or overlapping readers could starve a writer.
+ * Whether the caller already holds this lock in shared mode, by a grant that did not bypass the queue. From cluster
+ * level 3 on, its further shared requests then bypass the queue, because the waiters wait for this caller anyway.
+ * Grants that bypassed the queue do not count, or overlapping readers could starve a writer.
  */
 function sharesAlready(state: TableState, session: Session, holding: readonly number[], record: NameRecord): boolean {
   if (!state.rules.sharedBypassesQueue || holding.length === 0) return false;
@@ -310,8 +330,9 @@ function sharesAlready(state: TableState, session: Session, holding: readonly nu
 }
 
 /**
- * Adds a handle to the hold of `held`, with the same fencing token. The hold ends when its last handle is released. The client itself keeps to the `lease` and
- * `maxHold` of a re-entry. From level 2 on the longer `minHold` and `lockDelay` count.
+ * Grants a re-entrant acquire of the lock `held`, with the same fencing token. The lock is freed when the outer acquire
+ * and all re-entries are released. The client enforces the `lease` and `maxHold` of a re-entry itself. From cluster
+ * level 2 on, the longest `minHold` and `lockDelay` apply.
  */
 function reenterHold(state: TableState, session: Session, seq: number, held: LockRequest, options: Options): void {
   const mode = options[OPTION.mode];
@@ -374,8 +395,8 @@ function extraOf(state: TableState, session: Session, leaseMs: number, options: 
 }
 
 /**
- * Below level 2 the first request makes a name a lock or a semaphore of `limit`. One that does not fit is refused, and this returns false. From level 2 on each
- * request has its own limit, and all fit.
+ * Below cluster level 2, the first request determines whether a name is a lock or a semaphore of `limit`. This refuses
+ * a request that does not match, and returns false. From level 2 on, each request has its own limit.
  */
 function fixLimit(state: TableState, session: Session, seq: number, record: NameRecord, limit: number): boolean {
   if (record.isEmpty) {
@@ -393,7 +414,7 @@ function fixLimit(state: TableState, session: Session, seq: number, record: Name
   return false;
 }
 
-/** Call this for a name that is empty and not dropped yet. Its former limit no longer counts. */
+/** Clears the semaphore limit of a name that has no holders or waiters, but whose record is not deleted yet. */
 export function forgetLimit(state: TableState, record: NameRecord): void {
   if (record.sharing !== undefined) state.touchLimit(record, record.sharing);
   record.sharing = undefined;

@@ -6,17 +6,22 @@ import type { TableState } from '../state/state.ts';
 import { restMs, restOfLeaseMs } from '../state/steps.ts';
 import { endHold, endPending, endWaiting, RESERVE, reserveGeneration } from './grants.ts';
 
-/** Most waiters of one name that `mayBlockOthers` examines. */
+/** Maximum number of waiters per lock that `mayBlockOthers` examines. */
 const MAX_EXAMINED = 1000;
 
-/** Whether to ignore an expiry that a leader proposed. It is void in another term, because the next leader restarts the count. */
+/**
+ * Whether to ignore an expiry that a leader proposed: its deadline is no longer current, or it was proposed in another
+ * term. A new leader starts its own deadlines.
+ */
 export function isVoid(state: TableState, term: number, isCurrent: boolean): boolean {
   if (term === state.term && isCurrent) return false;
   state.refusedEnds++;
   return true;
 }
 
-/** Returns the hold of `handle`, even if its owner has released it and only re-entries still share it. */
+/**
+ * Returns the granted request with this handle, even if it was released and only its re-entries still hold the lock.
+ */
 export function holdOf(state: TableState, session: number, handle: number): LockRequest | undefined {
   const owner = state.ownerOf(session);
   const request = owner?.requests.get(handle);
@@ -50,7 +55,7 @@ export function expireWait(state: TableState, session: number, handle: number, t
   endWaiting(state, request, 'wait-timeout');
 }
 
-/** The time that a stealing request gave the holders is over. From now on it may take the lock away. */
+/** Ends the notice period (`stealAfterMs`) of a stealing request, which may now evict the holders. */
 export function expireStealNotice(state: TableState, session: number, handle: number, term: number): void {
   const request = state.sessions.get(session)?.requests.get(handle);
   const asks = request !== undefined && (request.flags & FLAG.asks) !== 0;
@@ -61,7 +66,10 @@ export function expireStealNotice(state: TableState, session: number, handle: nu
   state.markDue(request.record);
 }
 
-/** `generation` contains the number of the grant and which of its reservations is over. */
+/**
+ * Ends a `minHold` or `lockDelay` reservation. `generation` encodes the grant's number and which of the two has
+ * expired.
+ */
 export function expireReservation(state: TableState, generation: number, term: number): void {
   const flag = generation % 4 === RESERVE.minHold ? FLAG.minHoldPending : FLAG.delayPending;
   const request = state.reserved.get(Math.floor(generation / 4));
@@ -76,7 +84,10 @@ export function expireCompletion(state: TableState, key: string, generation: num
   dropCompletion(state, completion);
 }
 
-/** Whether a request behind this waiting one may lack only its turn. If not, the end of this wait grants nothing. */
+/**
+ * Whether a request queued behind this waiter may be blocked only by the queue order. If not, removing this waiter
+ * grants nothing.
+ */
 export function mayBlockOthers(state: TableState, session: number, handle: number): boolean {
   const request = state.ownerOf(session)?.requests.get(handle);
   if (request?.isGranted !== false) return false;
@@ -120,8 +131,9 @@ export function deadlineStands(
 }
 
 /**
- * `restMs` is what is left of the deadline as far as the log knows. `lengthMs` is its full length, which counts from the step `since`, or from that minute for
- * the kind `once`. A wait has no such step, and `since` is 0.
+ * Callback for one running deadline. `restMs` is the remaining time according to the log. `lengthMs` is the full
+ * length, which counts from the log's time step `since` (for the kind `once`, from that minute). For a wait, `since` is
+ * 0.
  */
 export type DeadlineVisitor = (
   kind: DeadlineKind,
@@ -141,7 +153,8 @@ export type DeadlineVisitor = (
 export function* standingDeadlines(state: TableState, visit: DeadlineVisitor): Generator<void, void, void> {
   for (const session of state.owners()) {
     yield;
-    // Most sessions hold only plain locks, without deadlines. There may be a million locks, and a new leader has no time to visit each.
+    // Skip sessions that hold only locks without deadlines, as most do. A new leader has no time to visit a million
+    // locks.
     if (session.isDead || (session.waitingCount === 0 && session.requests.timedCount === 0)) continue;
     for (const request of session.requests.values()) {
       yield;

@@ -1,4 +1,4 @@
-/** Operations that need the access `force`, from cluster level 3 on. Each answers whether its target existed. */
+/** Operations that need the right `force`, from cluster level 3 on. Each responds with whether its target existed. */
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
 import { dropCompletion } from '../state/completions.ts';
 import { reservationBytes } from '../state/footprint.ts';
@@ -9,20 +9,23 @@ import type { TableState } from '../state/state.ts';
 import { holdOf } from './deadlines.ts';
 import { endHold } from './grants.ts';
 
-/** Removes the record of a completion or a latch. Requests that wait keep waiting. */
+/** Removes a job's completion record or a latch's record. Waiting requests keep waiting. */
 export function resetRecord(state: TableState, session: Session, seq: number, recordKey: string): void {
   const record = state.completions.get(recordKey);
   if (record !== undefined) dropCompletion(state, record);
   state.done(session, seq, { existed: record !== undefined });
 }
 
-/** Returns the hold of permits that this handle has on the name, or undefined. */
+/** Returns the request by which this session and handle hold permits of the semaphore `name`, or undefined. */
 export function permitOf(state: TableState, name: string, session: number, handle: number): LockRequest | undefined {
   const hold = holdOf(state, session, handle);
   return hold?.mode === MODE.permit && hold.name === name ? hold : undefined;
 }
 
-/** Ends one hold of permits, with its re-entries. Its slots stay reserved, so that an unreachable holder can detect the loss. */
+/**
+ * Revokes the semaphore permits of one request and its re-entries. Their slots stay reserved, so that an unreachable
+ * holder can detect the loss.
+ */
 export function revokePermit(
   state: TableState,
   session: Session,

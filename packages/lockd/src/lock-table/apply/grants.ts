@@ -26,17 +26,20 @@ import { indexWait, unindexWait } from '../state/wait-index.ts';
 import { shareIfEnough } from './hold-modes.ts';
 import { overtakers, overtakingOf } from './overtaking.ts';
 
-/** Why a name stays reserved after its release: `minHold` has not passed, or a lock-delay runs. The lowest two bits of a reservation's generation. */
+/**
+ * Why a name stays reserved after its release: `minHold` has not passed, or `lockDelay` is running. Stored in the
+ * lowest two bits of the `generation` that identifies the reservation's deadline.
+ */
 export const RESERVE = { minHold: 0, delay: 1 } as const;
 
-/** Most stealing requests of one name that are examined. */
+/** Maximum number of stealing requests that are examined per lock. */
 const MAX_STEALERS = 1000;
 
 export function reserveGeneration(grant: number, what: number): number {
   return grant * 4 + what;
 }
 
-/** Whether `waiter` can have what it wants now. The caller has checked that it is its turn in this queue. */
+/** Whether `waiter` can be granted now. The caller has checked that it is next in this queue. */
 function canGrant(state: TableState, waiter: LockRequest): boolean {
   const { extra, mode } = waiter;
   if (mode === MODE.latch) return isOpenFor(state, waiter);
@@ -44,7 +47,8 @@ function canGrant(state: TableState, waiter: LockRequest): boolean {
   const { parts } = extra;
   // An acquire-all gets its names all at once. It must be next in each of their queues, so that it overtakes no waiter.
   const mayOvertake = extra.holding.length > 0;
-  // Each of its names may be due in one entry. Beginning with the part that blocked it last keeps that linear.
+  // One log entry may trigger this check once per name. Starting at the name that was last blocked keeps the total cost
+  // linear.
   for (let step = 0; step < parts.length; step++) {
     const position = (extra.blockedPart + step) % parts.length;
     const part = parts[position] as LockRequest;
@@ -59,10 +63,10 @@ function canGrant(state: TableState, waiter: LockRequest): boolean {
   return parts.every((part) => overtaking.hasTurn(part));
 }
 
-/** Grants what can be granted on every name that is due, in the order in which the names became due. */
+/** Processes the wait queues that were marked with `markDue`, in order, and grants what can be granted. */
 export function settleDue(state: TableState): void {
   const due = state.due;
-  // `pump` can make further names due.
+  // `pump` can append to `due` during this loop.
   for (let position = 0; position < due.length; position++) {
     const record = due[position] as NameRecord;
     record.isDue = false;
@@ -71,14 +75,18 @@ export function settleDue(state: TableState): void {
   due.length = 0;
 }
 
-/** Grants what can be granted on this name now, from the head of its queue. What exceeds the entry's budget is left to a later entry. */
+/**
+ * Grants the lock to as many waiters from the head of its queue as possible. Work beyond the current log entry's budget
+ * is deferred to a later entry.
+ */
 export function pump(state: TableState, record: NameRecord): void {
   for (;;) {
     let waiter = state.firstEligible(record);
     if (waiter === undefined) break;
     if (waiter.order < 0 && state.rules.readyStealerGoesFirst) waiter = nextStealer(waiter);
     const isRefused = exceedsLimit(waiter);
-    // From level 3 on `serve` refuses it, within the entry's budget.
+    // Refuse a waiter that needs more permits than the limit. From cluster level 3 on, `serve` does this instead,
+    // within the log entry's work budget.
     if (isRefused && !state.rules.serveRefusesOverLimit) {
       refuseWaiting(state, waiter);
       continue;
@@ -88,7 +96,8 @@ export function pump(state: TableState, record: NameRecord): void {
       waiter = overtaker(state, waiter);
       if (waiter === undefined) break;
     }
-    // The holder got its grant in this entry. A request that steals now would get the same fencing token, so it steals in the next entry.
+    // If the holder was granted in this log entry, the stealer would get the same fencing token. So defer the steal to
+    // the next entry.
     if (victim?.token === state.index) state.budget = 0;
     if (state.budget <= 0) {
       if (!record.isDue) {
@@ -107,9 +116,12 @@ export function pump(state: TableState, record: NameRecord): void {
   dropIfEmpty(state, record);
 }
 
-/** Gives a waiter what it waits for. The caller has checked that it can have that now. */
+/**
+ * Ends a wait with its result: a grant, `done` for a finished job or an open latch, or a refusal. The caller has
+ * checked that nothing blocks the waiter.
+ */
 export function serve(state: TableState, part: LockRequest): void {
-  // Only the main part of an acquire-all has its flags.
+  // An acquire-all has one request object per name, and only the first (`main`) has the flags.
   const waiter = part.main;
   if (isDone(state, waiter) || waiter.mode === MODE.latch) {
     endWaiting(state, waiter, 'done');
@@ -121,15 +133,15 @@ export function serve(state: TableState, part: LockRequest): void {
   }
 }
 
-/** Whether the waiter has a key of `once` whose work is recorded as done. */
+/** Whether the waiter is a `once` job whose key already has a completion record. */
 export function isDone(state: TableState, waiter: LockRequest): boolean {
   const onceKey = waiter.extra?.onceKey ?? '';
   return onceKey !== '' && state.completions.has(completionKey(waiter.name, onceKey));
 }
 
 /**
- * Answers the waiters for a completion, wherever they are in the queue. Returns false if the entry's budget did not suffice. A waiter whose connection is closed
- * is answered when its session returns.
+ * Answers `done` to all waiters for the completed job `key`, wherever they are in the queue. Returns false if the log
+ * entry's work budget ran out. A disconnected waiter is answered when its session reattaches.
  */
 export function answerCompleted(state: TableState, key: string): boolean {
   if (!state.completions.has(key)) return true;
@@ -142,15 +154,15 @@ export function answerCompleted(state: TableState, key: string): boolean {
   return true;
 }
 
-/** The first request behind `waiter` that need not wait for it and can be granted now. */
+/** Returns the first request queued behind `waiter` that may overtake it and can be granted now. */
 function overtaker(state: TableState, waiter: LockRequest): LockRequest | undefined {
   for (const next of overtakers(state, waiter)) if (canGrant(state, next)) return next;
   return undefined;
 }
 
 /**
- * Stealing requests are at the front of the queue, the newest first. One whose notice has ended goes before those that still give notice. Returns the one to
- * serve among `first` and those behind it.
+ * Chooses which stealing request to serve. They are at the front of the queue, newest first, but a request whose notice
+ * period (`stealAfterMs`) has ended takes priority.
  */
 function nextStealer(first: LockRequest): LockRequest {
   let found: LockRequest | undefined;
@@ -167,19 +179,22 @@ function nextStealer(first: LockRequest): LockRequest {
   return found ?? first;
 }
 
-/** The holder from which a stealing request takes the name now. */
+/** Returns the holder that a stealing request evicts now, if any. */
 function victimOf(stealer: LockRequest): LockRequest | undefined {
   const { holder } = stealer.record;
   return holder !== undefined && mayTake(stealer, holder) ? holder : undefined;
 }
 
-/** With `stealAfterMs` a request takes only grants that are older than itself, and those that such a grant has let past the queue. */
+/**
+ * Whether `stealer` may evict `holder`. With `stealAfterMs`, it evicts only holders that were granted before it
+ * arrived, and shared grants that bypassed the queue because of such a holder.
+ */
 export function mayTake(stealer: LockRequest, holder: LockRequest): boolean {
   const takesUpTo = stealer.extra?.takesUpTo ?? 0;
   return takesUpTo === 0 || holder.order <= takesUpTo || (holder.flags & FLAG.bypassed) !== 0;
 }
 
-/** Cost of ending a request, out of the entry's budget: one for each of its names, and one for each re-entry that shares its hold. */
+/** Returns the work budget that ending a request costs: one unit per name, and one per re-entry. */
 export function costOfEnding(request: LockRequest): number {
   const { hold } = request;
   return partsOf(hold).length + (hold.extra?.children.length ?? 0);
@@ -196,7 +211,7 @@ function revoke(state: TableState, holder: LockRequest, stealer: LockRequest): v
   endReservation(state, holder);
 }
 
-/** Ends the reservations that a released grant has left on one name, before their time. */
+/** Ends early the `minHold` and `lockDelay` reservations that a released grant has left on one name. */
 export function endReservation(state: TableState, reservation: LockRequest): void {
   for (const flag of [FLAG.minHoldPending, FLAG.delayPending]) {
     if ((reservation.flags & flag) !== 0) endPending(state, reservation, flag);
@@ -204,7 +219,8 @@ export function endReservation(state: TableState, reservation: LockRequest): voi
 }
 
 export function dropIfEmpty(state: TableState, record: NameRecord): void {
-  // A name with work left is dropped once that work is done. A snapshot made before then must contain both or neither.
+  // Keep the record while deferred work refers to it, because a snapshot must contain both the record and the work, or
+  // neither.
   if (!record.isEmpty || record.isDue || state.recordOf(record.name) !== record) return;
   const sharing = record.sharing;
   if (sharing !== undefined && sharing.limit > 0) state.touchLimit(record, sharing);
@@ -255,7 +271,7 @@ function hold(state: TableState, part: LockRequest): void {
   const { record, mode } = part;
   if (mode === MODE.shared) {
     const sharing = record.sharingOf(0);
-    // Shared grants that overlap are one phase. They all have the fencing token of the entry that opened it.
+    // Shared grants that overlap in time all get the fencing token of the first of them.
     if (sharing.sharedCount++ === 0 || !isReallyShared(state, record)) sharing.phaseToken = state.index;
     part.token = sharing.phaseToken;
     if (state.rules.recordsTimes && part.extra !== undefined) part.extra.grantedAt = state.index;
@@ -271,11 +287,12 @@ function hold(state: TableState, part: LockRequest): void {
   record.addHolder(part);
 }
 
-/** Whether a live session shares the name, which has shared grants. Grants of ended sessions that are not cleared away yet do not count. */
+/** Whether any live session holds this shared lock. Grants of ended sessions that await cleanup do not count. */
 function isReallyShared(state: TableState, record: NameRecord): boolean {
-  // Such grants exist only while work is left. Otherwise skip the loop: a name may have very many reservations.
+  // Ended sessions have grants only while cleanup work is pending. Otherwise skip the loop, because a name may have
+  // very many reservations.
   if (state.work.length === 0) return true;
-  // Search from the end: after the first grant of an entry, the last holder is a live one.
+  // Search from the end, because the last holder is live once this log entry has made a grant.
   for (let holder = record.sharing?.tail; holder !== undefined; holder = holder.prev) {
     if (!holder.isReservation && !holder.session.isDead) return true;
   }
@@ -314,7 +331,7 @@ function grantFacts(request: LockRequest): GrantDetail | null {
   };
 }
 
-/** Number of handles that share a hold. */
+/** Returns how many unreleased acquires share this lock: the outer acquire and its re-entries. */
 export function holdCount(holder: LockRequest): number {
   return ((holder.flags & FLAG.orphan) === 0 ? 1 : 0) + (holder.extra?.children.length ?? 0);
 }
@@ -338,8 +355,8 @@ export function leaveQueue(state: TableState, request: LockRequest): void {
 }
 
 /**
- * Ends a waiting request. With the reason `cancelled` the sink is not notified: the cancelling operation is answered instead. `done` means that the work of its
- * `onceKey` is recorded as done, or that its latch has opened.
+ * Ends a waiting request. For `cancelled`, no event is reported, because the cancel operation gets its own response.
+ * `done` means that the request's `once` job has already run, or that its latch has opened.
  */
 export function endWaiting(state: TableState, request: LockRequest, reason: EndReason | 'done'): void {
   const { session, handle } = request;
@@ -352,12 +369,12 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
     session.answers.set(handle, endedAnswer(reason));
     if (reason !== 'cancelled') state.sink.ended(session.id, handle, reason);
   }
-  // The requests behind it may now be first.
+  // Recheck the queues, because the requests behind this waiter may now be grantable.
   for (const part of partsOf(request)) state.markDue(part.record);
   if (session instanceof KeyedLock) state.dropKeyedLock(session);
 }
 
-/** Call this when a request begins to wait, in the order of arrival. */
+/** Adds a new waiter to the lookup indexes. Call this in the order of arrival. */
 export function indexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
   state.contended.add(request.record);
@@ -389,7 +406,7 @@ function deleteFrom<Key>(groups: Map<Key, Set<LockRequest>>, key: Key, request: 
   if (group?.delete(request) === true && group.size === 0) groups.delete(key);
 }
 
-/** Refuses a waiting request whose turn would never come. */
+/** Fails a waiting request that could never be granted. */
 export function endWaitingRefused(
   state: TableState,
   request: LockRequest,
@@ -412,7 +429,7 @@ function refuseWaiting(state: TableState, request: LockRequest): void {
   endWaitingRefused(state, request, 'LOCKD_LIMIT', message, null);
 }
 
-/** Releases one handle for its owner. The hold ends when the last handle that shares it is released. */
+/** Releases one acquire. The lock is freed once the outer acquire and all of its re-entries are released. */
 export function releaseGrant(state: TableState, request: LockRequest): void {
   const extra = request.extra;
   if (extra === undefined || (extra.root === undefined && extra.children.length === 0)) {
@@ -427,7 +444,7 @@ export function releaseGrant(state: TableState, request: LockRequest): void {
   state.heldCount--;
   const root = extra.root;
   if (root === undefined) {
-    // Re-entries share this hold, so its owner knows of the grant. A cancel must not make it unconfirmed.
+    // The lock was re-entered, so its owner knows of the grant. Clear the `unconfirmed` flag that a cancel sets.
     request.flags = (request.flags | FLAG.orphan) & ~FLAG.unconfirmed;
     addOrphan(state, request);
     shareIfEnough(state, request);
@@ -440,7 +457,7 @@ export function releaseGrant(state: TableState, request: LockRequest): void {
   else shareIfEnough(state, root);
 }
 
-/** Registers a hold whose own handle is released while re-entries still share it. */
+/** Registers a lock whose outer acquire was released while re-entries still hold it. */
 export function addOrphan(state: TableState, request: LockRequest): void {
   state.orphans.add(request);
   state.footprint.bytes += requestBytes(request);
@@ -450,14 +467,14 @@ export function addOrphan(state: TableState, request: LockRequest): void {
 }
 
 /**
- * Ends a hold for every handle that shares it. `reason` is undefined if its owner released it. `isUnclean` means that
- * the owner may still act as if it held the lock, so a lock-delay begins. The name `stolen` gets none: the stealer must
- * get it at once. A grant that its owner never confirmed leaves no reservation.
+ * Ends a held lock together with all of its re-entries. `reason` is undefined if its owner released it. `isUnclean`
+ * means that the owner may still act as the holder, so `lockDelay` begins. The name in `stolen` is freed without a
+ * delay, for the stealer. A grant that its owner never confirmed leaves no reservation.
  *
- * From level 2 on, an owner that loses one of several names gets time to learn of it. The other names stay reserved
- * until its client has acknowledged the loss, or for the TTL of its session and a grace period. From level 3 on each
- * name waits for every handle that holds it, re-entries included. The other names of a keyed lock stay reserved until
- * it is released or its lease is over.
+ * From cluster level 2 on, an owner that loses one of several names gets time to learn of the loss: the other names
+ * stay reserved until its client acknowledges the loss, or for the session TTL plus a grace period. From level 3 on,
+ * each name needs the acknowledgement of every acquire that holds it, re-entries included. The other names of a keyed
+ * lock stay reserved until it is released or its lease expires.
  */
 export function endHold(
   state: TableState,
@@ -527,7 +544,7 @@ export function endHold(
   }
 }
 
-/** For each name of a hold, the handles by which its client holds that name. */
+/** Maps each name of a held lock to the handles of the acquires, including re-entries, that hold that name. */
 function handlesByName(hold: LockRequest): ReadonlyMap<string, readonly number[]> {
   const own = (hold.flags & FLAG.orphan) === 0 ? [hold.handle] : [];
   const handles = new Map(partsOf(hold).map(({ name }) => [name, [...own]]));
@@ -557,7 +574,7 @@ function becomeReservation(
   reservationExtra.grantedStep = part.extra?.grantedStep ?? 0;
   reservationExtra.countedStep = state.steps;
   reservationExtra.revokedFrom = revokedFrom;
-  // Keep who forced a release, and why. Other metadata would only cost memory.
+  // Keep the metadata only if it records who forced a release, and why. Other metadata would waste memory.
   const metadata = part.extra?.metadata ?? [];
   if (state.rules.reservationKeepsForcedBy && metadata.some((text, at) => at % 2 === 0 && text === 'by'))
     reservationExtra.metadata = metadata;
@@ -582,12 +599,18 @@ export function addRevoked(state: TableState, part: LockRequest): void {
   for (const handle of revokedHandles(part)) addTo(session.revoked, handle, part);
 }
 
-/** Level 2 lists no handles, and waits only for that of the hold itself. */
+/**
+ * Returns the handles whose revocation the former holder must acknowledge. Cluster level 2 stores no list, and waits
+ * only for the outer acquire.
+ */
 function revokedHandles({ extra, handle }: LockRequest): readonly number[] {
   return extra === undefined || extra.holding.length === 0 ? [handle] : extra.holding;
 }
 
-/** The client no longer relies on the grant of `handle`. Ends the reservations that waited only for this. */
+/**
+ * Records that the client no longer relies on the revoked grant `handle`, and ends the reservations that waited only
+ * for this acknowledgement.
+ */
 export function acknowledgeRevocation(state: TableState, session: Session, handle: number): void {
   const reservations = session.revoked?.get(handle);
   if (reservations === undefined) return;
@@ -603,7 +626,10 @@ export function acknowledgeRevocation(state: TableState, session: Session, handl
   }
 }
 
-/** Ends one reservation of `request`, which is a grant or what is left of one. `flag` selects it: `minHoldPending` or `delayPending`. */
+/**
+ * Ends the `minHold` or the `lockDelay` reservation of a held or released grant. `flag` is `minHoldPending` or
+ * `delayPending`.
+ */
 export function endPending(state: TableState, request: LockRequest, flag: number): void {
   state.touchRequest(request);
   request.flags &= ~flag;
@@ -625,7 +651,10 @@ function forgetRevoked(state: TableState, request: LockRequest): void {
   extra.holding = [];
 }
 
-/** Frees the name after the last reservation of `part` has ended. The caller has touched `part` and cleared its flags. */
+/**
+ * Frees the name after the last reservation of `part` has ended. The caller has called `touchRequest` on `part`, and
+ * cleared its flags.
+ */
 function dropReservation(state: TableState, part: LockRequest): void {
   state.reserved.delete(part.order);
   state.footprint.bytes -= reservationBytes(part);

@@ -2,7 +2,10 @@ import { MODE } from '../commands/definitions.ts';
 import { FLAG, type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 
-/** Makes an exclusive hold shared. It keeps its fencing token, which all shared grants that join it get too. Shared requests at the head of the queue join. */
+/**
+ * Downgrades an exclusive lock to shared. It keeps its fencing token, which later shared holders get too. Shared
+ * requests at the head of the queue can then be granted.
+ */
 export function makeShared(state: TableState, holder: LockRequest): void {
   state.sink.modeChanging?.(holder);
   state.touchRequest(holder);
@@ -25,8 +28,8 @@ export function setMode(state: TableState, part: LockRequest, mode: number): voi
 }
 
 /**
- * From level 2 on a re-entry keeps the mode that it asked for. So an exclusive hold becomes shared once its own handle is released and all re-entries that are
- * left are shared.
+ * Downgrades an exclusive lock to shared once its outer acquire is released and all remaining re-entries are shared.
+ * Applies from cluster level 2 on, where a re-entry keeps the mode that it requested.
  */
 export function shareIfEnough(state: TableState, holder: LockRequest): void {
   const isReleased = (holder.flags & FLAG.orphan) !== 0;

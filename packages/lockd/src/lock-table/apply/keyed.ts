@@ -116,7 +116,7 @@ export function begin(state: TableState, wanted: Wanted, createLock: () => Keyed
   return request;
 }
 
-/** The gateway refuses everything else, but `apply` must accept any entry. */
+/** Validates a keyed acquire again. Nodes never propose an invalid command, but `apply` must handle any log entry. */
 function isValid({ names, mode, limit, leaseMs }: Wanted): boolean {
   if (mode > MODE.permit || (mode === MODE.permit) !== limit > 0) return false;
   if (names.length <= 1) return names.length === 1;
@@ -134,7 +134,7 @@ function recordFor(state: TableState, name: string): NameRecord {
   return record;
 }
 
-/** Handles an acquire whose key already holds or waits. */
+/** Handles a retried keyed acquire, whose key already holds the lock or waits for it. */
 function repeat(
   state: TableState,
   lock: KeyedLock,
@@ -159,7 +159,7 @@ function repeat(
   settleDue(state);
   if (request.isGranted) return held(request);
   if (waitMs === 0) {
-    // This may be a late duplicate from before the wait, so the wait continues.
+    // An acquire with `waitMs` 0 may be a late duplicate from before the wait began, so do not end the wait.
     const answer = blockerOf(state, request);
     setDetached(state, lock, request, wasDetached);
     return answer;
@@ -173,7 +173,10 @@ function repeat(
   return WAITING;
 }
 
-/** A detached waiter is skipped, and keeps its place. */
+/**
+ * Marks a keyed waiter as disconnected, or as connected again. A disconnected waiter keeps its place in the queue, but
+ * is skipped.
+ */
 function setDetached(state: TableState, lock: KeyedLock, waiter: LockRequest, isDetached: boolean): void {
   if (lock.isDetached === isDetached) return;
   state.touchSession(lock);
@@ -191,12 +194,16 @@ export function keyedExtend(state: TableState, key: string, attempt: number, lea
   state.sink.keyedAnswered?.(isHeld ? request.session.id : 0, attempt, answer);
 }
 
-/** Makes the lease last at least `leaseMs` from now. The new generation voids an expiry that is already proposed. */
+/**
+ * Makes the lease last at least `leaseMs` from now. Incrementing `generation` invalidates any expiry that is already
+ * proposed.
+ */
 function extendAtLeast(state: TableState, request: LockRequest, leaseMs: number): KeyedAnswer {
   const extra = request.extra as RequestExtra;
   const restMs = Math.max(leaseMs, restOfLeaseMs(state, extra.leaseMs, extra.countedStep));
   state.touchRequest(request);
-  // Restarting the count gives away its uncertain steps. Frequent short extends would thus keep a long lease from aging.
+  // Restart the lease's age only when necessary. Each restart loses `UNCERTAIN_STEPS` of counted time, so frequent
+  // short extends would keep a long lease from aging.
   if (restMs < leaseMs + UNCERTAIN_STEPS * STEP_MS) {
     extra.leaseMs = restMs;
     extra.countedStep = state.steps;
@@ -211,7 +218,9 @@ export function noteLease(state: TableState, leaseMs: number): void {
   state.longestKeyedLeaseMs = Math.max(state.longestKeyedLeaseMs, leaseMs);
 }
 
-/** Ends the key, whether it holds, waits or has yet to arrive. */
+/**
+ * Releases a keyed lock or cancels its wait, and remembers the key, so that an acquire that arrives late is refused.
+ */
 export function keyedRelease(state: TableState, key: string, attempt: number): void {
   const lock = state.byKey.get(key);
   const isHeld = lock?.request?.isGranted === true;
@@ -228,7 +237,10 @@ export function end(state: TableState, lock: KeyedLock, force?: Force): void {
   else endWaiting(state, request, 'cancelled');
 }
 
-/** Never ends a grant: a duplicate of the acquire may have received it. */
+/**
+ * Marks a waiting keyed acquire as disconnected. It never ends a grant, because a duplicate of the acquire may have
+ * received that grant.
+ */
 export function keyedDetach(state: TableState, key: string, attempt: number): void {
   const lock = state.byKey.get(key);
   if (lock?.request?.isGranted !== false || lock.attempt !== attempt) return;
@@ -236,7 +248,10 @@ export function keyedDetach(state: TableState, key: string, attempt: number): vo
   state.sink.keyedAnswered?.(lock.id, attempt, DETACHED);
 }
 
-/** The key may acquire again afterwards. Void if a repeat has restarted the wait, which raises its generation. */
+/**
+ * Times out the wait of a keyed acquire, whose key may then be used again. Ignored if a retry has restarted the wait,
+ * which increments `generation`.
+ */
 export function expireKeyedWait(state: TableState, id: number, term: number, generation: number): void {
   const lock = state.keyedLocks.get(id);
   const request = lock?.request;
@@ -251,7 +266,10 @@ function held({ token, extra }: LockRequest): KeyedAnswer {
   return { type: 'held', token, slot: extra?.slot ?? 0 };
 }
 
-/** Returns the LOCKD_BUSY for a waiter. Of several names, it describes one that is held if there is one. */
+/**
+ * Returns the LOCKD_BUSY error for a waiter. If the waiter needs several names, the error describes a held name if
+ * possible.
+ */
 export function blockerOf(state: TableState, waiter: LockRequest): Refusal {
   const { record, mode } = partsOf(waiter).find((part) => part.record.holder !== undefined) ?? waiter;
   return taken(state, record, mode, limitOf(waiter));

@@ -10,7 +10,7 @@ import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
 import { enqueue, hasRoomForNames, hasRoomForRequest, hasRoomToWait } from './acquire.ts';
 
-/** Counts `key`, but never twice. The latch's record is kept for `keepMs` after the last new key. */
+/** Counts `key` on a latch, unless it is already counted. The latch is kept for `keepMs` after the last new key. */
 export function countDown(
   state: TableState,
   session: Session,
@@ -35,8 +35,8 @@ export function countDown(
   }
   latch.keys.add(key);
   state.countRecords(latch.key, 0, latchKeyBytes(key));
-  // Only this queue is due. Requests that wait for fewer keys have been answered, and those that wait for more are in other queues.
-  // Requests from before level 3 are still in the queue of level 2.
+  // A latch has one queue per target count, so only the queue for the new count can open. Waiters from before cluster
+  // level 3 are in a queue with the older name format, so check both.
   for (const hasReservedName of state.rules.latchQueuesHaveReservedNames ? [false, true] : [false]) {
     const record = state.recordOf(latchQueue(name, latch.keys.size, hasReservedName));
     if (record !== undefined) state.markDue(record);
@@ -44,7 +44,7 @@ export function countDown(
   state.done(session, seq, { counted: latch.keys.size });
 }
 
-/** Answers `done` when the latch is open, at once or after a wait. The caller holds nothing afterwards. */
+/** Responds with `done` when the latch is open, at once or after a wait. No lock is granted. */
 export function awaitLatch(
   state: TableState,
   session: Session,

@@ -16,7 +16,10 @@ import {
 } from './grants.ts';
 import { makeShared, setMode } from './hold-modes.ts';
 
-/** Returns the session's grant of `handle` and notes that its owner knows of it. If there is none, refuses the operation. */
+/**
+ * Returns the session's granted request `handle`, and marks the grant as confirmed. Refuses the operation if there is
+ * no such grant.
+ */
 function heldBy(state: TableState, session: Session, seq: number, handle: number): LockRequest | undefined {
   const request = session.requests.get(handle);
   if (request?.isGranted === true) {
@@ -40,14 +43,17 @@ export function release(state: TableState, session: Session, seq: number, handle
   state.acknowledge(session, seq);
 }
 
-/** The owner knows of its grant. Only from now on does the grant leave the reservations of `minHold` and `lockDelay` when it ends. */
+/**
+ * Records that the client has received its grant. Only a confirmed grant leaves `minHold` and `lockDelay` reservations
+ * when it ends.
+ */
 export function confirm(state: TableState, session: Session, seq: number, handle: number): void {
   if (heldBy(state, session, seq, handle) !== undefined) state.acknowledge(session, seq);
 }
 
 /**
- * Ends the request of `handle`, whether it waits, holds or has yet to arrive. Succeeds for every earlier handle. From level 2 on, a cancel means that the owner
- * never used the lock, so nothing stays reserved.
+ * Ends the request of `handle`, whether it waits, holds or has yet to arrive. Succeeds for every earlier handle. From
+ * cluster level 2 on, a cancel means that the owner never used the lock, so nothing stays reserved.
  */
 export function cancel(state: TableState, session: Session, seq: number, handle: number): void {
   if (handle >= seq) {
@@ -57,7 +63,7 @@ export function cancel(state: TableState, session: Session, seq: number, handle:
   if (session.revoked !== undefined) acknowledgeRevocation(state, session, handle);
   const request = session.requests.get(handle);
   if (request === undefined) {
-    // The cancel may have arrived before its acquire. The acquire will then find this answer.
+    // The cancel may arrive before its acquire. Store a `cancelled` result, so that the late acquire has no effect.
     if (session.answers.get(handle) === undefined && handle <= session.answers.acked + state.limits.window) {
       session.answers.set(handle, endedAnswer('cancelled'));
     }
@@ -68,7 +74,7 @@ export function cancel(state: TableState, session: Session, seq: number, handle:
     }
     releaseGrant(state, request);
     if (state.rules.cancelUndoesGrant) {
-      // The owner may have been away when it was granted. Others were refused because of that.
+      // Report that the request had been granted. Its client may not know, and other clients were refused meanwhile.
       state.done(session, seq, 'granted');
       return;
     }
@@ -78,7 +84,7 @@ export function cancel(state: TableState, session: Session, seq: number, handle:
   state.acknowledge(session, seq);
 }
 
-/** Restarts the lease of a hold. Every handle that shares the hold can do this. */
+/** Restarts the lease of a held lock. The outer acquire and any re-entry may do this. */
 export function extend(state: TableState, session: Session, seq: number, handle: number, leaseMs: number): void {
   const request = heldBy(state, session, seq, handle);
   if (request === undefined) return;
@@ -97,7 +103,10 @@ export function extend(state: TableState, session: Session, seq: number, handle:
   state.done(session, seq, { leaseMs });
 }
 
-/** Turns an exclusive hold into a shared one with the same fencing token. From level 2 on this is refused if several handles share the hold. */
+/**
+ * Turns an exclusive hold into a shared one with the same fencing token. From cluster level 2 on, this is refused while
+ * the lock is re-entered.
+ */
 export function downgrade(state: TableState, session: Session, seq: number, handle: number): void {
   const request = heldBy(state, session, seq, handle);
   if (request === undefined) return;
@@ -139,17 +148,15 @@ export function upgrade(state: TableState, session: Session, seq: number, handle
       part.token = state.index;
     }
   } else if (state.rules.upgradesSharedReentry) {
-    // A shared re-entry of an exclusive hold. Without this the hold would become shared when its outer handle is released.
+    // This is a shared re-entry of an exclusive lock. Mark it exclusive, or the lock would become shared when the outer
+    // acquire is released.
     state.touchRequest(request);
     request.flags = (request.flags & ~FLAG.mode) | MODE.exclusive;
   }
   state.done(session, seq, { token: holder.token });
 }
 
-/**
- * Changes a semaphore's limit for all who hold a permit or wait for one. A lower limit takes no permit away: those already granted stay until they are
- * released.
- */
+/** Changes a semaphore's limit for all current holders and waiters. Lowering the limit revokes no permits. */
 export function setLimit(state: TableState, session: Session, seq: number, name: string, limit: number): void {
   const record = state.recordOf(name);
   if (record === undefined || record.isEmpty) {
@@ -166,7 +173,7 @@ export function setLimit(state: TableState, session: Session, seq: number, name:
     return;
   }
   const sharing = record.sharingOf(0);
-  // Without a limit there was no limit record, so a running snapshot has nothing to save.
+  // If no limit was set, a snapshot in progress has no old value to save.
   if (sharing.limit > 0) state.touchLimit(record, sharing);
   else sharing.stamp = state.freshStamp;
   sharing.limit = limit;
@@ -177,7 +184,10 @@ export function setLimit(state: TableState, session: Session, seq: number, name:
   state.done(session, seq, { limit });
 }
 
-/** Ends the reservations that `minHold` and `lockDelay` have left on a name, as many as the entry's budget allows. Locks that are held stay. */
+/**
+ * Ends the reservations that `minHold` and `lockDelay` have left on a name, as many as the log entry's work budget
+ * allows. Locks that are held stay.
+ */
 export function unreserve(state: TableState, session: Session, seq: number, name: string): void {
   const ended: LockRequest[] = [];
   let holder = state.recordOf(name)?.holder;
@@ -189,7 +199,9 @@ export function unreserve(state: TableState, session: Session, seq: number, name
   state.done(session, seq, { ended: ended.length, isMore: holder !== undefined });
 }
 
-/** Records that the work of `onceKey` is done. The caller must still hold the lock, and keeps it until it releases it. */
+/**
+ * Records that the job `onceKey` is done. The caller must still hold the job's lock, and must release it separately.
+ */
 export function completeOnce(
   state: TableState,
   session: Session,

@@ -1,9 +1,11 @@
 /**
- * A request does not wait behind one that waits for a lock of the same caller. For example, everybody locks `a` and then `b`, but one request asks for both at
- * once. It is first in the queue of `b` while it waits for `a`. The holder of `a` may overtake it there, and all who wait behind it.
+ * Queue overtaking, which avoids deadlocks with acquire-all. A request does not queue behind an acquire-all that waits
+ * for a lock held by the request's own caller. For example, all clients lock `a` and then `b`, but one acquire-all asks
+ * for both. It is first in the queue of `b` while it waits for `a`. The holder of `a` may overtake it in the queue of
+ * `b`, along with the waiters behind it.
  *
- * From cluster level 3 on, an entry spends at most `TableState.overtakingBudget` steps on this. A request that is not examined keeps its place, and the
- * deadlock search grants it out of turn if that is necessary.
+ * From cluster level 3 on, one log entry spends at most `TableState.overtakingBudget` steps on this. A request that is
+ * not examined keeps its place, and the deadlock search grants it out of order if necessary.
  */
 
 import { MODE } from '../commands/definitions.ts';
@@ -11,7 +13,7 @@ import { type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
 
-/** Most waiters behind the first that are examined. */
+/** Maximum number of waiters behind the head of a queue that are checked for overtaking. */
 const MAX_OVERTAKERS = 1000;
 
 /** Decides which waiters one caller may overtake. It caches its answers, so use it only while the table does not change. */
@@ -47,7 +49,7 @@ export class Overtaking {
     return answer;
   }
 
-  /** Whether `part`, a waiter of this caller, need not wait for another waiter on its name. */
+  /** Whether `part`, a waiter of this caller, is first in its queue or may overtake the first waiter. */
   hasTurn(part: LockRequest): boolean {
     const first = this.#state.firstEligible(part.record);
     return first === undefined || first === part || this.mayOvertake(first);
@@ -72,7 +74,10 @@ export class Overtaking {
   }
 }
 
-/** An exclusive hold is the only holder of its names, so its up to 1,000 names need not be listed. */
+/**
+ * The locks that a caller holds. An exclusive lock is the only holder of its names, so its up to 1,000 names need not
+ * be listed.
+ */
 interface CallerHolds {
   readonly exclusive: Set<LockRequest | undefined>;
   readonly otherNames: Set<string>;
@@ -82,7 +87,10 @@ export function overtakingOf(state: TableState, waiter: LockRequest): Overtaking
   return new Overtaking(state, waiter.session, waiter.extra?.holding ?? []);
 }
 
-/** Takes `steps` from the entry's budget. Returns false if the budget is used up. Level 2 has no budget. */
+/**
+ * Deducts `steps` from the log entry's budget for overtaking. Returns false if it is used up. Cluster level 2 has no
+ * such budget.
+ */
 function spend(state: TableState, steps: number): boolean {
   if (!state.rules.overtakingHasBudget) return true;
   state.overtakingBudget -= steps;
@@ -91,7 +99,7 @@ function spend(state: TableState, steps: number): boolean {
 
 /** The requests behind `first` that need not wait for it. Used when `first` cannot be granted yet. */
 export function* overtakers(state: TableState, first: LockRequest): Generator<LockRequest, void, void> {
-  // An exclusive hold cannot be shared.
+  // Overtaking is pointless while the lock is held exclusively, because no waiter can be granted.
   if (
     !state.rules.holderOvertakesAcquireAll ||
     first.extra?.parts === undefined ||

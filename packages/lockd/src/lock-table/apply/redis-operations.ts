@@ -1,6 +1,7 @@
 /**
- * Operations of the Redis adapter. Its locks are keyed locks that a value identifies. Equal values do not mean the same acquisition, so these are operations of
- * a session: ordered, and applied at most once. The locks outlive that session.
+ * Operations of the Redis adapter. Its locks are keyed locks identified by their Redis value. Two acquisitions may use
+ * the same value, so retries cannot be recognized by it. These are therefore session operations, which are ordered and
+ * applied at most once. The locks outlive that session.
  */
 import type { RedisEntry } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
@@ -33,7 +34,10 @@ export function redisAcquire(
   else state.refuse(session, seq, result.code, result.message);
 }
 
-/** Restarts the leases if the value holds all names. As in Redis, this can shorten a lease. Answers with the number of names, or 0. */
+/**
+ * Restarts the leases if all names are locked with the given value. As in Redis, this can shorten a lease. Responds
+ * with the number of names, or 0.
+ */
 export function redisExtend(state: TableState, session: Session, seq: number, command: CommandOf<'redisExtend'>): void {
   const at = COMMAND.redisExtend;
   const names = new Set(command[at.names]);
@@ -52,7 +56,8 @@ export function redisExtend(state: TableState, session: Session, seq: number, co
 function restartLease(state: TableState, lock: KeyedLock, request: LockRequest, leaseMs: number): void {
   const extra = request.extra as RequestExtra;
   state.touchRequest(request);
-  // The map counts the requests that have a lease, and this one may get its first.
+  // Remove and re-add the request, because `RequestMap` counts requests with a lease, and this request may have had
+  // none.
   lock.requests.delete(request);
   extra.leaseMs = leaseMs;
   lock.requests.add(request);
@@ -62,7 +67,7 @@ function restartLease(state: TableState, lock: KeyedLock, request: LockRequest, 
   state.sink.deadlineStarted('lease', lock.id, KEYED_HANDLE, request.name, leaseMs, extra.generation);
 }
 
-/** Ends the locks that have the value. Answers with the number of names that they held. */
+/** Releases the locks whose value matches. Responds with the number of names that they held. */
 export function redisRelease(
   state: TableState,
   session: Session,
@@ -71,7 +76,7 @@ export function redisRelease(
 ): void {
   const at = COMMAND.redisRelease;
   const given = command[at.names];
-  // The usual case needs none of the sets below.
+  // Fast path for a lock with one name, which avoids the allocations below.
   const only =
     given.length === 1 ? matchingLock(state, given[0] as string, command[at.value], command[at.token]) : undefined;
   if (only?.request?.nameCount === 1) {
@@ -84,7 +89,10 @@ export function redisRelease(
   endAll(state, session, seq, locks, names);
 }
 
-/** Like `redisRelease`, for any value. Refused if a name is held or reserved in another way, or by another credential than `owner`. */
+/**
+ * Like `redisRelease`, but ignores the value. Refused if a name is held or reserved by anything but the Redis adapter,
+ * or by a credential other than `owner`.
+ */
 export function redisDelete(state: TableState, session: Session, seq: number, command: CommandOf<'redisDelete'>): void {
   const names = new Set(command[COMMAND.redisDelete.names]);
   const owner = command[COMMAND.redisDelete.owner];
@@ -108,7 +116,7 @@ export function redisDelete(state: TableState, session: Session, seq: number, co
   endAll(state, session, seq, locks, names, true);
 }
 
-/** `locks` has one entry for each name. */
+/** Releases Redis adapter locks, and responds with the number of names freed. `locks` has one entry for each name. */
 function endAll(
   state: TableState,
   session: Session,
@@ -120,7 +128,7 @@ function endAll(
   if (!areWhole(state, session, seq, locks, names)) return;
   const count = locks.filter((lock) => lock.request !== undefined).length;
   for (const lock of new Set(locks)) {
-    // Some libraries release their own locks with DEL.
+    // Some libraries release their own locks with DEL, so a DEL counts as forced only if it comes from another client.
     const isForced = isDelete && lock.identity.join('\n') !== session.identity.join('\n');
     end(state, lock, isForced ? { by: forcedBy([], session.identity) } : undefined);
   }

@@ -23,7 +23,8 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
       sink.openRefused(nonce, 'LOCKD_SESSION_EXPIRED', message);
       return;
     }
-    // The first response was lost with its connection. The next connection repeats the open, also as epoch 1.
+    // The client lost the first response when its connection closed, and retries the open on a new connection, still
+    // with epoch 1.
     if (before.epoch === 1 && before.isDetached) resumeSession(state, before);
     sink.sessionOpened(before.id, nonce, before.ttlMs);
     return;
@@ -63,7 +64,10 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
   sink.sessionOpened(index, nonce, ttlMs);
 }
 
-/** A new connection takes over the session. Its epoch must be higher than the last one. */
+/**
+ * Attaches a session to a new connection. The epoch, which counts the session's attachments, must be higher than the
+ * current epoch.
+ */
 export function attach(state: TableState, command: CommandOf<'attach'>): void {
   const id = command[COMMAND.attach.session];
   const epoch = command[COMMAND.attach.epoch];
@@ -96,7 +100,7 @@ export function attach(state: TableState, command: CommandOf<'attach'>): void {
   sink.sessionAttached(id, epoch, session.ttlMs);
 }
 
-/** Void if another connection has attached the session since. */
+/** Updates the client identity of a session. Ignored if another connection has attached the session since. */
 export function identify(state: TableState, command: CommandOf<'identify'>): void {
   const session = liveSession(state, command[COMMAND.identify.session]);
   if (session?.epoch !== command[COMMAND.identify.epoch]) return;
@@ -121,7 +125,7 @@ export function beginEnding(state: TableState, command: CommandOf<'beginEnding'>
   revisit(state, session);
 }
 
-/** The node that had the session's connection reports that it is closed. */
+/** Marks a session as disconnected, after the node that had its connection has reported the close. */
 export function detach(state: TableState, id: number, epoch: number): void {
   const session = liveSession(state, id);
   if (session === undefined || session.epoch !== epoch || session.isDetached) return;
@@ -132,14 +136,17 @@ export function detach(state: TableState, id: number, epoch: number): void {
   state.touchSession(session);
   session.isDetached = true;
   state.sink.sessionDetached(id);
-  // Waiters behind those of this session may get their turn now.
+  // This session's waiters are now skipped, so waiters queued behind them may be grantable.
   revisit(state, session);
 }
 
-/** The session has a live connection again. An expiry decided before is void, and the session's waiters get what is free. */
+/**
+ * Marks a session as connected again. This invalidates any expiry proposed earlier, and its waiters can be granted
+ * again.
+ */
 function resumeSession(state: TableState, session: Session): void {
   state.touchSession(session);
-  // Reconnecting must not keep an ending session alive.
+  // Reconnecting must not keep alive a session that an operator is ending.
   if (session.ending === undefined) {
     session.attachment = state.index;
     state.sink.sessionHeard(session.id);
@@ -150,7 +157,10 @@ function resumeSession(state: TableState, session: Session): void {
   revisit(state, session);
 }
 
-/** Ends a live session. `isClean`: its owner ended it, so no lock-delay begins. What does not fit into this entry is left as work. */
+/**
+ * Ends a live session. `isClean` means that its client closed it, so no `lockDelay` begins. Cleanup that exceeds this
+ * log entry's work budget is deferred.
+ */
 export function endSession(state: TableState, session: Session, reason: string, isClean: boolean): void {
   state.touchSession(session);
   session.isDead = true;
@@ -158,12 +168,15 @@ export function endSession(state: TableState, session: Session, reason: string, 
   state.byNonce.delete(session.nonce);
   state.rememberEnded(session.nonce);
   state.sink.sessionEnded(session.id, reason);
-  // Planned work still needs the session, so the session is deleted after it.
+  // If the session has requests, or deferred work refers to it, delete it only after that work.
   if (session.requests.size === 0 && state.work.revisitOf(session) === undefined) state.deleteSession(session);
   else state.work.push({ type: 'clear', session, isClean });
 }
 
-/** Ends a session that the leader of `term` found expired. Void in another term, or if the session was attached after `seenAttachment`. */
+/**
+ * Ends a session that the leader of `term` found expired. Ignored in another term, or if the session was attached after
+ * `seenAttachment`.
+ */
 export function expireSession(state: TableState, id: number, term: number, seenAttachment: number): void {
   const session = liveSession(state, id);
   if (session === undefined || term !== state.term || session.attachment !== seenAttachment) {
@@ -208,14 +221,15 @@ export function admit(state: TableState, command: SessionCommand): Session | und
     state.sink.refused(id, seq, 'LOCKD_SESSION_EXPIRED', missing(state, id), null);
     return undefined;
   }
-  // The operation comes from a connection that was replaced. Do not answer: the answer would go to the new connection, which has sent the operation again and
-  // would take the refusal for its result.
+  // Drop an operation from a replaced connection silently. A response would go to the new connection, which has resent
+  // the operation and would mistake the refusal for its result.
   if (command[SESSION_COMMAND.epoch] !== session.epoch || acked >= seq) {
     state.staleOperations++;
     return undefined;
   }
   state.touchSession(session);
-  // Only a live connection can have sent this. It may be the second one of epoch 1, after a repeated `open`.
+  // An operation proves that the client is connected. After a retried `open`, it may be on a second connection that
+  // also has epoch 1.
   if (session.isDetached && !session.isConnectionBound) resumeSession(state, session);
   const answers = session.answers;
   if (acked > answers.acked) answers.acknowledge(acked);
@@ -234,7 +248,7 @@ export function admit(state: TableState, command: SessionCommand): Session | und
   return undefined;
 }
 
-/** Repeats the result of an operation that took effect before. Sends nothing if the client has the answer. */
+/** Resends the stored response to a duplicate operation. Sends nothing if the client has acknowledged the response. */
 function repeatAnswer(state: TableState, session: Session, seq: number): void {
   const request = session.requests.get(seq);
   if (request !== undefined) {

@@ -5,7 +5,7 @@ import { answerCompleted, costOfEnding, endHold, endWaiting, isDone, pump, settl
 const anyRequest = (): boolean => true;
 const waits = (request: LockRequest): boolean => !request.isGranted;
 
-/** Continues the work that did not fit into earlier entries, in order, until this entry's budget is used up. */
+/** Runs the work that earlier log entries deferred, in order, until this entry's work budget is used up. */
 export function continueWork(state: TableState): void {
   for (;;) {
     const item = state.work.first;
@@ -38,14 +38,16 @@ function step(state: TableState, item: WorkItem): boolean {
     }
     case 'revisit': {
       const { session } = item;
-      // If the session died meanwhile, a work item of its own clears it.
+      // If the session has ended meanwhile, a separate `clear` work item removes its requests.
       if (session.isDead) return true;
       const found = session.next(item.after, state.budget, waits);
       const visited = withinBudget(state, found);
-      // Do this for all waiters before any is granted, because some may have ended by the time they are visited.
+      // Mark all waiters as eligible before granting any, because some may have ended by the time the loop below visits
+      // them.
       if (session.isEligible)
         for (const request of visited) for (const part of partsOf(request)) part.record.becameEligible(part);
-      // No waiter is left after these. Their queues need not be searched from the front any more, past all waiters that are still away.
+      // These are the session's last waiters, so queues no longer need to be rescanned from the front, past all
+      // disconnected waiters.
       if (found.length < state.budget && visited.length === found.length) state.returning.delete(session);
       for (const request of visited) {
         if (state.budget <= 0) return false;
@@ -68,19 +70,19 @@ function step(state: TableState, item: WorkItem): boolean {
       return isFinished;
     }
     default:
-      // If the name still has more to grant, it queues again behind the others.
+      // If this lock has more waiters to grant than the budget allows, `pump` appends a new work item.
       item.record.isDue = false;
       pump(state, item.record);
       return true;
   }
 }
 
-/** Below level 3 an acquire-all counts once, although each of its names is visited. */
+/** Returns the work budget that visiting a request costs: one unit per name, or one in total below cluster level 3. */
 function costOfVisiting(state: TableState, request: LockRequest): number {
   return state.rules.visitCostsPerName ? partsOf(request).length : 1;
 }
 
-/** Returns the first requests, up to the one that uses up the entry's budget. */
+/** Returns the leading requests that the log entry's remaining work budget covers. The last may exceed it. */
 function withinBudget(state: TableState, requests: readonly LockRequest[]): readonly LockRequest[] {
   let count = 0;
   for (let left = state.budget; left > 0 && count < requests.length; count++)

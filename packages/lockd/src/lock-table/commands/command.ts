@@ -48,7 +48,7 @@ export function writeCommand(command: Command, target: Uint8Array, start: number
 function levelOf(command: Command): number {
   const op = command[OPCODE];
   if (op <= OP.acquireAll) {
-    // An acquire-all has its options at the same position.
+    // `acquire` and `acquireAll` have their options at the same array index.
     const { options } = COMMAND.acquire;
     const length = command.length > options ? (command[options] as Options).length : 0;
     return length > OPTION.skipIfRunning ? 3 : length > OPTION.confirms ? 2 : FIRST_LEVEL;
@@ -83,8 +83,8 @@ function isCommand(value: unknown): value is Command {
 }
 
 /**
- * Finds the shape by the text of `op`, as released versions do. They also take '3' and [3] for a command, and apply it as `close`. No version writes such an
- * entry, but all replicas have to treat it alike.
+ * Returns the field types of the command `op`. Like released versions, it also accepts '3' and [3] for 3, and such a
+ * command is applied as `close`. No version writes such an entry, but all replicas must treat it alike.
  */
 function shapeOf(op: unknown): string | undefined {
   if (typeof op === 'number') return SHAPES[op];

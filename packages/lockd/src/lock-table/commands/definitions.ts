@@ -7,9 +7,9 @@ import { type Positions, positionsOf } from '@lockd/client/protocol';
 
 /**
  * - `op` is the first element of the tuple. `level` is the cluster level that introduced the command.
- * - An operation of a session has `OPERATION_FIELDS` before its own. It is applied at most once.
- * - The `optional` fields are all there, or none of them.
- * - A command with a `term` was decided by the leader of that term. It is void in an entry of another term.
+ * - A session operation has `OPERATION_FIELDS` before its own fields. It is applied at most once.
+ * - The `optional` fields are either all present or all absent.
+ * - A command with a `term` was decided by the leader of that term. It is ignored in a log entry of another term.
  */
 const DEFINITIONS = {
   acquire: {
@@ -49,11 +49,11 @@ const DEFINITIONS = {
     op: 20,
     level: 1,
     fields: ['nonce: string', 'ttlMs: count', 'openedAfter: count', 'flags: count', 'metadata: strings'],
-    // From cluster level 3 on: key, value, key, value.
+    // From cluster level 3 on: the client's identity, as a flat list of keys and values.
     optional: ['identity: strings'],
   },
   attach: { op: 21, level: 1, fields: ['session: count', 'nonce: string', 'epoch: count'] },
-  /** The connection that attached the session as `epoch` is closed. */
+  /** Records that the connection which attached the session with `epoch` has closed. */
   detach: { op: 22, level: 1, fields: ['session: count', 'epoch: count'] },
 
   endSession: { op: 30, level: 1, fields: ['session: count', 'term: count', 'seenAttachment: count'] },
@@ -63,20 +63,23 @@ const DEFINITIONS = {
   endReserve: { op: 34, level: 1, fields: ['generation: count', 'term: count'] },
   endOnce: { op: 35, level: 1, fields: ['key: string', 'generation: count', 'term: count'] },
   continueWork: { op: 36, level: 1, fields: [] },
-  /** A leader has led for another minute. */
+  /** Records that another minute has elapsed, so that job completion records keep aging across leader changes. */
   countMinute: { op: 37, level: 1, fields: [] },
-  /** Each replica computes the hash of its state as of this entry. */
+  /** Makes each replica hash its state as of this log entry, for the corruption check. */
   compareState: { op: 38, level: 2, fields: [] },
-  /** A leader has led for another STEP_MS: see steps.ts. */
+  /** Records that another `STEP_MS` has elapsed, so that leases keep aging across leader changes (see steps.ts). */
   countStep: { op: 39, level: 2, fields: [] },
-  /** The leader's wall clock: see time-notes.ts. */
+  /** Records the leader's wall-clock time, for display only (see time-notes.ts). */
   noteTime: { op: 40, level: 2, fields: ['wallMs: count'] },
   endAsking: { op: 41, level: 2, fields: ['session: count', 'handle: count', 'term: count'] },
-  /** `waits` has the session and the handle of each wait, beginning with the one to end. */
+  /**
+   * Breaks a deadlock. `waits` lists the session and handle of each waiting request in it, starting with the request to
+   * end.
+   */
   breakDeadlock: { op: 42, level: 2, fields: ['term: count', 'waits: counts'] },
   /** Replaces the identity of a session, which has a new address or was opened at a lower level. */
   identify: { op: 43, level: 3, fields: ['session: count', 'epoch: count', 'identity: strings'] },
-  /** An operator ends the session. `metadata` has who and why. */
+  /** Starts to end a session at an operator's request. `metadata` names the operator and the reason. */
   beginEnding: { op: 44, level: 3, fields: ['session: count', 'metadata: strings'] },
 
   // Keyed locks. `key` is the hash of the names and the secret key. `attempt` identifies the command for the node that waits for its answer.
@@ -97,7 +100,7 @@ const DEFINITIONS = {
   },
   keyedExtend: { op: 51, level: 3, fields: ['key: string', 'attempt: count', 'leaseMs: count'] },
   keyedRelease: { op: 52, level: 3, fields: ['key: string', 'attempt: count'] },
-  /** The connection that sent the acquire `attempt` is closed. */
+  /** Records that the connection which sent the keyed acquire `attempt` has closed. */
   keyedDetach: { op: 53, level: 3, fields: ['key: string', 'attempt: count'] },
   endKeyedWait: { op: 54, level: 3, fields: ['lock: count', 'term: count', 'generation: count'] },
 
@@ -114,7 +117,10 @@ const DEFINITIONS = {
   redisDelete: { op: 58, level: 3, isOperation: true, fields: ['names: strings'], optional: ['owner: string'] },
 } as const;
 
-/** The client has the answers to its operations up to `acked`. */
+/**
+ * Fields that every session operation begins with. `acked` is the highest `seq` up to which the client has received all
+ * responses.
+ */
 const OPERATION_FIELDS = ['session: count', 'epoch: count', 'seq: count', 'acked: count'] as const;
 
 /**
@@ -191,7 +197,7 @@ export type Options =
   | Values<readonly [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]>
   | Values<AllOptionFields>;
 
-/** The commands with these names. */
+/** The tuple types of the log commands with these names. */
 export type CommandOf<Name extends CommandName> = {
   [Each in Name]:
     | readonly [Definitions[Each]['op'], ...Values<RequiredFields<Each>>]
@@ -212,7 +218,7 @@ function requiredFields({ isOperation = false, fields }: Definition): readonly F
   return isOperation ? [...OPERATION_FIELDS, ...fields] : fields;
 }
 
-/** The number of each command. */
+/** The opcode of each log command. */
 export const OP: { readonly [Name in CommandName]: Definitions[Name]['op'] } = mapDefinitions(({ op }) => op);
 
 /** Position of the command's number (a value of `OP`) within a command. */
@@ -244,7 +250,7 @@ const LETTERS: Readonly<Record<keyof FieldTypes, string>> = {
   options: 'o',
 };
 
-/** Returns the shape (shape.ts) of the required fields, followed by groups of optional fields. */
+/** Returns the type signature string (see shape.ts) for the required fields, followed by groups of optional fields. */
 export function shapeOf(required: readonly Field[], ...optional: readonly (readonly Field[])[]): string {
   const letters = (fields: readonly Field[]): string =>
     fields.map((field) => LETTERS[field.slice(field.indexOf(' ') + 1) as keyof FieldTypes]).join('');
@@ -259,7 +265,7 @@ function byOp<Value>(valueOf: (definition: Definition) => Value): readonly (Valu
   return values;
 }
 
-/** By `op`: the shape of the command after its `op`, and the level that introduced it. */
+/** For each opcode, the type signature of the command's fields. `LEVELS` has the cluster level that introduced it. */
 export const SHAPES: readonly (string | undefined)[] = byOp((each) =>
   shapeOf(requiredFields(each), each.optional ?? []),
 );

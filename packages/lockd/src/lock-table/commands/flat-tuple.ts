@@ -1,7 +1,8 @@
 /**
- * Fast MessagePack for the tuples that nearly all log entries are: fewer than 16 elements, each an integer of 0 or more, an ASCII string, or a list of one
- * such string, like the names of most keyed locks. A general decoder makes two views and a property of one of them for each entry (0.27 µs against 0.07 µs
- * here, on every node). A general encoder makes two typed arrays (0.18 µs against 0.08 µs). They handle all other tuples. The bytes are the same.
+ * A fast MessagePack codec for the arrays that make up nearly all log entries: fewer than 16 elements, each a
+ * non-negative integer, an ASCII string, or an array of one such string. Other arrays go to the general codec, which
+ * produces the same bytes but allocates typed arrays for each entry. Decoding takes 0.07 µs here instead of 0.27 µs,
+ * and encoding 0.08 µs instead of 0.18 µs.
  */
 
 const LIST = 0x90;
@@ -40,7 +41,7 @@ export function writeFlat(
   target[start] = first;
   target[start + 1] = LIST | tuple.length;
   let at = start + 2;
-  // No iterator: here V8 would allocate its results, a fifth of a busy leader's garbage.
+  // Use an index loop: with an iterator, V8 would allocate result objects here, a fifth of a busy leader's garbage.
   for (let index = 0; index < tuple.length; index++) {
     let item = tuple[index];
     if (Array.isArray(item) && item.length === 1 && typeof item[0] === 'string') {
@@ -82,7 +83,8 @@ function writeInteger(value: number, target: Uint8Array, at: number): number {
   return at + 1 + bytes;
 }
 
-// Position of the decoder. It is a global, because an object for each entry would cost more than all the rest.
+// Read position of the decoder. It is a module variable, because allocating a decoder per entry would cost more than
+// decoding.
 let cursor = 0;
 
 /** Decodes the tuple in `bytes` from `start` up to `end`. Returns undefined for anything else, which may be a tuple of another form. */
@@ -125,7 +127,9 @@ function readFloat(bytes: Uint8Array): number | undefined {
   return Number.isSafeInteger(value) && value >= UINT32_END ? value : undefined;
 }
 
-/** For each length a list to collect character codes in. A new list for each string would take as long as all the rest. */
+/**
+ * Reusable arrays of character codes, by string length. Allocating an array per string would double the decoding time.
+ */
 const codeLists: number[][] = [];
 
 function readString(bytes: Uint8Array, length: number, end: number): string | undefined {

@@ -9,17 +9,17 @@ const RULE_LEVELS = {
   reentryExtendsDelays: 2,
   /** A re-entry keeps the mode that it asked for, so a hold becomes shared when only shared re-entries are left. */
   reentryKeepsMode: 2,
-  /** Of the handles that a request says its caller holds, only granted ones are stored. */
+  /** In a request's `holding` option, which lists the locks that its caller holds, only granted handles are stored. */
   holdingListsOnlyGrants: 2,
-  /** A refusal that a reservation causes says when the reservation ends. */
+  /** If a reservation causes an acquire to be refused, the error includes `retryAfterMs`. */
   reportsRetryAfter: 2,
-  /** Time notes and the entry of each shared grant are recorded, so that inspection can show times. */
+  /** Wall-clock timestamps and the log index of each shared grant are recorded, so that `inspect` can show times. */
   recordsTimes: 2,
   /** Stealing one name of an acquire-all reserves its other names, because the holder may not know of the loss. */
   stealReservesOtherNames: 2,
   /** Cancelling a granted request frees its names without a reservation, and answers `granted`. */
   cancelUndoesGrant: 2,
-  /** A hold that has several handles cannot be downgraded. */
+  /** A lock cannot be downgraded while it is re-entered. */
   downgradeNeedsSoleHandle: 2,
   /** A caller may overtake a waiting acquire-all that needs a name that the caller holds. */
   holderOvertakesAcquireAll: 2,
@@ -30,23 +30,33 @@ const RULE_LEVELS = {
 
   /** A caller that already shares a name gets further shared grants without queueing. */
   sharedBypassesQueue: 3,
-  /** A stealing request whose notice has ended goes before those that still give notice. */
+  /**
+   * A stealing request whose notice period (`stealAfterMs`) has ended is served before those whose period still runs.
+   */
   readyStealerGoesFirst: 3,
-  /** A waiter that exceeds its limit is refused when it is served, within the entry's budget. */
+  /** A waiter that needs more permits than the limit is refused in `serve`, which counts against the work budget. */
   serveRefusesOverLimit: 3,
-  /** After a steal, a name is reserved only for the handles that cover it. */
+  /**
+   * After a steal, each other name of the victim stays reserved until every acquire that held it has acknowledged the
+   * loss.
+   */
   stealReservesPerHandle: 3,
   /** A reservation keeps the metadata that says who forced the release, and why. */
   reservationKeepsForcedBy: 3,
   /** Upgrading a shared re-entry of an exclusive hold makes that re-entry exclusive. */
   upgradesSharedReentry: 3,
-  /** A request whose `once` work is done is answered at once, or when its session returns, wherever it is queued. */
+  /**
+   * A waiter whose `once` job has completed is answered at once, or when its session reattaches, wherever it is queued.
+   */
   completionAnswersWaiters: 3,
-  /** One entry does a bounded amount of overtaking, so the deadlock search cannot rely on it. */
+  /**
+   * The work that one log entry spends on queue overtaking is bounded, so the deadlock search cannot rely on
+   * overtaking.
+   */
   overtakingHasBudget: 3,
   /** The table records the longest session TTL that it has granted. */
   tracksLongestTtl: 3,
-  /** Visiting an acquire-all takes one unit of the entry's budget for each name, not one in all. */
+  /** Visiting an acquire-all costs one unit of the log entry's work budget per name, instead of one unit in total. */
   visitCostsPerName: 3,
   /** A deadlock error lists at most `MAX_CYCLE_NAMES` names. */
   boundsReportedCycle: 3,

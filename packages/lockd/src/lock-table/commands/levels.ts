@@ -11,7 +11,7 @@ export const FIRST_LEVEL = 1;
 /** The highest cluster level (feature and data format version) that this version of lockd supports. */
 export const LATEST_LEVEL = 3;
 
-/** Thrown for data that only a later version of lockd can read. The data is fine, and this program must not touch it. */
+/** Thrown for data that only a later version of lockd can read. The data is not corrupt, and must not be modified. */
 export class LaterLevel extends Error {
   override readonly name = 'LaterLevel';
 
@@ -23,7 +23,7 @@ export class LaterLevel extends Error {
 }
 
 /**
- * Lowest index at which the log of a new cluster begins: the time in microseconds, on 1 January 2026. The first release
- * begins at 1, so a lower index shows that it bootstrapped the cluster.
+ * Lowest possible first log index of a new cluster: the Unix time in microseconds on 1 January 2026. The first release
+ * started logs at index 1, so a lower index identifies a cluster that it bootstrapped.
  */
 export const FIRST_INDEX_MIN = 1_767_225_600_000_000;

@@ -56,7 +56,7 @@ function isOfKind(value: unknown, kind: number): boolean {
   }
 }
 
-/** Whether `value` is a safe integer of 0 or more. -0 is refused, because it would come back as 0. */
+/** Whether `value` is a safe integer of 0 or more. -0 is refused, because it would be decoded as 0. */
 export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0 && !Object.is(value, -0);
 }

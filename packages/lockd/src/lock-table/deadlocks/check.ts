@@ -1,4 +1,6 @@
-/** Checks and breaks a deadlock that the leader has found (deadlock-search.ts). The table may have changed since the search. */
+/**
+ * Checks and breaks a deadlock that the leader has found (see search.ts). The table may have changed since the search.
+ */
 
 import { endWaitingRefused, serve } from '../apply/grants.ts';
 import { type LockRequest, limitOf, partsOf } from '../state/lock-request.ts';
@@ -7,14 +9,17 @@ import type { TableState } from '../state/state.ts';
 import { verdictAtLevel2 } from './level-2.ts';
 import { canBeServed, cycleFrom, PinnedHolds, type Verdict } from './wait-graph.ts';
 
-/** Most steps for the check of one deadlock: see `PinnedHolds.steps`. A larger deadlock is left to the timeouts of its waits. */
+/**
+ * Work limit for verifying one deadlock (see `PinnedHolds.steps`). A larger deadlock lasts until one of its waits times
+ * out.
+ */
 export const MAX_CHECK_STEPS = 50_000;
-/** Most names in the `cycle` of a refusal, from cluster level 3 on. */
+/** Maximum number of lock names in the `cycle` of a deadlock error, from cluster level 3 on. */
 const MAX_CYCLE_NAMES = 100;
 
 /**
- * Grants the first of the waits out of turn if only the order of the queues blocks it, and refuses it otherwise. Does nothing if the waits no longer block each
- * other. `pairs` has the session and the handle of each wait.
+ * Grants the first of the waits out of order if only the order of the queues blocks it, and refuses it otherwise. Does
+ * nothing if the waits no longer block each other. `pairs` has the session and the handle of each wait.
  */
 export function breakDeadlock(state: TableState, term: number, pairs: readonly number[]): void {
   const waits = new Set<LockRequest>();
@@ -46,7 +51,7 @@ function hasRoom(wait: LockRequest): boolean {
 export function verdictOn(state: TableState, waits: ReadonlySet<LockRequest>): Verdict | undefined {
   if (!state.rules.verdictUsesPinnedHolds) return verdictAtLevel2(state, waits);
   const pinned = new PinnedHolds(state);
-  /** For each name the `order` of the first of these waits that can block a queue. */
+  /** For each lock, the queue position (`order`) of the earliest of these waits that can block its queue. */
   const fronts = new Map<NameRecord, number>();
   for (const wait of waits) {
     for (const handle of wait.extra?.holding ?? []) {

@@ -6,10 +6,10 @@ import { type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 import { cycleFrom, type Verdict } from './wait-graph.ts';
 
-/** Most holders of a name, and waiters in front of another, that are examined. */
+/** Maximum number of holders of a lock, and of waiters ahead of a request, that are examined. */
 const MAX_EXAMINED = 1000;
 
-/** For each hold, the first wait of a caller that has it. */
+/** Maps each held lock to the first waiting request of the caller that holds it. */
 type Callers = ReadonlyMap<LockRequest, LockRequest>;
 
 /** Returns what to do with the first of `waits`, or undefined if one of them is not blocked by the others. */
@@ -57,7 +57,10 @@ function blockerOf(
   return undefined;
 }
 
-/** A request for permits counts as blocked only if every holder waits. */
+/**
+ * Returns a waiting request whose caller holds the lock that `part` needs. A request for permits counts as blocked only
+ * if every holder is waiting.
+ */
 function waitOfHolder(part: LockRequest, callers: Callers): LockRequest | undefined {
   let found: LockRequest | undefined;
   let count = 0;

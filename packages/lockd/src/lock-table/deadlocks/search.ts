@@ -1,10 +1,11 @@
 /**
- * Finds waits that can never end. The leader runs this outside of `apply`, in slices, while the table changes. A result may therefore be stale, and `apply`
- * checks it again.
+ * Finds waits that can never end. The leader runs this outside of `apply`, in slices, while the table changes. A result
+ * may therefore be stale, and `apply` checks it again.
  *
- * The search assumes that every wait is stuck, and removes those that no stuck wait blocks, until none can be removed. It does this twice. The first pass
- * ignores the order of the queues: what remains is a deadlock in any order, and one of its waits has to be refused. The second pass includes the order: what
- * remains is resolved by a grant out of turn. So callers that all lock in the same order are never refused.
+ * The search assumes that every wait is stuck, and removes those that no stuck wait blocks, until none can be removed.
+ * It does this twice. The first pass ignores the order of the queues: what remains is a deadlock in any order, and one
+ * of its waits has to be refused. The second pass includes the order: what remains is resolved by a grant out of queue
+ * order. So callers that all lock in the same order are never refused.
  */
 
 import { overtakingOf } from '../apply/overtaking.ts';
@@ -14,11 +15,11 @@ import type { TableState } from '../state/state.ts';
 import { MAX_CHECK_STEPS, verdictOn } from './check.ts';
 import { canBeServed, PinnedHolds } from './wait-graph.ts';
 
-/** The search pauses after about this many steps: see `PinnedHolds.steps`. */
+/** The search yields to the event loop after about this many units of work (see `PinnedHolds.steps`). */
 const SLICE_STEPS = 5000;
 /** The search gives up after this many steps. It then reports nothing more. */
 const MAX_STEPS = 10_000_000;
-/** Most waits in one deadlock. */
+/** Maximum number of waiting requests in a deadlock that can be broken. */
 const MAX_WAITS = 1000;
 
 /** The session and the handle of each wait in a deadlock, beginning with the wait to end. */
@@ -39,7 +40,7 @@ export function* searchDeadlocks(state: TableState, upTo: number): Steps<void> {
   }
 }
 
-/** The waiters of a name when the search first needed them. None before `position` is stuck. */
+/** A copy of a lock's wait queue, taken when the search first needed it. No waiter before `position` is stuck. */
 interface Queue {
   readonly waiters: readonly LockRequest[];
   position: number;
@@ -51,13 +52,13 @@ class StuckWaits {
   readonly #upTo: number;
   readonly #isOrdered: boolean;
   readonly #pinned: PinnedHolds;
-  /** Waits that may be stuck, each with waits that are enough to block it. */
+  /** Maps each request that may be stuck to the waiting requests that suffice to block it. */
   readonly #blockers: Map<LockRequest, readonly LockRequest[]> = new Map();
   /** The reverse of `#blockers`. It may have outdated entries. */
   readonly #blocked: Map<LockRequest, LockRequest[]> = new Map();
   /** Waits that only the order of a queue blocks. */
   readonly #behind: Set<LockRequest> = new Set();
-  /** Waits that are known to end. */
+  /** Waiting requests that are known not to be deadlocked. */
   readonly #ending: Set<LockRequest> = new Set();
   /** Waits whose blockers have to be determined. */
   readonly #due: Set<LockRequest> = new Set();
@@ -75,7 +76,10 @@ class StuckWaits {
     return this.#pinned.steps;
   }
 
-  /** `resolved` has the waits that were proposed to end. This adds to it. */
+  /**
+   * Yields the deadlocks of one pass. `resolved` has the waits that are already proposed to end, and the search adds to
+   * it.
+   */
   *search(resolved: Set<LockRequest>): Steps<void> {
     for (const wait of resolved) this.#ending.add(wait);
     for (const wait of this.#state.deadlockCandidates) {
@@ -158,7 +162,8 @@ class StuckWaits {
       if (blockers.length > 0) return blockers;
     }
     if (!this.#isOrdered) return [];
-    // Level 3 ignores overtaking here, because an entry may have run out of budget for it.
+    // From cluster level 3 on, assume that no request overtakes, because a log entry may have run out of budget for
+    // overtaking.
     const overtaking = this.#state.rules.overtakingHasBudget ? undefined : overtakingOf(this.#state, wait);
     for (const part of partsOf(wait)) {
       if (overtaking?.hasTurn(part) === true) continue;
@@ -170,7 +175,7 @@ class StuckWaits {
     return [];
   }
 
-  /** The first waiter of the queue that may be stuck. It blocks all behind it. */
+  /** Returns the first waiter of the queue that may be stuck. It blocks all waiters behind it. */
   *#firstStuckIn(record: NameRecord): Steps<LockRequest | undefined> {
     let queue = this.#queues.get(record);
     if (queue === undefined) {
@@ -217,7 +222,10 @@ class StuckWaits {
     }
   }
 
-  /** The first pass refuses the newest wait. The second grants a wait whose caller then releases something, if possible one that can be granted now. */
+  /**
+   * Chooses the wait with which to break a deadlock. The first pass refuses the newest wait. The second pass grants a
+   * wait whose caller will then release a lock, preferably a wait that can be granted now.
+   */
   #targetAmong(waits: readonly LockRequest[]): LockRequest {
     const newest = waits.reduce((a, b) => (Math.abs(b.order) > Math.abs(a.order) ? b : a));
     const useful = waits.filter((wait) => this.#behind.has(wait) && this.#pinned.has(wait));
@@ -228,7 +236,10 @@ class StuckWaits {
     return useful[0] ?? newest;
   }
 
-  /** Whether `apply` would do what this pass intends. At level 2 its rules are less exact. */
+  /**
+   * Whether applying `breakDeadlock` would have the result that this pass intends. At cluster level 2, its check is
+   * less exact than the search.
+   */
   *#isBreakable(target: LockRequest, waits: readonly LockRequest[]): Steps<boolean> {
     if (waits.length > MAX_WAITS) return false;
     let weight = 0;

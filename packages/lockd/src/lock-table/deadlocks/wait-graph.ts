@@ -1,6 +1,7 @@
 /**
- * Which waits block which. A wait *pins* the holds that it names in `holding`: its caller does not release them before the wait ends. Every other hold, and
- * every reservation, ends by itself. So does a hold that a waiting `steal` will take. Wait timeouts and leases do not count as ways out.
+ * The wait-for graph for deadlock detection. A waiting request *pins* the locks that it lists in `holding`: its caller
+ * does not release them while it waits. Every other lock, and every reservation, is assumed to end eventually, as is a
+ * lock that a waiting `steal` will take. Wait timeouts and leases are ignored.
  */
 import { mayTake } from '../apply/grants.ts';
 import { MODE } from '../commands/definitions.ts';
@@ -8,24 +9,27 @@ import { exceedsLimit, FLAG, type LockRequest, limitOf, partsOf } from '../state
 import type { NameRecord } from '../state/name-record.ts';
 import type { TableState } from '../state/state.ts';
 
-/** How to break a deadlock: grant one wait out of turn, or refuse it. */
+/** How to break a deadlock: grant one wait out of queue order, or refuse it. */
 export type Verdict = { readonly type: 'grant' } | { readonly type: 'refuse'; readonly cycle: readonly LockRequest[] };
 
-/** A hold that others wait for, and the waits that pin it. */
+/** The waiting requests whose callers hold one contended lock. */
 interface Pin {
   readonly waits: Set<LockRequest>;
-  /** Those that need more than a shared hold. An exclusive hold becomes shared if only shared re-entries are left. */
+  /**
+   * The subset of `waits` whose callers hold the lock in a mode other than shared. An exclusive lock becomes shared if
+   * only shared re-entries are left.
+   */
   readonly unsharedWaits: Set<LockRequest>;
 }
 
 const NONE: readonly LockRequest[] = [];
 
-/** The holds that a set of waits pins. */
+/** Tracks the locks that cannot be released because their holders are waiting for other locks. */
 export class PinnedHolds {
   /** Work done so far: one step for each handle, name or holder that was examined. The caller bounds it. */
   steps = 0;
   readonly #state: TableState;
-  /** Undefined for a hold that cannot block a wait forever. */
+  /** By held lock, the waits that prevent its release. Undefined for a lock that cannot block a waiter forever. */
   readonly #byHold: Map<LockRequest, Pin | undefined> = new Map();
   readonly #byName: Map<NameRecord, Map<LockRequest, Pin>> = new Map();
   readonly #byWait: Map<LockRequest, Pin[]> = new Map();
@@ -34,7 +38,7 @@ export class PinnedHolds {
     this.#state = state;
   }
 
-  /** The waits that pin a hold which others wait for, in the order in which they were added. */
+  /** The waiting requests whose callers hold a contended lock, in the order in which they were added. */
   get waits(): IterableIterator<LockRequest> {
     return this.#byWait.keys();
   }
@@ -43,7 +47,7 @@ export class PinnedHolds {
     return this.#byWait.has(wait);
   }
 
-  /** Adds one handle of the `holding` of `wait`. */
+  /** Records that the caller of `wait` holds the lock with this handle. */
   add(wait: LockRequest, handle: number): void {
     this.steps++;
     const held = wait.session.requests.get(handle);
@@ -60,7 +64,7 @@ export class PinnedHolds {
     else pins.push(pin);
   }
 
-  /** Call this for a wait that will end. */
+  /** Removes a waiting request that turned out not to be deadlocked. */
   delete(wait: LockRequest): void {
     for (const pin of this.#byWait.get(wait) ?? []) {
       this.steps++;
@@ -70,7 +74,10 @@ export class PinnedHolds {
     this.#byWait.delete(wait);
   }
 
-  /** Returns waits whose pinned holds leave no room for `part`. The list is empty if there is room once all other holds have ended. */
+  /**
+   * Returns the waiting requests whose callers hold locks that block `part`. The list is empty if `part` can be granted
+   * once all other holders have released.
+   */
   blockersOf(part: LockRequest): readonly LockRequest[] {
     this.steps++;
     const holders = this.#byName.get(part.record);
@@ -107,7 +114,10 @@ export class PinnedHolds {
     return pin;
   }
 
-  /** The newest `steal` is first in the queue, and it takes all grants that an older one would take. */
+  /**
+   * Whether a waiting `steal` will evict this holder. Checking the head of the queue suffices: the newest `steal` is
+   * first, and evicts every holder that an older one would.
+   */
   #willBeStolen(holder: LockRequest): boolean {
     const first = this.#state.firstEligible(holder.record);
     return first !== undefined && (first.flags & (FLAG.steal | FLAG.asks)) !== 0 && mayTake(first, holder);

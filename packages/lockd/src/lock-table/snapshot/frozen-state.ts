@@ -18,7 +18,7 @@ export class FrozenState {
     this.#copyOnWrite = new SavedRecords(++state.snapshotCount, state.index);
     this.#walk = walk(state, this.#copyOnWrite);
     state.copyOnWrite = this.#copyOnWrite;
-    // The first step reads the counters and the work now, because the table saves no copies of them.
+    // Read the counters and the deferred work immediately, because copy-on-write does not cover them.
     this.#pending = this.#walk.next();
   }
 
@@ -35,7 +35,7 @@ export class FrozenState {
     return value ?? undefined;
   }
 
-  /** Drops the saved copies, and the table saves no more. Must be called, even after the last record. */
+  /** Ends copy-on-write and drops the saved copies. Must be called, even after the last record. */
   close(): void {
     this.#walk.return();
     if (this.#state.copyOnWrite === this.#copyOnWrite) this.#state.copyOnWrite = undefined;

@@ -29,7 +29,7 @@ import { type Completion, TableState } from '../state/state.ts';
 import { countInnerMinHold } from '../state/steps.ts';
 import { sortedInSteps } from './sorted-in-steps.ts';
 
-/** Requests, grouped by the name that they hold or wait for. */
+/** Requests, grouped by the lock that they hold or wait for. */
 type RequestGroups = NameMap<{ readonly name: string; readonly record: NameRecord; readonly requests: LockRequest[] }>;
 
 /**
@@ -44,7 +44,7 @@ export class Restoration {
   /** Holders of shared locks and of permits: several can hold one name. */
   readonly #sharedHolders: RequestGroups = new NameMap();
   readonly #limits: { readonly record: NameRecord; readonly limit: number; readonly setAt: number }[] = [];
-  /** Holds that re-entries share, by number of their grant. `#reentries` has those re-entries. */
+  /** Re-entered locks, by grant number. `#reentries` has their re-entries. */
   readonly #roots: Map<number, LockRequest> = new Map();
   readonly #reentries: { readonly request: LockRequest; readonly root: number }[] = [];
   /** Reservations that wait for their former holder to acknowledge the revocation. */
@@ -186,7 +186,8 @@ export class Restoration {
 
   #addAnswer(session: Session, record: RecordOf<'answer'>): void {
     const seq = record[FIELD.answer.seq];
-    // The table keeps no answers beyond the window, and memory grows with the largest `seq`.
+    // Reject a `seq` beyond the session's window: no valid state has it, and the response buffer grows with the largest
+    // `seq`.
     if (seq > session.answers.acked + this.#state.limits.window)
       throw new InvalidRecord(record, 'its sequence number is outside the window of unacknowledged operations');
     session.answers.set(seq, answerFrom(record));
@@ -313,7 +314,8 @@ export class Restoration {
     for (const waiter of yield* sortedInSteps(waiters, byOrder)) {
       yield;
       const { order } = waiter;
-      // `addWaiter` puts each negative order in front. These waiters are sorted already, so each must go to the end.
+      // `addWaiter` would put a stealing request (negative `order`) at the front. These waiters are already sorted, so
+      // force it to append.
       waiter.order = 1;
       record.addWaiter(waiter);
       waiter.order = order;
@@ -341,7 +343,7 @@ export class Restoration {
     if (work.type === 'clear' || work.type === 'revisit') {
       const session = state.sessions.get(work.session);
       if (session === undefined) throw new Error('the snapshot has pending work for an unknown session');
-      // Clearing finally deletes the session. If the session were alive, its nonce would still refer to it.
+      // A `clear` work item deletes the session. For a live session, that would leave a dangling entry in `byNonce`.
       if (work.type === 'clear' && !session.isDead) throw new InvalidRecord(record, 'the session is alive');
       state.work.push({ ...work, session });
     } else if (work.type === 'pump') {
@@ -378,7 +380,7 @@ function problemOf(
   if (extra === undefined && (flags & HELD) !== 0) return 'fields are missing';
   if (session instanceof KeyedLock && (handle !== KEYED_HANDLE || extra === undefined || (flags & HELD) !== 0))
     return 'the handle, flags or fields of this request are invalid for a keyed lock';
-  // A re-entry needs no slot of its own: it shares that of its permit.
+  // A re-entry needs no semaphore slot of its own: it shares the slot of the permit that it re-enters.
   const needsSlot = isGranted && (flags & FLAG.mode) === MODE.permit && (flags & FLAG.reentry) === 0;
   if (needsSlot && (extra?.slot ?? 0) === 0) return 'a permit needs a slot';
   const isKnown = (flags & FLAG.orphan) === 0 ? session.requests.get(handle) : session.orphans?.get(handle);

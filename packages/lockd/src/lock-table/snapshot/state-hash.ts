@@ -30,8 +30,8 @@ export function hashOf(lines: readonly string[]): string {
 }
 
 /**
- * Returns a hash for comparing replicas within one process, several times as fast as the one of the lines. Other versions
- * may give another one. It adds up the records, because each replica reads them in its own order.
+ * Returns a hash for comparing replicas within one process. It is several times as fast as `hashOf(stateLines(state))`,
+ * but may differ between versions. It sums the hashes of the records, because replicas iterate in different orders.
  */
 export function quickHashOf(state: TableState): number {
   let sum = 0;
@@ -64,7 +64,10 @@ function hex(value: number): string {
   return (value >>> 0).toString(16).padStart(8, '0');
 }
 
-/** One call of `advance` ends after about this many characters. A full latch alone can have more. */
+/**
+ * Maximum number of characters, roughly, that one call of `advance` hashes. The record of a full latch alone can be
+ * longer.
+ */
 const SLICE_LENGTH = 262_144;
 
 /**

@@ -23,11 +23,12 @@ export interface Visits {
 }
 
 /**
- * Yields all records of the state. The table may change between two steps, if it first saves a copy of each record that it changes. Maps may change while they
- * are iterated: what is added meanwhile is visited, but not yielded. Yields undefined for each record that is left out, so that a step is always short.
+ * Yields all records of the state. The table may change between two steps, if it first saves a copy of each record that
+ * it changes. Maps may change while they are iterated: an entry that is added meanwhile is visited, but not yielded.
+ * Yields undefined for each record that is left out, so that a step is always short.
  */
 export function* walk(state: TableState, visits: Visits): Generator<StateRecord | undefined, void, void> {
-  // The table saves no copies of these. They are small, so the first step reads them all.
+  // Copy-on-write does not cover these records. They are small, so the first step reads them all.
   const first = [globalsRecord(state), ...state.work.toArray().map((item, place) => workRecord(place, item))];
   if (state.level > FIRST_LEVEL) first.push(levelRecord(state.level));
   if (!state.times.isEmpty) first.push(timesRecord(state.times));
@@ -61,7 +62,9 @@ export function* walk(state: TableState, visits: Visits): Generator<StateRecord 
   }
 }
 
-/** All parts of a request are in one record, so they are taken together. */
+/**
+ * Returns the record of a request, and marks all of its names as read, because an acquire-all is stored as one record.
+ */
 function takeParts(request: LockRequest, visits: Visits): StateRecord {
   for (const part of partsOf(request)) visits.take(part);
   return requestRecord(request);

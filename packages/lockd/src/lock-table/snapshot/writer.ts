@@ -4,7 +4,9 @@ import type { TableState } from '../state/state.ts';
 import { BLOCK_HEADER_BYTES, decodeBlock, MAX_BLOCK_BYTES, SNAPSHOT_NAME, TRAILER } from './format.ts';
 import type { Restoration } from './restoration.ts';
 
-/** Requests, nonces and similar records that one call of `settle` links. That takes well below 1 ms. */
+/**
+ * Number of restored requests, nonces and similar records that one call of `settle` links. That takes well below 1 ms.
+ */
 const SETTLED_AT_ONCE = 300;
 
 /**
@@ -45,7 +47,10 @@ export class TableSnapshotWriter {
     this.#buffered = bytes.slice(position);
   }
 
-  /** Does a part of what is left to do after the whole snapshot was written. Returns true when `finish` only has to switch. */
+  /**
+   * Links a batch of the restored records, after the whole snapshot was written. Returns true when all are linked, so
+   * that `finish` is fast.
+   */
   settle(): boolean {
     this.#refuseIncomplete();
     return this.#restoration.settle(SETTLED_AT_ONCE);

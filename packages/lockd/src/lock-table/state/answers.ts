@@ -21,7 +21,10 @@ export const DONE: Answer = { type: 'done', value: null };
 
 const endings = new Map<EndReason, Answer>();
 
-/** Returns one shared answer for each reason. Ends are frequent, but there are few reasons. */
+/**
+ * Returns the stored response for a request that ended for `reason`. The objects are cached, because requests end often
+ * and there are few reasons.
+ */
 export function endedAnswer(reason: EndReason): Answer {
   let answer = endings.get(reason);
   if (answer === undefined) {
@@ -33,7 +36,10 @@ export function endedAnswer(reason: EndReason): Answer {
 
 const INITIAL_SLOTS = 8;
 
-/** A refusal can keep the metadata of a holder that is long gone. Most other answers are shared constants. */
+/**
+ * Estimates the heap bytes of a stored response. A refusal can keep a former holder's metadata alive. Most other
+ * responses are shared constants.
+ */
 function answerBytes(answer: Answer | undefined): number {
   if (answer?.type === 'done') return answer.value === null ? 0 : BYTES.result;
   if (answer?.type !== 'refused') return 0;
@@ -44,14 +50,14 @@ function answerBytes(answer: Answer | undefined): number {
   );
 }
 
-/** The initial slots are part of `sessionBytes`. */
+/** Heap bytes of a ring buffer with `length` slots, without the initial slots, which `sessionBytes` counts. */
 function ringBytes(length: number): number {
   return BYTES.pointer * Math.max(0, length - INITIAL_SLOTS);
 }
 
 /**
- * Answers of one session to the operations in (acked, acked + window]. The ring grows with the unacknowledged operations. The caller must check the window,
- * because a huge `seq` would make a huge ring.
+ * The stored responses to a session's operations with `seq` in (acked, acked + window]. The ring buffer grows with the
+ * unacknowledged operations. The caller must check the window, because a huge `seq` would make a huge ring.
  */
 export class AnswerWindow {
   /** The client has acknowledged the answers to all operations up to this one. */

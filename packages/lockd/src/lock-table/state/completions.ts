@@ -3,10 +3,10 @@ import { completionBytes } from './footprint.ts';
 import { latchKey } from './latches.ts';
 import type { Completion, CompletionList, TableState } from './state.ts';
 
-/** Length of the minutes that leaders count in the log. */
+/** Length of the unit that one `count-minute` command in the log represents. */
 export const MINUTE_MS = 60_000;
 
-/** Returns the key of a completion record. It contains the name, because two names may use the same key of `once`. */
+/** Returns the key of a completion record. It contains the name, because two names may use the same `once` key. */
 export function completionKey(name: string, onceKey: string): string {
   // The length keeps ('a', 'bc') and ('ab', 'c') apart.
   return `${name.length}:${name}${onceKey}`;
@@ -24,16 +24,19 @@ export function recordName(key: string): string {
   return key.startsWith(prefix) ? key.slice(prefix.length) : nameIn(key);
 }
 
-/** Returns the key of `once` in a key that `completionKey` has made. */
+/** Extracts the `once` job key from a key that `completionKey` has made. */
 export function onceKeyIn(key: string): string {
   return key.slice(key.indexOf(':') + 1 + Number.parseInt(key, 10));
 }
 
-/** Records for `keepMs` that the work is done, or which `keys` a latch has counted. Returns undefined if the table has no room for another record. */
+/**
+ * Stores for `keepMs` that a job is done, or which `keys` a latch has counted. Returns undefined if the table has no
+ * room for another record.
+ */
 export function complete(state: TableState, key: string, keepMs: number, keys?: Set<string>): Completion | undefined {
   const before = state.completions.get(key);
   if (before !== undefined) {
-    // The new record has the same size: a latch passes on its keys.
+    // Replacing a record leaves the size estimate unchanged, because a latch reuses its set of keys.
     remove(state, before);
   } else if (state.completions.size >= state.limits.maxCompletions) {
     return undefined;
@@ -58,10 +61,13 @@ export function complete(state: TableState, key: string, keepMs: number, keys?: 
   return completion;
 }
 
-/** How long a new leader still has to keep the record. It is never too short, but too long by the time that no leader has counted. */
+/**
+ * Returns how long a new leader must still keep a completion record. The result is never too short. It is too long by
+ * any time that no leader recorded in the log.
+ */
 export function restMs(state: TableState, completion: Completion): number {
-  // The record may have been written late in the first of these minutes, and its client may have got the response in
-  // the second.
+  // Subtract two minutes: the record may have been written late in its first minute, and its client may have received
+  // the response in the second.
   const ageMinutes = Math.max(0, state.minutes - completion.minute - 2);
   return Math.max(0, completion.keepMs - ageMinutes * MINUTE_MS);
 }

@@ -1,15 +1,19 @@
 /**
- * Nonces of ended sessions, so that a late duplicate of an `open` never revives a session. Only the newest are kept, and `watermark` covers the rest. An `open`
- * carries the index that its sender had seen before (`openedAfter`), and its session can only have ended after that. So an `open` whose sender had seen the
- * watermark cannot be a duplicate from a forgotten session.
+ * Nonces of ended sessions, so that a late duplicate of an `open` never revives a session. Only the newest are kept,
+ * and `watermark` covers the rest. An `open` carries the last log index that its client had seen (`openedAfter`), and
+ * its session can only end after that index. So an `open` with `openedAfter` at or above the watermark cannot be a
+ * duplicate from a forgotten session.
  */
 export class EndedNonces {
   readonly #max: number;
   /** Index at which each session ended, by nonce. It ascends, because a Map keeps the order of insertion. */
   readonly #ended: Map<string, number> = new Map();
-  /** One iterator for all calls. A new one would step over all deleted entries, which a Map keeps for a while. */
+  /**
+   * Reused across calls to find the oldest entry. A new iterator would have to skip all deleted entries, which V8 keeps
+   * in a Map for a while.
+   */
   readonly #oldest = this.#ended.entries();
-  /** Index at which the newest forgotten session ended. */
+  /** Log index at which the most recently evicted session had ended. */
   watermark = 0;
 
   constructor(max: number) {
@@ -20,7 +24,7 @@ export class EndedNonces {
     return this.#ended.has(nonce);
   }
 
-  /** Adds a nonce. If that is one too many, forgets the oldest one and returns it. */
+  /** Adds a nonce. If the capacity is exceeded, evicts the oldest nonce and returns it. */
   add(nonce: string, index: number): readonly [nonce: string, index: number] | undefined {
     this.#ended.set(nonce, index);
     if (this.#ended.size <= this.#max) return undefined;

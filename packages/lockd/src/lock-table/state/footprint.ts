@@ -37,26 +37,30 @@ interface SizedKeyedLock {
   readonly identity?: readonly string[];
 }
 
-/** Bytes on 64-bit V8, with the unused share of hash tables. */
+/** Estimated heap bytes per object on 64-bit V8, including the unused capacity of hash tables. */
 export const BYTES = {
   name: 56,
   request: 136,
   /** `RequestExtra`, and the `NameRecord` that comes with it. */
   options: 400,
-  /** A further name of an acquire-all. */
+  /** Each name of an acquire-all after the first. */
   part: 200,
   /** The queue and the deadline of a waiter. */
   wait: 280,
-  /** A Map or Set of the index of waits, and one entry in it. */
+  /** One Map or Set in wait-index.ts. `indexedWait` is one entry in it. */
   waitGroup: 220,
   indexedWait: 40,
   deadline: 120,
-  /** The slots and limits of a semaphore, for each holder: any of them may be the only one. */
+  /**
+   * The slot bitmap and limit counts of a semaphore. Counted for each holder, because any holder may be the only one.
+   */
   semaphore: 600,
   reservation: 680,
-  /** With its lease and its attachment to a connection. */
+  /** A session, including its lease and its attachment to a connection. */
   session: 1400,
-  /** A `KeyedLock` without its request, in both maps and among the leader's leases. */
+  /**
+   * A `KeyedLock` without its request, including its entries in the two lookup maps and in the leader's lease manager.
+   */
   keyedLock: 700,
   completion: 440,
   latch: 200,
@@ -67,17 +71,23 @@ export const BYTES = {
   pointer: 8,
 } as const;
 
-/** A wait is indexed under at most this many of the locks that it declares. This bounds the cost of ending it. */
+/**
+ * A waiting request is indexed under at most this many of the locks that its caller holds. This bounds the cost of
+ * ending the wait.
+ */
 export const INDEXED_HANDLES = 64;
-/** What the index needs for a wait under one key, at most. */
+/** Upper bound for the bytes that one waiting request needs under one key of wait-index.ts. */
 const INDEX_BYTES = BYTES.waitGroup + BYTES.indexedWait;
 
 const STRING_BYTES = 24;
-/** Shorter strings count as two bytes for each character, without the cost of the test. */
+/** Strings up to this length count as two bytes per character, which saves running the regular expression. */
 const TESTED_LENGTH = 32;
 const TWO_BYTE_CHARACTER = /[\u0100-\uffff]/;
 
-/** The test also flattens a string that a decoder has joined from pieces, which frees the pieces. */
+/**
+ * Estimates the heap bytes of a string. As a side effect, the regular expression makes V8 flatten a concatenated
+ * string, which frees its pieces.
+ */
 export function textBytes(text: string): number {
   const isOneByte = text.length > TESTED_LENGTH && !TWO_BYTE_CHARACTER.test(text);
   return STRING_BYTES + (isOneByte ? text.length : 2 * text.length);
@@ -93,12 +103,18 @@ function permitBytes(mode: number, count: number): number {
   return mode === MODE.permit ? BYTES.semaphore + (count - 1) * 2 * BYTES.pointer : 0;
 }
 
-/** Most records that a job with this key writes. A run of a schedule also records its start and its outcome. */
+/**
+ * Returns the maximum number of completion records that a job with this key writes. A scheduled run also records its
+ * start and its outcome.
+ */
 export function recordsOfJob(onceKey: string): number {
   return onceKey === '' ? 0 : tickRecordType(onceKey) === 'finished' ? RECORDS_PER_RUN : 1;
 }
 
-/** The same for a grant or waiter. The table does not store the key of a re-entry, so every re-entry counts as a job. */
+/**
+ * Returns the maximum number of completion records that a holder or waiter may write. The table does not store the job
+ * key of a re-entry, so every re-entry counts as a job.
+ */
 export function recordsOfRequest({ extra, nameCount }: SizedRequest & { readonly nameCount: number }): number {
   return nameCount === 0 ? 1 : recordsOfJob(extra?.onceKey ?? '');
 }
@@ -107,7 +123,9 @@ function jobBytes(onceKey: string): number {
   return recordsOfJob(onceKey) * (BYTES.completion + 2 * textBytes(onceKey));
 }
 
-/** What a grant or waiter needs beyond a plain lock. For an acquire-all, pass the main part. */
+/**
+ * Estimates the heap bytes that a holder or waiter needs beyond a plain lock. For an acquire-all, pass `request.main`.
+ */
 export function requestBytes({ extra, mode }: SizedRequest): number {
   if (extra === undefined) return 0;
   const { leaseMs, maxHoldMs, lockDelayMs, metadata, holding, onceKey, parts, count } = extra;
@@ -115,10 +133,11 @@ export function requestBytes({ extra, mode }: SizedRequest): number {
   return (
     BYTES.options +
     (nameCount - 1) * BYTES.part +
-    // An extension leaves the earlier deadline in the leader's heap for a while.
+    // Count a lease twice, because an extend leaves the old deadline in the leader's heap for a while.
     (leaseMs > 0 ? 2 * BYTES.deadline : 0) +
     (maxHoldMs > 0 ? BYTES.deadline : 0) +
-    // These reservations begin when the session expires, which cannot be rejected for lack of memory.
+    // Count the `lockDelay` reservations in advance: they begin when the session expires, which cannot be refused for
+    // lack of memory.
     (lockDelayMs > 0 ? (nameCount - 1) * BYTES.reservation : 0) +
     permitBytes(mode, count) +
     textsBytes(metadata, BYTES.metadataEntry) +
@@ -134,12 +153,12 @@ export function waiterBytes({ extra }: SizedRequest): number {
   return extra === undefined || extra.minHoldMs === 0 ? 0 : (extra.parts?.length ?? 1) * BYTES.reservation;
 }
 
-/** What a released grant needs beyond a plain reservation. */
+/** Estimates the heap bytes that a reservation needs for its permits and metadata. */
 export function reservationBytes({ extra, mode }: SizedRequest): number {
   return extra === undefined ? 0 : permitBytes(mode, extra.count) + textsBytes(extra.metadata, BYTES.metadataEntry);
 }
 
-/** Without its requests and answers. */
+/** Estimates the heap bytes of a session, without its requests and stored responses. */
 export function sessionBytes({
   nonce,
   metadata,
@@ -168,13 +187,13 @@ export function identityBytes(identity: readonly string[]): number {
   return textsBytes(identity, BYTES.pointer);
 }
 
-/** Without its request. */
+/** Estimates the heap bytes of a keyed lock, without its request. */
 export function keyedLockBytes({ key, value, metadata, identity }: SizedKeyedLock): number {
   const ownerBytes = textsBytes(metadata, BYTES.metadataEntry) + (identity === undefined ? 0 : identityBytes(identity));
   return BYTES.keyedLock + textBytes(key) + textBytes(value) + ownerBytes;
 }
 
-/** A keyed lock with its request, at most. */
+/** Upper estimate for the heap bytes of a keyed lock, including its request. */
 function keyedAcquireBytes(lock: SizedKeyedLock, names: readonly string[], mode: number): number {
   const requestBytes = BYTES.request + BYTES.wait + BYTES.options + 2 * BYTES.deadline + permitBytes(mode, 1);
   return keyedLockBytes(lock) + requestBytes + textsBytes(names, BYTES.name + BYTES.part);
@@ -195,8 +214,9 @@ export function latchKeyBytes(key: string): number {
 }
 
 /**
- * Returns about how much a command adds to the table at most, or 0 if it must not be refused for lack of memory. That includes
- * `complete`: its work would run again. Its record was counted with the acquire.
+ * Returns an upper estimate of the bytes that a command adds to the table, or 0 if it must not be refused for lack of
+ * memory. `complete` returns 0, because a refusal would make its job run again. Its record was counted with the
+ * acquire.
  */
 export function commandBytes(command: Command): number {
   switch (command[OPCODE]) {

@@ -19,7 +19,7 @@ export class HandleTable<Entry extends { readonly handle: number }> {
     return this.#slots[this.#find(handle)];
   }
 
-  /** The handle of `request` must be free. */
+  /** Adds a request. No other request in the table may have the same handle. */
   add(request: Entry): void {
     if (++this.#size * 4 > this.#slots.length * 3) this.#resize(this.#slots.length * 2);
     this.#slots[this.#find(request.handle)] = request;
@@ -31,7 +31,8 @@ export class HandleTable<Entry extends { readonly handle: number }> {
     const last = slots.length - 1;
     let gap = this.#find(request.handle);
     if (slots[gap] !== request) return false;
-    // A search ends at the first free slot. So fill the gap with the next request that was put behind its own slot because the gap was taken.
+    // A lookup stops at the first free slot. So fill the gap with the next entry that a collision had displaced past it
+    // (backward-shift deletion).
     for (let at = (gap + 1) & last; ; at = (at + 1) & last) {
       const next = slots[at];
       if (next === undefined) break;
@@ -45,7 +46,7 @@ export class HandleTable<Entry extends { readonly handle: number }> {
     return true;
   }
 
-  /** The requests now, in no particular order. */
+  /** Returns a copy of the current entries, in no particular order. */
   values(): Entry[] {
     return this.#slots.filter((request) => request !== undefined);
   }

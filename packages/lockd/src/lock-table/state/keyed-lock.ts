@@ -6,17 +6,22 @@ import { Session } from './session.ts';
 export const KEYED_HANDLE = 0;
 
 /**
- * The owner of one request that belongs to a secret instead of a client. For queues and grants it acts as a session, but it has no nonce and no TTL, and it is
- * not among `TableState.sessions`. Its id is the index of the entry that created it.
+ * A keyed lock: the owner of one request that belongs to a secret key instead of a session. For queues and grants it
+ * acts as a session, but it has no nonce and no TTL, and is not in `TableState.sessions`. Its id is the index of the
+ * log entry that created it.
  *
- * It exists while its request waits or holds. After a steal of one of several names, it exists until the other names are free.
+ * It exists while its request waits or holds. If one of its several names is stolen, it exists until the other names
+ * are free.
  */
 export class KeyedLock extends Session {
   /** Hash of the names and the secret key. Empty for a lock of the Redis adapter, which has a `value` instead. */
   readonly key: string;
   /** A secret that authorizes extending and releasing this lock of the Redis adapter. */
   readonly value: string;
-  /** The latest acquire that waited. Only its connection can detach the waiter. */
+  /**
+   * Attempt number of the latest acquire that waited. Only the close of that attempt's connection marks the waiter as
+   * disconnected.
+   */
   attempt = 0;
 
   constructor(id: number, key: string, value: string, metadata: readonly string[], footprint: Footprint) {
@@ -25,7 +30,7 @@ export class KeyedLock extends Session {
     this.value = value;
   }
 
-  /** Undefined after a steal. */
+  /** The held or waiting request. Undefined after the lock was stolen. */
   get request(): LockRequest | undefined {
     return this.requests.get(KEYED_HANDLE);
   }
@@ -38,11 +43,14 @@ export interface EndedKey {
   stamp: number;
 }
 
-/** The keys that ended last, so that a late duplicate of an acquire takes no lock. */
+/** The keys of the most recently ended keyed locks, so that a late duplicate of an acquire is refused. */
 export class EndedKeys {
   readonly #max: number;
   readonly #keys: Map<string, EndedKey> = new Map();
-  /** One iterator for all calls. A new one would step over all deleted entries, which a Map keeps for a while. */
+  /**
+   * Reused across calls to find the oldest entry. A new iterator would have to skip all deleted entries, which V8 keeps
+   * in a Map for a while.
+   */
   readonly #oldest = this.#keys.values();
   lastNumber = 0;
 
@@ -54,7 +62,7 @@ export class EndedKeys {
     return this.#keys.has(key);
   }
 
-  /** Adds a key with a number above `lastNumber`. If that is one too many, forgets the oldest key and returns it. */
+  /** Adds a key with a number above `lastNumber`. If the capacity is exceeded, evicts the oldest key and returns it. */
   add(ended: EndedKey): EndedKey | undefined {
     this.lastNumber = ended.number;
     this.#keys.set(ended.key, ended);

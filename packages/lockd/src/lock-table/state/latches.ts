@@ -5,14 +5,16 @@
 import type { LockRequest } from './lock-request.ts';
 import type { TableState } from './state.ts';
 
-/** Key of the latch's completion record. It cannot collide with a key of `once`, which begins with a digit. */
+/**
+ * Key of the latch's completion record. It cannot collide with the key of a job's record, which begins with a digit.
+ */
 export function latchKey(name: string): string {
   return `latch:${name}`;
 }
 
 /**
- * Beginning of the names of latch queues from cluster level 3 on. It is not a canonical name, and the gateway refuses
- * it, so no lock can share such a queue.
+ * Prefix of the internal names of latch wait queues, from cluster level 3 on. Nodes refuse lock names with this prefix,
+ * so no lock can share such a queue.
  */
 export const LATCH_QUEUE_PREFIX = '\ufdd0latch:';
 

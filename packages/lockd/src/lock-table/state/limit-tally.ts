@@ -1,4 +1,4 @@
-/** Counts the taken permits of a name by the limit that their requests gave. */
+/** Counts the permits held on a semaphore, grouped by the limit that each request specified. */
 export class LimitTally {
   readonly #counts: Map<number, number> = new Map();
   /** The keys of `#counts`, descending. */
@@ -7,12 +7,12 @@ export class LimitTally {
   /** Taken permits, of all limits together. */
   taken = 0;
 
-  /** Infinity if no permit is taken. */
+  /** The smallest limit among the held permits, or Infinity if none is held. */
   get smallest(): number {
     return this.#limits.at(-1) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** 0 if no permit is taken. */
+  /** The largest limit among the held permits, or 0 if none is held. */
   get largest(): number {
     return this.#limits[0] ?? 0;
   }

@@ -9,21 +9,24 @@ export interface TableLimits {
   readonly maxNames: number;
   readonly maxRequestsPerSession: number;
   readonly maxWaitersPerName: number;
-  /** Re-entries that share one hold. */
+  /** Maximum number of re-entries of one held lock. */
   readonly maxReentries: number;
-  /** Completion records of `once`. */
+  /** Maximum number of job completion records and latches. */
   readonly maxCompletions: number;
-  /** Keyed locks that are held or waited for. */
+  /** Maximum number of keyed locks that are held or waited for. */
   readonly maxKeyedLocks: number;
-  /** Nonces of ended sessions that are remembered one by one, and as many keys of ended keyed locks. */
+  /** Maximum number of remembered nonces of ended sessions, and of remembered keys of ended keyed locks. */
   readonly maxEndedNonces: number;
-  /** Sequence numbers past the acknowledged one for which answers are kept. */
+  /** Maximum number of unacknowledged operations per session. Their responses are stored for retries. */
   readonly window: number;
-  /** Grants and ends in one entry. The rest is left to further entries. */
+  /** Maximum number of requests that one log entry grants or ends. Further work is deferred to later entries. */
   readonly maxWorkPerEntry: number;
 }
 
-/** Names, handles and waiters that one entry examines to find requests that may overtake. */
+/**
+ * Maximum number of names, handles and waiters that one log entry examines to find requests that may overtake in a
+ * queue.
+ */
 export const MAX_OVERTAKING_STEPS = 200_000;
 
 export const TABLE_LIMITS: TableLimits = {

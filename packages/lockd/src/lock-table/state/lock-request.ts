@@ -7,28 +7,35 @@ import { NOBODY, type Session } from './session.ts';
 export const FLAG = {
   mode: 3,
   granted: 4,
-  /** Goes to the front of the queue and ends the holders. */
+  /** The request goes to the front of the queue and evicts the holders. */
   steal: 8,
-  /** Released, but the name stays reserved until its pending reservations are over. */
+  /** The lock was released, but this object keeps the name reserved until its `minHold` and `lockDelay` are over. */
   reservation: 16,
-  /** A re-entry. It shares the hold of `extra.root`, and is in no list of the name. */
+  /**
+   * A re-entrant acquire. It shares the grant of `extra.root`, and is in neither the holder list nor the wait queue.
+   */
   reentry: 32,
-  /** Has been re-entered: see `extra.children`. */
+  /** The lock has been re-entered (see `extra.children`). Unrelated to the shared lock mode. */
   shared: 64,
-  /** Released by its owner while re-entries still share it. It is no longer in its session's `requests`. */
+  /**
+   * The outer acquire was released while re-entries still hold the lock. It is no longer in its session's `requests`.
+   */
   orphan: 128,
-  /** Reservations that the leader has yet to end. */
+  /** The `minHold` or `lockDelay` period is running, and the leader has yet to expire it. */
   minHoldPending: 256,
   delayPending: 512,
   /**
    * The owner has yet to confirm that it has received the grant. A grant that ends before then leaves no reservation.
    */
   unconfirmed: 1024,
-  /** Waits in front, and has asked the holders to release. Becomes a `steal` after `extra.stealAfterMs`. */
+  /**
+   * The request waits at the front of the queue, and has asked the holders to release. It becomes a `steal` after
+   * `extra.stealAfterMs`.
+   */
   asks: 2048,
   /** A shared grant that bypassed the queue, because its caller already shared the name. From cluster level 3 on. */
   bypassed: 4096,
-  /** A reservation into which recovery from a backup has turned a keyed lock. From cluster level 3 on. */
+  /** The reservation replaces a keyed lock after a recovery from a backup. From cluster level 3 on. */
   recovered: 65_536,
 } as const;
 
@@ -37,15 +44,26 @@ export const NO_EXPIRY_MS: number = 100 * 365 * 24 * 3600 * 1000;
 
 const NO_SLOTS: readonly number[] = [];
 
-/** What a plain exclusive lock without an own lease does not need. The parts of an acquire-all share one object. */
+/**
+ * The optional fields of a request. A plain exclusive lock without its own lease has none. All names of an acquire-all
+ * share one object.
+ */
 export class RequestExtra {
   /** Own lease in milliseconds. 0 means that the lock lasts as long as the session. */
   leaseMs = 0;
-  /** Identifies the own lease, or the wait of a keyed lock. An expiry that was proposed for an earlier one is void. */
+  /**
+   * Incremented when the lock's lease, or the wait of a keyed lock, restarts. An expiry that was proposed for an
+   * earlier generation is ignored.
+   */
   generation = 0;
-  /** Highest seq of this session in the log at the grant. An own lease and `maxHoldMs` count from when that operation was sent. */
+  /**
+   * The session's highest applied `seq` at the time of the grant. The client counts the lease and `maxHoldMs` from when
+   * it sent that operation.
+   */
   after = 0;
-  /** `TableState.steps` at the grant, and when the own lease, the lock-delay or `stealAfterMs` began to count. */
+  /**
+   * The log's elapsed time (`TableState.steps`) at the grant, and when the lease, `lockDelay` or `stealAfterMs` began.
+   */
   grantedStep = 0;
   countedStep = 0;
   /** The longest `minHold` of a re-entry, and the step in which it began. */
@@ -57,26 +75,37 @@ export class RequestExtra {
   minHoldMs = 0;
   lockDelayMs = 0;
   slot = 0;
-  /** For a shared grant: index of the entry that granted it. Its fencing token is that of its phase. From cluster level 2 on. */
+  /**
+   * For a shared grant: index of the log entry that granted it. Its fencing token may be older, because overlapping
+   * shared grants have the same token. From cluster level 2 on.
+   */
   grantedAt = 0;
-  /** A permit's own limit, and the index of the entry that asked for it: see `limitOf`. From cluster level 2 on. */
+  /**
+   * For a permit: the semaphore limit that the request specified, and the request's log index (see `limitOf`). From
+   * cluster level 2 on.
+   */
   limit = 0;
   askedAt = 0;
-  /** For a `steal` that gives notice: how long the holders have to release, and the number of the last grant that it may take. 0 means any. */
+  /**
+   * For a `steal` with a notice period: how long the holders have to release, and the number of the last grant that it
+   * may evict. 0 means any grant.
+   */
   stealAfterMs = 0;
   takesUpTo = 0;
-  /** Number of permits that it has or asks for, and their slots other than `slot`. */
+  /** Number of permits that the request holds or waits for, and their slot numbers other than `slot`. */
   count = 1;
   moreSlots: readonly number[] = NO_SLOTS;
   onceKey = '';
   metadata: readonly string[] = [];
   /** Handles that the caller declares it holds. Deadlock detection follows them. For a reservation: the handles whose revocation `revokedFrom` has yet to acknowledge. */
   holding: readonly number[] = [];
-  /** For an acquire-all: one request for each name, in the order asked. The session knows the first one. */
+  /**
+   * For an acquire-all: one request object per name, in the order requested. Only the first is in `Session.requests`.
+   */
   parts: readonly LockRequest[] | undefined = undefined;
   /** For a waiting acquire-all: position of the part that was last found blocked. Only a hint, and not replicated. */
   blockedPart = 0;
-  /** For a re-entry: the request that holds. */
+  /** For a re-entry: the outer request, which holds the lock. */
   root: LockRequest | undefined = undefined;
   /** Re-entries that share this hold, in the order granted. */
   children: LockRequest[] = [];
@@ -93,8 +122,9 @@ export class LockRequest {
   #place: NameRecord | string;
   flags: number;
   /**
-   * How far the fencing token is above the id of the session, which is an index as well. A number above 2^31 takes 16 bytes more, and indexes are above it. Undefined
-   * while waiting: a field that has only had numbers takes the 16 bytes for all requests as soon as one of them needs it.
+   * The fencing token, stored as an offset from the session id. Both are log indexes above 2^31, which V8 would box at
+   * 16 bytes each, whereas the offset is small. Undefined instead of 0 while waiting: if the field only ever held
+   * numbers, one large value would make V8 box it in all requests.
    */
   #tokenAbove: number | undefined = undefined;
   /** While waiting: place in the queue, ascending (index of its entry, negative for `steal`). Once granted: number of the grant. */
@@ -103,7 +133,10 @@ export class LockRequest {
   next: LockRequest | undefined = undefined;
   prev: LockRequest | undefined = undefined;
   extra: RequestExtra | undefined;
-  /** Id of the last snapshot that needs no copy of this record: it has the record already, or the record is newer. */
+  /**
+   * Copy-on-write marker: the id of the last snapshot that has already read this request, or that began before it
+   * existed.
+   */
   stamp: number;
 
   constructor(
@@ -144,7 +177,7 @@ export class LockRequest {
     return this.extra?.grantedAt || this.token;
   }
 
-  /** From now on the request belongs to no session. */
+  /** Detaches the request from its session, when it becomes a reservation. */
   disown(): void {
     const { token } = this;
     this.#session = NOBODY;
@@ -155,7 +188,10 @@ export class LockRequest {
     return typeof this.#place === 'string' ? this.#place : this.#place.name;
   }
 
-  /** True if this request holds the name exclusively, without options, and nobody else has asked for it. Such a name needs no record. Most locks are like this. */
+  /**
+   * True if this request holds the name exclusively, without options, and nobody else has asked for it. Such a lock
+   * needs no `NameRecord`. Most locks are like this.
+   */
   get isAlone(): boolean {
     return typeof this.#place === 'string';
   }
@@ -188,12 +224,15 @@ export class LockRequest {
     return (this.flags & FLAG.reentry) === 0 ? (this.extra?.parts?.length ?? 1) : 0;
   }
 
-  /** The request that the session knows by this handle: the first part of an acquire-all, or the request itself. */
+  /**
+   * The object that `Session.requests` stores: for an acquire-all the request for its first name, otherwise this
+   * request.
+   */
   get main(): LockRequest {
     return this.extra?.parts?.[0] ?? this;
   }
 
-  /** The request that really holds: the root of a re-entry, or the request itself. */
+  /** The request that holds the lock: the outer request for a re-entry, otherwise this request. */
   get hold(): LockRequest {
     return this.extra?.root ?? this;
   }
@@ -206,17 +245,20 @@ export function limitOf({ extra, record }: LockRequest): number {
   return extra.limit;
 }
 
-/** Whether `setLimit` has left fewer permits than the request asks for. It is refused when its turn comes. */
+/**
+ * Whether `setLimit` has left fewer permits than the request asks for. It is refused when it reaches the head of the
+ * queue.
+ */
 export function exceedsLimit(request: LockRequest): boolean {
   return request.mode === MODE.permit && (request.extra?.count ?? 1) > limitOf(request);
 }
 
-/** All slots of a holder of permits. */
+/** Returns the semaphore slot numbers of all permits that a request holds. */
 export function slotsOf({ extra }: LockRequest): readonly number[] {
   return extra === undefined ? NO_SLOTS : [extra.slot, ...extra.moreSlots];
 }
 
-/** The parts of an acquire-all, or the request itself. */
+/** Returns one request object for each name of an acquire-all, or only the request itself. */
 export function partsOf(request: LockRequest): readonly LockRequest[] {
   return request.extra?.parts ?? [request];
 }

@@ -17,7 +17,7 @@ export class NameMap<Entry extends { readonly name: string }> {
     return this.#entries.get(name);
   }
 
-  /** The name of `entry` must be free. */
+  /** Adds an entry. No other entry may have the same name. */
   add(entry: Entry): void {
     const { name } = entry;
     this.#entries.set(name, entry);

@@ -15,19 +15,22 @@ export class WaitQueue {
   head: LockRequest | undefined = undefined;
   tail: LockRequest | undefined = undefined;
   count = 0;
-  /** Waiters whose callers hold something. Only these can overtake. */
+  /** Number of waiters whose callers hold other locks. Only these waiters can overtake in the queue. */
   nestedCount = 0;
-  /** See `LockRequest.isStandby`. */
+  /** Number of waiters with the longest possible wait, such as election candidates (see `LockRequest.isStandby`). */
   standbyCount = 0;
-  /** No waiter before this one is eligible. Undefined if none is eligible. So thousands of closed connections are skipped once, not at each release. */
+  /**
+   * Where the search for a grantable waiter starts: all waiters before it are skipped, mostly because they are
+   * disconnected. Undefined if all are. This avoids rescanning thousands of disconnected waiters at each release.
+   */
   candidate: LockRequest | undefined = undefined;
   /** `TableState.returnCount` when `candidate` was last searched from the head. */
   searchedAt = 0;
-  /** Undefined until the queue has been long. */
+  /** Speeds up searches in a long queue. Undefined until the queue reaches `INDEXED_LENGTH`. */
   index: QueueIndex | undefined = undefined;
 }
 
-/** Extra state of a name that several can hold at once. */
+/** Additional state of a shared lock or semaphore, which can have several holders. */
 export class SharingState {
   /**
    * Limit from the name's first request or from `setLimit`. 0 means none. From cluster level 2 on each permit has a limit of its own, and this one applies only
@@ -37,19 +40,24 @@ export class SharingState {
   limitSetAt = 0;
   /** Last holder. */
   tail: LockRequest | undefined = undefined;
-  /** All holders before this one are reservations. Undefined if all holders are. So very many reservations are skipped once. */
+  /**
+   * Where the search for a real holder starts: all list nodes before it are reservations. Undefined if all are. This
+   * avoids rescanning many reservations.
+   */
   candidate: LockRequest | undefined = undefined;
   /** Number of holders, reservations included. */
   count = 0;
   reservationCount = 0;
-  /** Number of shared grants without reservations. While there is one, the phase of shared grants is open. */
+  /** Number of shared grants, not counting reservations. While it is above 0, new shared grants get `phaseToken`. */
   sharedCount = 0;
-  /** Fencing token of the phase of shared grants: index of the entry that opened it. */
+  /** Fencing token of all overlapping shared grants: the log index of the first of them. */
   phaseToken = 0;
   /** For permits: the slots that are taken, and the limits of their holders. */
   slots: Slots | undefined;
   limits: LimitTally | undefined = undefined;
-  /** Id of the last snapshot that needs no copy of the limit: it has the limit already, or the limit is newer. */
+  /**
+   * Copy-on-write marker: the id of the last snapshot that has already read the limit, or that began before it was set.
+   */
   stamp = 0;
 
   constructor(limit: number) {
@@ -58,14 +66,17 @@ export class SharingState {
   }
 }
 
-/** Holders and waiters of a name. Most names have none, because one request holds them alone: see `LockRequest.isAlone`. */
+/**
+ * The holders and waiters of a lock. Most locks need no such record, because they have one plain holder and no waiters
+ * (see `LockRequest.isAlone`).
+ */
 export class NameRecord {
   readonly name: string;
   /** First holder. Holders include reservations. They are linked by `next` and `prev`, in the order of their grants. */
   holder: LockRequest | undefined;
   queue: WaitQueue | undefined = undefined;
   sharing: SharingState | undefined = undefined;
-  /** The queue will be visited in this entry, or in the deferred work. */
+  /** Whether the queue is scheduled to be processed, in the current log entry or as deferred work. */
   isDue = false;
 
   constructor(name: string, holder?: LockRequest) {
@@ -88,8 +99,9 @@ export class NameRecord {
   }
 
   /**
-   * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. If some skipped waiters are eligible
-   * again and may not have been visited yet, pass `TableState.returnCount`: the queue is then searched from its head, once for each count.
+   * Returns the first waiter that may be granted the lock. Disconnected waiters are skipped, but keep their places. If
+   * sessions have reconnected and their waiters have not been rechecked, pass `TableState.returnCount`: the queue is
+   * then searched from its head, once per value.
    */
   firstEligible(returnCount: number | undefined): LockRequest | undefined {
     const queue = this.queue;
@@ -124,7 +136,7 @@ export class NameRecord {
     return limits !== undefined && limits.taken + count <= Math.min(limit, limits.smallest);
   }
 
-  /** The first holder that is more than a reservation. */
+  /** The first actual holder, skipping reservations. */
   get firstHolding(): LockRequest | undefined {
     const sharing = this.sharing;
     let holder = sharing === undefined ? this.holder : sharing.candidate;

@@ -12,8 +12,8 @@ interface Segment {
 }
 
 /**
- * The waiters of a long queue in arrays. Each link of the queue itself is a cache miss, and one entry may search the queues of 1,000 names. Not replicated: it
- * changes no result.
+ * A copy of a long wait queue in arrays, for fast searches. Following the linked list costs a cache miss per waiter,
+ * and one log entry may search the queues of 1,000 locks. It is not replicated, and changes no result.
  */
 export class QueueIndex {
   readonly #segments: Segment[] = [];
@@ -43,7 +43,7 @@ export class QueueIndex {
     const segment = this.#segments[number] as Segment;
     const place = segment.waiters.indexOf(waiter);
     for (const array of [segment.waiters, segment.sessions]) {
-      // `shift` is several times faster.
+      // `shift` is several times faster than `splice(0, 1)`.
       if (place === 0) array.shift();
       else array.splice(place, 1);
     }
@@ -51,7 +51,7 @@ export class QueueIndex {
     if (length === 0) {
       this.#segments.splice(number, 1);
     } else if ((length & (length - 1)) === 0) {
-      // `splice` keeps the capacity of an array.
+      // Copy the arrays to free memory, because `splice` does not shrink their capacity.
       segment.waiters = segment.waiters.slice();
       segment.sessions = segment.sessions.slice();
     }
@@ -78,7 +78,7 @@ export class QueueIndex {
     return Math.min(count, limit);
   }
 
-  /** A queue is sorted by `order`. */
+  /** Finds the segment that contains a waiter by binary search. A queue is sorted by `order`. */
   #segmentOf({ order, prev }: LockRequest): number {
     if (prev === undefined) return 0;
     let low = 0;

@@ -31,7 +31,7 @@ export class RecordTally {
     this.#bytes = new Float64Array(groups.count);
   }
 
-  /** Until then, the numbers are too low. */
+  /** Whether all existing records have been counted. Until then, the totals are too low. */
   get isComplete(): boolean {
     return this.#nextShard === undefined;
   }

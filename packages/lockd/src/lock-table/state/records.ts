@@ -262,7 +262,7 @@ function parsed(record: StateRecord, json: string): unknown {
   }
 }
 
-/** Record of a whole request, of an orphaned hold, or of a reservation. For an acquire-all, pass the main part. */
+/** Returns the snapshot record of a request or a reservation. For an acquire-all, pass `request.main`. */
 export function requestRecord(request: LockRequest): StateRecord {
   const extra = request.extra;
   const head = [RECORD.request, request.session.id, request.handle, request.name, request.flags];
@@ -343,7 +343,7 @@ export function endedKeyRecord({ key, number }: EndedKey): StateRecord {
   return [RECORD.endedKey, key, number];
 }
 
-/** `position` is that of the item in the work queue. */
+/** Returns the snapshot record of a deferred work item. `position` is its position in the work queue. */
 export function workRecord(position: number, item: WorkItem): StateRecord {
   switch (item.type) {
     case 'clear':
@@ -381,7 +381,7 @@ export function workFrom(record: RecordOf<'work'>): StoredWork {
   throw new InvalidRecord(record, 'malformed work item');
 }
 
-/** The counters with which a restored table continues. Recovery from a backup passes its own `start`. */
+/** Returns the snapshot record with the table's global counters. Recovery from a backup passes its own `start`. */
 export function globalsRecord(
   state: TableState,
   start?: { readonly index: number; readonly term: number; readonly watermark: number },
@@ -407,7 +407,7 @@ export function levelRecord(level: number): StateRecord {
   return [RECORD.level, level];
 }
 
-/** A count of 0 is left out, so that logs without counted minutes still give the same records. */
+/** Appends `minutes` to a record unless it is 0, so that older logs still produce the same snapshot bytes. */
 function withMinutes(record: StateRecord, minutes: number): StateRecord {
   return minutes === 0 ? record : [...record, minutes];
 }

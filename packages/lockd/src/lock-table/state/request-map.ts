@@ -3,19 +3,22 @@ import { HandleTable } from './handle-table.ts';
 import type { LockRequest } from './lock-request.ts';
 
 /**
- * Up to this many requests are in one table. More are spread over pages, each for this many consecutive handles. They
- * fill three quarters of 1024 slots.
+ * Up to this many requests are kept in one hash table. More are split into pages, each for this many consecutive
+ * handles. A full page uses three quarters of 1,024 slots.
  */
 const PAGE_HANDLES = 768;
 
-/** Pages of every session that has none. Never changed. An empty Map takes 184 bytes, and there can be a million sessions. */
+/**
+ * Shared empty map for all sessions without pages. Never modify it. An empty Map takes 184 bytes, and there can be a
+ * million sessions.
+ */
 const NO_PAGES: Map<number, HandleTable<LockRequest>> = new Map();
 
-/** What the sessions, or the keyed locks, of one credential use. */
+/** Resource usage of the sessions, or of the keyed locks, of one credential. */
 export interface Usage {
-  /** Names that they hold or wait for. */
+  /** Number of locks that are held or waited for. */
   names: number;
-  /** Records that their running and waiting jobs may add. */
+  /** Number of completion records that running and waiting jobs may add. */
   records: number;
 }
 
@@ -24,7 +27,7 @@ export interface Usage {
  * the middle of an acquire or while a snapshot is restored.
  */
 export class RequestMap {
-  /** Undefined once there are pages. The pages then stay. */
+  /** The single hash table. Undefined once the requests are split into pages, which is never undone. */
   #few: HandleTable<LockRequest> | undefined = new HandleTable();
   #pages: Map<number, HandleTable<LockRequest>> = NO_PAGES;
   readonly #pageHandles: number;
@@ -53,7 +56,7 @@ export class RequestMap {
     return this.#timedCount;
   }
 
-  /** Moves the names of this session to another credential's count, or to none. */
+  /** Moves this session's counts of locks and job records to another credential's `usage`, or to none. */
   chargeTo(usage: Usage | undefined): void {
     this.#addToUsage(-1);
     this.#usage = usage;
@@ -77,7 +80,7 @@ export class RequestMap {
     return page?.get(handle);
   }
 
-  /** The handle of `request` must be free. */
+  /** Adds a request. No other request in the map may have the same handle. */
   add(request: LockRequest): void {
     if (this.#few !== undefined && this.#size < this.#pageHandles) {
       this.#few.add(request);
@@ -110,7 +113,10 @@ export class RequestMap {
     if (request.nameCount !== 1) this.countNames(sign * (request.nameCount - 1));
   }
 
-  /** Requests in no particular order. You may add and delete meanwhile: requests that are there all the time are visited, perhaps twice, and others may be. */
+  /**
+   * Yields the requests in no particular order. The map may change during the iteration: requests that stay in it are
+   * visited, perhaps twice, and others may be.
+   */
   *values(): Generator<LockRequest, void, void> {
     if (this.#few !== undefined) yield* this.#few.values();
     else for (const page of this.#pages.values()) yield* page.values();
@@ -157,7 +163,10 @@ export class RequestMap {
   }
 }
 
-/** The result never changes for a request: an own lease can be restarted, but not added or removed later. */
+/**
+ * Whether the request has its own lease or a `maxHold`. The result must not change while the request is in a
+ * `RequestMap`.
+ */
 function isTimed({ extra }: LockRequest): boolean {
   return extra !== undefined && (extra.leaseMs > 0 || extra.maxHoldMs > 0);
 }

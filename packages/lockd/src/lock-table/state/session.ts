@@ -16,17 +16,23 @@ export class Session {
   readonly flags: number;
   /** For display only: key, value, key, value. */
   readonly metadata: readonly string[];
-  /** The fields of an `Identity`, in the same form. From cluster level 3 on. */
+  /** The client's `Identity`, as a flat list of keys and values. From cluster level 3 on. */
   identity: readonly string[] = NO_IDENTITY;
-  /** Set while an operator ends the session: who and why, in the same form. From cluster level 3 on. */
+  /**
+   * Set while an operator ends the session: the operator and the reason, as a flat list of keys and values. From
+   * cluster level 3 on.
+   */
   ending: readonly string[] | undefined = undefined;
-  /** Number of the connection to which the session is attached. */
+  /** Increases each time the session attaches to a connection. Operations with another epoch are ignored. */
   epoch = 1;
-  /** Index of the entry that opened or last attached the session. An expiry decided before that entry is void. */
+  /**
+   * Index of the entry that opened or last attached the session. An expiry that was decided before that entry is
+   * ignored.
+   */
   attachment: number;
   /** The connection is known to be closed. The session's waiters are skipped, but keep their places. */
   isDetached = false;
-  /** The session has ended. It gets nothing more, and its requests are cleared away in pieces. */
+  /** Whether the session has ended. It gets no more grants, and its requests are removed incrementally. */
   isDead = false;
   /** Highest seq of this session in the log. */
   highestSeq = 0;
@@ -34,13 +40,19 @@ export class Session {
   /** What the session holds and waits for, by handle. */
   readonly requests: RequestMap;
   waitingCount = 0;
-  /** The waiting requests, by the handles that they declare: see wait-index.ts. Undefined while there are none. */
+  /**
+   * The session's waiting requests, by the handles of the locks that their callers hold (see wait-index.ts). Undefined
+   * while there are none.
+   */
   waits: Map<number, Set<LockRequest>> | undefined = undefined;
-  /** The session's own part of `TableState.orphans`, by handle. */
+  /** This session's locks whose outer acquire was released while re-entries still hold them, by handle. */
   orphans: Map<number, LockRequest> | undefined = undefined;
   /** Reservations that end when the client acknowledges that a grant was revoked, by handle of that grant. */
   revoked: Map<number, Set<LockRequest>> | undefined = undefined;
-  /** Id of the last snapshot that needs no copy of this record: it has the record already, or the record is newer. */
+  /**
+   * Copy-on-write marker: the id of the last snapshot that has already read this session, or that began before it
+   * existed.
+   */
   stamp = 0;
 
   constructor(
@@ -70,14 +82,14 @@ export class Session {
     return (this.flags & OPEN_FLAG.releaseOnDisconnect) !== 0;
   }
 
-  /** Whether waiters of this session can be granted anything. */
+  /** Whether this session's waiters may be granted locks: it is connected and alive, and no operator is ending it. */
   get isEligible(): boolean {
     return !this.isDetached && !this.isDead && this.ending === undefined;
   }
 
   /**
-   * Returns up to `count` requests that `select` accepts, by ascending handle, starting after the handle `after`. Work that is done on a session in pieces must
-   * use this order, because a snapshot does not keep the order of a Map.
+   * Returns up to `count` requests that `select` accepts, by ascending handle, starting after the handle `after`. Work
+   * that spans several log entries must use this order, because a snapshot does not keep the order of a Map.
    */
   next(after: number, count: number, select: (request: LockRequest) => boolean): LockRequest[] {
     const found: LockRequest[] = [];

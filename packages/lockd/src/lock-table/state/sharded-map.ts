@@ -9,7 +9,7 @@ const SPREAD = 0x9e3779b1;
  * this class uses many small Maps. Few entries share one Map, because small Maps that are often empty shrink and grow each time.
  */
 export class ShardedMap<Key extends string | number, Value> {
-  /** Undefined once there are shards. The shards then stay. */
+  /** The single Map. Undefined once the entries are spread over shards, which is never undone. */
   #few: Map<Key, Value> | undefined = new Map();
   readonly #shards: Map<Key, Value>[] = [];
   #size = 0;
@@ -68,7 +68,8 @@ export class ShardedMap<Key extends string | number, Value> {
     if (this.#few !== undefined) return 0;
     const hash = typeof key === 'number' ? key : hashOf(key);
     const share = (Math.imul(hash, SPREAD) >>> 8) / 2 ** 24;
-    // The last shard gets twice as many keys as the first. Equal shards would all grow within a few entries.
+    // Make the shards unequal, with twice as many keys in the last as in the first. Equal shards would all resize at
+    // almost the same time.
     return Math.floor((SHARDS * share * (4 - share)) / 3);
   }
 }

@@ -2,16 +2,17 @@ import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@
 import type { LockRequest } from './lock-request.ts';
 import type { Session } from './session.ts';
 
-/** Who has ended the hold of another client: by a steal, by revoking a permit, or by a Redis `DEL`. */
+/** Identifies who took a lock from another client: by a steal, by revoking a permit, or by a Redis `DEL`. */
 export interface Force {
   readonly by: ForcedBy | undefined;
   readonly stealer?: LockRequest | undefined;
 }
 
 /**
- * What happens to names, for statistics. Each event is reported once, on every replica, also when a log is replayed. Keyed locks and permits are included, and
- * re-entries are not. For an acquire-all, `request` is the main part: see `partsOf`. Implementations must not change or keep it, and must not read its `record`
- * while it `isAlone`.
+ * Receives lock events, for statistics. Each event is reported once, on every replica, also when a log is replayed.
+ * Keyed locks and permits are included, and re-entries are not. For an acquire-all, `request` is the object for its
+ * first name (see `partsOf`). Implementations must not change or keep it, and must not read its `record` while it
+ * `isAlone`.
  */
 export interface LockObserver {
   /** Called after the grant. `request.grantIndex` is the index of the current entry. */
@@ -24,7 +25,7 @@ export interface LockObserver {
   sessionExpiring?(session: Session): void;
   /** Called before the request leaves its queues, whether for a grant or not. It has waited since the entry `Math.abs(request.order)`. */
   waitEnded(request: LockRequest): void;
-  /** A request that does not wait was refused, because the name is taken. */
+  /** Called when an acquire that does not wait is refused because the lock is taken. */
   foundBusy(name: string): void;
 }
 
@@ -32,7 +33,7 @@ export interface LockObserver {
 export interface ChangeListener {
   /** Covers the holders, waiters, reservations, limit, completions and latch of a name. It may be called several times, and without a change. */
   changed(name: string): void;
-  /** A snapshot or a reset has replaced the whole state. */
+  /** Called when a snapshot or a reset has replaced the whole state. */
   replaced(): void;
 }
 
@@ -49,17 +50,20 @@ export interface TableSink extends Partial<LockObserver> {
   sessionAttached(session: number, epoch: number, ttlMs: number): void;
   attachRefused(session: number, epoch: number, code: ErrorCode, message: string): void;
   sessionDetached(session: number): void;
-  /** The log shows that the session's client is there. An expiry that was proposed before this entry is void. */
+  /**
+   * Called when a log entry shows that the session's client is alive. An expiry that was proposed before this entry is
+   * ignored.
+   */
   sessionHeard(session: number): void;
   /** An operator is ending the session. Its waits end after this call. */
   sessionEnding?(session: number): void;
   sessionEnded(session: number, reason: string): void;
 
-  /** The operation `seq` took effect, and this is its last answer. `value` is null if it has none. */
+  /** The operation `seq` succeeded, and this is its final response. `value` is null if there is no result. */
   answered(session: number, seq: number, value: unknown): void;
   /** The operation `seq` was refused and had no effect. */
   refused(session: number, seq: number, code: ErrorCode, message: string, detail: ErrorDetail | null): void;
-  /** The request has a grant. This answers its acquire or a repeated acquire, or is pushed to the client. */
+  /** The request is granted: immediately, after a wait, or in response to a retried acquire. */
   granted(session: number, handle: number, token: number, detail: GrantDetail | null): void;
   waiting(session: number, handle: number, position: number): void;
   /** The request or grant ended, but not because its owner released it. */
@@ -89,11 +93,14 @@ export interface TableSink extends Partial<LockObserver> {
     generation: number,
   ): void;
   deadlineEnded(kind: DeadlineKind, session: number, handle: number, key: string): void;
-  /** The entry had more work than one entry may do. The leader proposes another entry to continue. */
+  /** The log entry exceeded its work budget. The leader must propose a `continue-work` command. */
   workLeft(): void;
 }
 
-/** `timeout` and `detached` are about the wait that the attempt began. `isHeld` says whether a release ended a hold. */
+/**
+ * The result of a keyed lock command. `timeout` and `detached` refer to the wait that the command began. `isHeld` is
+ * true if a release freed a held lock.
+ */
 export type KeyedAnswer =
   | { readonly type: 'held'; readonly token: number; readonly slot: number }
   | { readonly type: 'waiting' | 'detached' }

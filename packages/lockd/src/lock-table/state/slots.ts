@@ -3,7 +3,7 @@ const FULL = -1;
 
 /** The slots of a semaphore, numbered from 1, as a bitmap of those in use. */
 export class Slots {
-  /** Words of the bitmap that are not 0, by their position. In an array, one high slot would take room for all those below it. */
+  /** The non-zero words of the bitmap, by position. An array would have to allocate all words below one high slot. */
   readonly #words: Map<number, number> = new Map();
   /** No word before this one has a free slot. */
   #firstFreeWord = 0;

@@ -26,11 +26,14 @@ import { ShardedMap } from './sharded-map.ts';
 import type { ChangeListener, TableSink } from './sink.ts';
 import { TimeNotes } from './time-notes.ts';
 
-/** A completed `once`. It is kept until its deadline. */
+/** The record of a completed `once` job, or of a latch. It is kept for `keepMs`. */
 export interface Completion {
   readonly key: string;
   readonly keepMs: number;
-  /** Index of the entry that completed it. An expiry that was proposed for an earlier completion is void. */
+  /**
+   * Index of the log entry that wrote this record. An expiry that was proposed for an earlier record with the same key
+   * is ignored.
+   */
   readonly generation: number;
   /** `TableState.minutes` at that entry. */
   readonly minute: number;
@@ -46,11 +49,14 @@ export interface Completion {
 export interface CompletionList {
   newest: Completion;
   count: number;
-  /** The records of a schedule's failed ticks, oldest first. Undefined until there is one. */
+  /** The records of a scheduled job's failed runs, oldest first. Undefined until a run has failed. */
   failures: Completion[] | undefined;
 }
 
-/** Work: visit the names for which a session waits, because its waiters began or ceased to be skipped. */
+/**
+ * Deferred work: recheck the queues in which a session waits, because the session has disconnected, reconnected or
+ * begun to end.
+ */
 export interface Revisit {
   readonly type: 'revisit';
   readonly session: Session;
@@ -58,14 +64,14 @@ export interface Revisit {
   upTo: number;
 }
 
-/** Work that did not fit into its entry. `continueWork` commands do it in order. */
+/** Work that exceeded the budget of its log entry. `continueWork` commands run the items in order. */
 export type WorkItem =
   /** Clears away the requests of an ended session. */
   | { readonly type: 'clear'; readonly session: Session; readonly isClean: boolean }
   | Revisit
   /** Grants more from the queue of this name. */
   | { readonly type: 'pump'; readonly record: NameRecord }
-  /** Answers the waiters for the completion `key`. From cluster level 3 on. */
+  /** Answers the requests that wait for the completed job `key`. From cluster level 3 on. */
   | { readonly type: 'answer'; readonly key: string };
 
 /** A snapshot or state hash that is in progress while the table keeps changing. It needs a copy of each record before that record changes. */
@@ -102,9 +108,9 @@ export const SILENT_SINK: TableSink = {
 };
 
 /**
- * The whole state of the table, and the entry that is being applied. Replicated: two tables that applied the same
- * entries have the same content, even if one was restored from a snapshot. Before you change a record, call its `touch`
- * method: a running snapshot may need the old content.
+ * The whole state of the table, and the entry that is being applied. Two tables that applied the same entries have the
+ * same content, even if one was restored from a snapshot. Before you change a record, call its `touch` method: a
+ * running snapshot may need the old content.
  */
 export class TableState {
   readonly limits: TableLimits;
@@ -115,20 +121,23 @@ export class TableState {
   readonly endedNonces: EndedNonces;
   /** By id. */
   readonly keyedLocks: ShardedMap<number, KeyedLock> = new ShardedMap();
-  /** Without the locks of the Redis adapter, which have no key. */
+  /** Keyed locks by key hash. Locks of the Redis adapter have no key, and are not included. */
   readonly byKey: ShardedMap<string, KeyedLock> = new ShardedMap();
   readonly endedKeys: EndedKeys;
-  /** For each name with holders or waiters its record, or the request that holds it alone. `recordOf` hides the difference. */
+  /**
+   * Every lock in use, by name. The value is its `NameRecord`, or just the request if that is the only one. `recordOf`
+   * hides the difference.
+   */
   readonly names: NameMap<NameRecord | LockRequest> = new NameMap();
-  /** Grants with a reservation that the leader has yet to end, by number of the grant. Includes what remains of released grants. */
+  /** Held and released grants whose `minHold` or `lockDelay` is still running, by grant number. */
   readonly reserved: ShardedMap<number, LockRequest> = new ShardedMap();
   /** Holds that their owner has released while re-entries still share them. */
   readonly orphans: Set<LockRequest> = new Set();
   /** The names that have waiters. For display only: its order differs between replicas. */
   readonly contended: Set<NameRecord> = new Set();
-  /** Waits that can be part of a deadlock: those of callers that hold something. */
+  /** Waiting requests that can be part of a deadlock, because their callers hold other locks. */
   readonly deadlockCandidates: Set<LockRequest> = new Set();
-  /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
+  /** Waiting `once` jobs, by the key of their completion record, in order of arrival. */
   readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
   /** Waiters by the name of their latch. For display only. */
   readonly latchWaiters: Map<string, Set<LockRequest>> = new Map();
@@ -136,8 +145,8 @@ export class TableState {
   readonly completionsByName: ShardedMap<string, CompletionList> = new ShardedMap();
   readonly work: WorkQueue = new WorkQueue();
   /**
-   * Sessions that are eligible again, but whose waiters have not all been visited since. While there is one, queues are searched from the front, because
-   * `WaitQueue.candidate` may be behind such a waiter.
+   * Sessions that have reconnected, but whose waiters have not all been rechecked. While this set is not empty, queues
+   * are searched from the front, because `WaitQueue.candidate` may point past such a waiter.
    */
   readonly returning: Set<Session> = new Set();
   /** How often a session was added to `returning` on this replica. */
@@ -145,25 +154,31 @@ export class TableState {
   readonly footprint: Footprint = { bytes: 0, answerBytes: 0, reservedRecords: 0 };
   /** Estimated heap bytes of completions and latches. */
   recordBytes = 0;
-  /** Undefined unless the node has an access file. */
+  /** Counts of job completion records per credential. Undefined unless the node has an access file. */
   recordTally: RecordTally | undefined = undefined;
-  /** By the name of the credential. It derives from identities and requests, and never affects `apply`. */
+  /** Resource usage by credential name, for quotas. It is derived state, and never affects `apply`. */
   readonly usages: Map<string, { readonly sessions: Usage; readonly keyed: Usage }> = new Map();
-  /** Grants made so far. Each grant is numbered with it. */
+  /** Number of grants made so far. It also provides each grant's unique number. */
   grantCount = 0;
-  /** Minutes that leaders have counted while there were completions. They give the next leader the minimum age of each completion. */
+  /**
+   * Elapsed minutes that leaders have recorded while job completion records existed. They tell the next leader the
+   * minimum age of each record.
+   */
   minutes = 0;
   /** Steps of STEP_MS that leaders have counted while a lease or a reservation was running. From cluster level 2 on. */
   steps = 0;
-  /** The step by which the `minHold` of every re-entry has passed. It only guides the leader, and is not replicated state. */
+  /**
+   * The value of `steps` at which the `minHold` of every re-entry has passed. It tells the leader how long to record
+   * elapsed time, and is not replicated.
+   */
   innerMinHoldEndStep = 0;
-  /** From cluster level 2 on. */
+  /** Wall-clock timestamps of log indexes, for display. From cluster level 2 on. */
   times: TimeNotes = new TimeNotes();
   /** Longest session TTL ever granted. It decides how long a recovery pauses. From cluster level 3 on. */
   longestTtlMs = 0;
-  /** The same for the leases of keyed locks. */
+  /** Longest lease that any keyed lock has had. Like `longestTtlMs`, it determines how long a recovery pauses. */
   longestKeyedLeaseMs = 0;
-  /** Counts sessions that are alive. The next two count handles. */
+  /** Numbers of live sessions, of granted requests and of waiting requests. */
   liveSessionCount = 0;
   heldCount = 0;
   waitingCount = 0;
@@ -182,11 +197,14 @@ export class TableState {
   term = 0;
   sink: TableSink = SILENT_SINK;
   changeListener: ChangeListener | undefined = undefined;
-  /** How many more grants and ends this entry may make. The rest is left as work. */
+  /** Remaining work budget: how many more requests the current log entry may grant or end. Further work is deferred. */
   budget = 0;
-  /** How many more steps this entry may spend on overtaking.ts. From cluster level 3 on. */
+  /**
+   * How many more steps the current log entry may spend on queue overtaking (see overtaking.ts). From cluster level 3
+   * on.
+   */
   overtakingBudget = 0;
-  /** Names whose queues must be visited before this entry is done. */
+  /** Locks whose wait queues must be processed before the current log entry is finished. */
   readonly due: NameRecord[] = [];
 
   /** The running snapshot or state hash, and how many were started. */
@@ -217,7 +235,10 @@ export class TableState {
     return found.record;
   }
 
-  /** Stamp for a new record. It keeps the record out of a running snapshot, which shows an earlier state. */
+  /**
+   * Copy-on-write marker for a new record. It excludes the record from a snapshot in progress, which shows an earlier
+   * state.
+   */
   get freshStamp(): number {
     return this.copyOnWrite === undefined ? 0 : this.copyOnWrite.id;
   }
@@ -241,7 +262,10 @@ export class TableState {
     this.charge(session);
   }
 
-  /** Counts the names of a session or keyed lock for the credential in its identity. Call this whenever that is set. */
+  /**
+   * Counts the locks of a session or keyed lock toward the credential in its identity. Call this whenever the identity
+   * is set.
+   */
   charge({ id, identity, requests }: Session): void {
     const credential = valueIn(identity, 'credential');
     if (credential !== undefined && !this.usages.has(credential))
@@ -250,7 +274,7 @@ export class TableState {
     requests.chargeTo(usage?.[this.keyedLocks.has(id) ? 'keyed' : 'sessions']);
   }
 
-  /** Call this when the record with this key is added, grows or is dropped. */
+  /** Updates the size counters. Call this when a job completion record or latch is added, grows or is deleted. */
   countRecords(key: string, records: number, bytes: number): void {
     this.recordBytes += bytes;
     this.recordTally?.change(key, records, bytes);
@@ -290,7 +314,7 @@ export class TableState {
     this.footprint.bytes -= keyedLockBytes(lock);
   }
 
-  /** From now on this key cannot acquire. May forget the oldest ended key for it. */
+  /** Remembers the key of an ended keyed lock, so that it cannot acquire again. May evict the oldest remembered key. */
   rememberEndedKey(key: string): void {
     const { endedKeys, copyOnWrite } = this;
     if (key === '' || endedKeys.has(key)) return;
@@ -323,7 +347,7 @@ export class TableState {
     if (copyOnWrite === undefined) return;
     const main = request.main;
     if (main.stamp === copyOnWrite.id) return;
-    // Once the request is over, each part can remain as a reservation of its own. So each part has its own stamp.
+    // Mark the object of every name of an acquire-all, because each can outlive the request as a separate reservation.
     for (const part of main.extra?.parts ?? [main]) part.stamp = copyOnWrite.id;
     copyOnWrite.save(requestRecord(main));
   }
@@ -342,7 +366,7 @@ export class TableState {
     copyOnWrite.save(completionRecord(completion));
   }
 
-  /** Remembers the nonce of a session that ends in this entry. May forget the oldest nonce for it. */
+  /** Remembers the nonce of a session that ends in this entry. May evict the oldest remembered nonce. */
   rememberEnded(nonce: string): void {
     const forgotten = this.endedNonces.add(nonce, this.index);
     if (forgotten === undefined) return;
@@ -366,14 +390,14 @@ export class TableState {
     this.sink.refused(session.id, seq, code, message, detail);
   }
 
-  /** The first waiter that can be granted anything. Waiters whose connection is closed are skipped. */
+  /** Returns the first waiter that may be granted the lock. Disconnected waiters are skipped. */
   firstEligible(record: NameRecord): LockRequest | undefined {
     return record.queue === undefined
       ? undefined
       : record.firstEligible(this.returning.size === 0 ? undefined : this.returnCount);
   }
 
-  /** Schedules a visit to the queue of `record` before this entry is done. */
+  /** Schedules the wait queue of `record` to be processed before the current log entry is finished. */
   markDue(record: NameRecord): void {
     if (record.isDue) return;
     record.isDue = true;
@@ -381,7 +405,7 @@ export class TableState {
   }
 }
 
-/** Work that is left, in order. Adding and removing an item takes no longer if there are many. */
+/** A FIFO queue of deferred work, with amortized constant-time operations. */
 export class WorkQueue {
   #items: WorkItem[] = [];
   /** Index of the first item that is not done. */
@@ -396,7 +420,7 @@ export class WorkQueue {
     return this.#items[this.#head];
   }
 
-  /** Returns the only `revisit` that the session can have, or undefined. */
+  /** Returns the session's pending `revisit` item, or undefined. A session has at most one. */
   revisitOf(session: Session): Revisit | undefined {
     return this.#revisits.get(session);
   }

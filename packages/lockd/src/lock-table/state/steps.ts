@@ -2,13 +2,15 @@ import type { RequestExtra } from './lock-request.ts';
 import type { TableState } from './state.ts';
 
 /**
- * Leaders count time in steps of this length, so that the next leader knows the least age of a lease or a reservation. They count only while there is something
- * to count down. A step is proposed no sooner than STEP_MS after the last one, and only once that one is applied.
+ * Leaders record elapsed time in the log in steps of this length, so that the next leader knows the minimum age of each
+ * lease and reservation. They do so only while such a deadline is running. A step is proposed at least STEP_MS after
+ * the previous step, and only once that step is applied.
  */
 export const STEP_MS = 2000;
 
 /**
- * Steps that do not count toward an age: the step in which it begins, and the next one, which may already be proposed.
+ * Number of time steps that do not count toward a deadline's age: the step in which the deadline begins, and the next
+ * step, which may already be proposed.
  */
 export const UNCERTAIN_STEPS = 2;
 
@@ -20,13 +22,19 @@ export function restOfLeaseMs(state: TableState, lengthMs: number, since: number
   return Math.ceil(lengthMs - ((lengthMs - restMs(state, lengthMs, since)) * 6) / 7);
 }
 
-/** Milliseconds left of `lengthMs`, counted from the step `since`. Never too few, but it may be some seconds too many. */
+/**
+ * Returns the remaining milliseconds of a period of `lengthMs` that began in the time step `since`. The result is never
+ * too small, but may be some seconds too large.
+ */
 export function restMs(state: TableState, lengthMs: number, since: number): number {
   const ageMs = Math.max(0, state.steps - since - UNCERTAIN_STEPS) * STEP_MS;
   return Math.max(0, lengthMs - ageMs);
 }
 
-/** Makes leaders count steps until the `minHold` of a re-entry has passed. It has no deadline of its own while its hold lasts. */
+/**
+ * Makes leaders record time steps until the `minHold` of a re-entry has passed. That `minHold` has no deadline of its
+ * own while the lock is held.
+ */
 export function countInnerMinHold(state: TableState, { innerMinHoldMs, innerStep }: RequestExtra): void {
   if (innerMinHoldMs === 0) return;
   const endStep = innerStep + UNCERTAIN_STEPS + Math.ceil(innerMinHoldMs / STEP_MS);

@@ -1,11 +1,14 @@
 import { FIRST_INDEX_MIN } from '../commands/levels.ts';
 
-/** Most notes that are kept. Some of the older ones are left out, so that an age is right to a few hundredths. */
+/**
+ * Maximum number of timestamps that are kept. Older timestamps are thinned out, so that ages stay accurate to a few
+ * percent.
+ */
 const NOTES_MAX = 300;
 
 /**
- * Maps log indexes to wall-clock times, by the clocks of leaders. This is for display, never for a decision. A lock's fencing token is the index of its entry,
- * so these few notes show since when each lock is held.
+ * Maps log indexes to wall-clock times, by the clocks of leaders. This is for display, never for a decision. A lock's
+ * fencing token is the index of its entry, so a few timestamps show since when each lock is held.
  */
 export class TimeNotes {
   readonly #indexes: number[];
@@ -21,14 +24,14 @@ export class TimeNotes {
     return this.#indexes.length === 0;
   }
 
-  /** Returns the index and the time of each note, in turn. */
+  /** Returns the timestamps as a flat list: index, time, index, time. */
   toFlat(): number[] {
     return this.#indexes.flatMap((index, place) => [index, this.#times[place] as number]);
   }
 
   /**
-   * Whether the age of the entry is unknown, because it is from before the upgrade to the level that has notes. A cluster that began with that level has its
-   * first note within seconds.
+   * Whether the log entry's age is unknown, because it predates the upgrade to cluster level 2, which added timestamps.
+   * A cluster that started at that level has its first timestamp within seconds.
    */
   isTooOld(index: number): boolean {
     return index < FIRST_INDEX_MIN && index < (this.#indexes[0] ?? 0);
@@ -40,7 +43,10 @@ export class TimeNotes {
     if (this.#indexes.length > NOTES_MAX) this.#leaveOutOne(wallMs);
   }
 
-  /** Returns the time of the first note after the entry, in milliseconds since 1970, or undefined if the entry is newer than all notes. */
+  /**
+   * Returns the first timestamp after the log entry `index`, in milliseconds since 1970, or undefined if the entry is
+   * newer than all timestamps.
+   */
   timeOf(index: number): number | undefined {
     let low = 0;
     let high = this.#indexes.length;
@@ -52,7 +58,10 @@ export class TimeNotes {
     return this.#times[low];
   }
 
-  /** Removes the note that matters least. Its entries get the time of the next note, an error that should be small compared with their age. */
+  /**
+   * Removes the timestamp whose loss causes the smallest error relative to its age. The log entries that it covered get
+   * the next timestamp.
+   */
   #leaveOutOne(nowMs: number): void {
     let place = 1;
     let least = Number.POSITIVE_INFINITY;

@@ -1,4 +1,7 @@
-/** Finds the waits under a lock, and the waiters of a latch, without a search. This state is derived from the requests, and never affects `apply`. */
+/**
+ * Indexes for `inspect`: the requests that a lock's holder is waiting with, and the waiters of a latch. They are
+ * derived state, and never affect `apply`.
+ */
 import { MODE } from '../commands/definitions.ts';
 import { BYTES, INDEXED_HANDLES } from './footprint.ts';
 import { KeyedLock } from './keyed-lock.ts';
@@ -6,7 +9,10 @@ import { latchNameOf } from './latches.ts';
 import type { LockRequest } from './lock-request.ts';
 import type { TableState } from './state.ts';
 
-/** Keys of `Session.waits` for the waits that declare no lock. Standbys have their own, so that they cannot hide the others. */
+/**
+ * Keys of `Session.waits` for requests whose `holding` option lists no lock. Indefinite waits, such as those of
+ * election candidates, have their own key, so that they cannot crowd out the other waits.
+ */
 export const UNDECLARED = -1;
 export const STANDBY = -2;
 
@@ -47,7 +53,7 @@ function add<Key>(groups: Map<Key, Set<LockRequest>>, key: Key, wait: LockReques
     groups.set(key, new Set<LockRequest>().add(wait));
     return BYTES.waitGroup + BYTES.indexedWait;
   }
-  // A caller may declare a handle twice.
+  // A request's `holding` option may list the same handle twice.
   if (group.has(wait)) return 0;
   group.add(wait);
   return BYTES.indexedWait;
