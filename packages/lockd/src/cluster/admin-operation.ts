@@ -6,7 +6,7 @@ import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { Clock } from '../support/clock.ts';
 import type { LevelKeeper } from './level-keeper.ts';
 
-/** What operations need from the node that leads. */
+/** What an admin operation, such as `lockd member add`, needs from the leader's node. */
 export interface Cluster {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -33,15 +33,15 @@ export interface Cluster {
 }
 
 /**
- * Result of a step if this node does not lead, or leads no more. The operator never sees it: the next leader is asked,
- * which does no harm.
+ * Result of an operation's step if this node is not, or no longer, the leader. The request is then forwarded to the
+ * current leader, which is safe because operations are idempotent. The operator never sees this value.
  */
 export const ASK_LEADER = 'ask-leader';
 export type Step = AdminAnswer | typeof ASK_LEADER | undefined;
 
-/** One request of an operator, on the leader. */
+/** One admin request, such as adding a member, while the leader executes it. */
 export interface Operation {
-  /** Takes the next step. Returns undefined if the operation is not done yet. Then call it again. */
+  /** Advances the operation. Returns undefined if the operation has not finished, and the caller must call again. */
   step(): Step;
   /** Returns the operator's answer if the operation is not done in time. */
   timeoutAnswer(): AdminAnswer;
@@ -53,8 +53,8 @@ export interface OperationArguments {
   readonly client: string | undefined;
   readonly force: boolean;
   /**
-   * Whether the request was sent to a leader before, and its answer was lost. If the change is already there, this
-   * request may have made it.
+   * Whether the request is a retry after a leader's answer was lost. If the requested change is already in effect, the
+   * first attempt may have made it.
    */
   readonly isRepeated: boolean;
 }
@@ -94,7 +94,8 @@ export function isStalled(cluster: Cluster, node: NodeId): boolean {
 
 /**
  * Returns the member's share of the entries that the leader keeps (`progress`, from 0 to 1), and the number of entries
- * that it lacks (`lag`). Both count from the leader's first entry, because a log may begin at an index of 16 digits.
+ * that it lacks (`lag`). Both count from the leader's first entry and not from index 0, because a log begins at a
+ * timestamp in microseconds.
  */
 export function replicationOf(cluster: Cluster, node: NodeId): { readonly progress: number; readonly lag: number } {
   const { lastIndex } = cluster.driver.status();
@@ -105,7 +106,7 @@ export function replicationOf(cluster: Cluster, node: NodeId): { readonly progre
   return { progress: Math.max(0, 1 - lag / kept), lag };
 }
 
-/** Bounds of operators' requests. */
+/** Limits and timing of admin requests. */
 export const OPERATION_LIMITS = {
   /** Operator requests in progress on one node. */
   maxPending: 64,

@@ -38,23 +38,23 @@ interface AskAgain {
   readonly askLeader: true;
 }
 
-/** A request that this node has received, from a client or from another node. */
+/** An unanswered admin request that this node has received, from a client or from another node. */
 interface Pending {
   readonly op: string;
   readonly args: KnownArguments;
   readonly deadlineMs: number;
   readonly answer: (answer: AdminAnswer | AskAgain) => void;
-  /** Whether the request came from a client. Only then may it be passed on to the leader. */
+  /** Whether the request came from a client of this node. Only such requests are forwarded to the leader. */
   readonly isOwn: boolean;
   operation: Operation | undefined;
-  /** The leader that was asked, and the number of that question. */
+  /** The leader that the request was forwarded to, and the ID of the forwarded message. */
   asked: { readonly leader: NodeId; readonly id: number } | undefined;
   isRepeated: boolean;
 }
 
 /**
- * Handles the requests of operators, on every node. If this node leads, it carries them out. Otherwise it asks the
- * leader. Every operation can be repeated without harm, so if the leader is lost, the next one is asked.
+ * Handles admin requests, on every node. The leader executes them, and other nodes forward them to the leader. Every
+ * operation is idempotent, so a request is forwarded again if the leader changes.
  */
 export class Operations {
   readonly #dependencies: OperationsDependencies;
@@ -74,7 +74,7 @@ export class Operations {
   }
 
   onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void {
-    // Nodes send only maps. Ignore anything else: a node that gets no answer gives up after a while.
+    // A valid payload is a JSON object. Anything else is ignored, and the sender's request then times out.
     const content = payloadContent(payload.json);
     if (!isMap(content)) return;
     if (payload.type === 'admin') {
@@ -96,7 +96,7 @@ export class Operations {
     }
   }
 
-  /** The link to this peer has ended, so questions to it may be lost. */
+  /** Marks the requests that were forwarded to a disconnected peer for a retry, because they may have been lost. */
   onPeerDown(peer: NodeId): void {
     for (const pending of this.#pending) {
       if (pending.asked?.leader !== peer) continue;
@@ -201,14 +201,14 @@ export class Operations {
   }
 }
 
-/** A Map, because clients may also ask for `constructor`, which a plain object has. */
+/** The membership operations by name. In a plain object, a request for `constructor` would find a property. */
 const CHANGES = new Map<string, new (cluster: Cluster, node: NodeId, args: OperationArguments) => Operation>([
   ['member-add', AddMember],
   ['member-promote', PromoteMember],
   ['member-remove', RemoveMember],
 ]);
 
-/** Returns the operation, or the reason why there is none. */
+/** Validates an admin request. Returns the operation to run, or the answer if there is nothing to run. */
 function begin(cluster: Cluster, op: string, args: OperationArguments): Operation | AdminAnswer {
   const { name, peer, client } = args;
   if (name !== undefined && !isNodeName(name))
@@ -235,8 +235,8 @@ function begin(cluster: Cluster, op: string, args: OperationArguments): Operatio
 }
 
 /**
- * Keeps only the arguments that operations read. The others may be anything, and must not be passed on: a value that is
- * nested too deeply cannot be written as JSON.
+ * Keeps only the arguments that operations read. Other arguments are not validated and must not be forwarded to the
+ * leader, because `JSON.stringify` throws for a deeply nested value.
  */
 function known(args: Arguments): KnownArguments {
   return {

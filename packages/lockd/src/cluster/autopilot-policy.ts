@@ -1,36 +1,45 @@
 import type { NodeId } from '@lockd/raft';
 import { type Located, machineWithQuorum, mostSpread } from './failure-domains.ts';
 
-/** Durations are in milliseconds. */
+/** Limits and timeouts of the autopilot, which adds, promotes and removes members. Durations are in milliseconds. */
 export const AUTOPILOT = {
   voters: 3,
-  /** Voters and learners. Spare learners let a scale-down replace all voters at once. */
+  /** The desired number of voters plus learners. Spare learners can replace all voters at once in a scale-down. */
   targetSize: 7,
-  /** Bounds the members if instances crash in a loop, because a silent member does not count toward the target size. */
+  /**
+   * Hard limit on members. Unresponsive members do not count toward `targetSize`, so a crash loop could otherwise add
+   * members without end.
+   */
   maxMembers: 32,
-  /** A voter has failed after this much silence or disk trouble. */
+  /** A voter counts as failed once it has been unresponsive, or its disk stalled or full, for this long. */
   failedAfterMs: 5000,
-  /** A leaving voter waits this long for three eligible members, before the cluster shrinks to one voter. */
+  /**
+   * When a voter is leaving, the leader waits this long for three members that can be voters. After that, the cluster
+   * shrinks to one voter.
+   */
   shrinkAfterMs: 1000,
   removeAfterMs: 30_000,
-  /** A new leader keeps the voters for this long. It does not know yet which members are leaving, and might promote them. */
+  /**
+   * A new leader does not change the voters for this long, because it does not know yet which members are leaving, and
+   * might promote them.
+   */
   keepVotersMs: 500,
 } as const;
 
-/** What the leader knows about a member, itself included. A new leader counts all durations from zero. */
+/** What the leader knows about a member, which may be the leader itself. All durations restart with a new leader. */
 export interface MemberView extends Located {
   readonly name: NodeId;
   readonly isVoter: boolean;
   /** Whether the member is responsive and caught up, and its disk works and has room. */
   readonly isHealthy: boolean;
   readonly silentMs: number;
-  /** For how long the member has answered without storing entries. */
+  /** For how long the member has responded to the leader without storing new log entries. */
   readonly stalledMs: number;
   /** For how long the member's disk has been too full to grant locks. */
   readonly diskFullMs: number;
-  /** Time since the member announced that it leaves. Undefined if it stays. */
+  /** Time since the member announced that it is leaving the cluster. Undefined if it is not leaving. */
   readonly leavingMs: number | undefined;
-  /** When the member's process started, by its wall clock. Only ranks equally eligible members. */
+  /** When the member's process started, by its wall clock. Used only as a tie-breaker when voters are chosen. */
   readonly startedMs: number;
 }
 
@@ -46,7 +55,7 @@ export type ClusterView = EmbeddedView | ListedView;
 export interface EmbeddedView {
   readonly mode: 'embedded';
   readonly leader: NodeId;
-  /** Time since it began to lead. */
+  /** Time since this node became the leader. */
   readonly ledMs: number;
   readonly members: readonly MemberView[];
   /** Instances that have asked to join, oldest first. */
@@ -58,9 +67,9 @@ export interface ListedView {
   readonly mode: 'listed';
   readonly members: readonly MemberView[];
   readonly listed: readonly NodeId[];
-  /** Listed names at whose address a node with an empty, unregistered data directory answers. */
+  /** The listed members whose node is running with an empty data directory that the cluster has not registered. */
   readonly empty: readonly NodeId[];
-  /** Whether every member has announced `--autopilot`. */
+  /** Whether every member runs with `--autopilot`. */
   readonly isEnabled: boolean;
 }
 
@@ -85,8 +94,8 @@ export function nextChange(view: ClusterView): Change | undefined {
 }
 
 /**
- * Whether `applicant` may join after the applicants that are `ahead` of it. A full cluster admits an instance that improves
- * the spread of its voters, and removes a learner afterwards.
+ * Whether the cluster has room for `applicant` after the applicants that are `ahead` of it in the queue. A full cluster
+ * still admits an instance that lets the voters span more zones or machines, and removes a learner afterwards.
  */
 export function hasRoomFor(applicant: Applicant, ahead: readonly Applicant[], members: readonly MemberView[]): boolean {
   if (members.length + ahead.length >= AUTOPILOT.maxMembers) return false;
@@ -117,7 +126,7 @@ function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined
   const voters = members.filter(({ isVoter }) => isVoter);
   const eligible = members
     .filter(isEligible)
-    // The newest instance may run a release that crashes.
+    // Prefer current voters, then the leader, then older instances: the newest may run a release that crashes.
     .sort(
       (one, other) =>
         Number(other.isVoter) - Number(one.isVoter) ||
@@ -127,16 +136,19 @@ function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined
   const isIntact = voters.length === AUTOPILOT.voters && !voters.some((voter) => isLeaving(voter) || hasFailed(voter));
   if (isIntact) return betterSpread(eligible);
   if (eligible.length >= AUTOPILOT.voters) return withVoters(mostSpread(eligible, AUTOPILOT.voters));
-  // Silence alone never shrinks the quorum: the silent voters may be the ones that survive. The leader is never
-  // silent, so if all voters have failed, its disk is full and it grants nothing.
+  // Unresponsive voters alone never shrink the cluster to one voter, because they may be the side that survives a
+  // partition. The leader is never unresponsive, so if all voters have failed, its disk is full and it grants no locks.
   const mustShrink =
     voters.some(({ leavingMs = 0 }) => leavingMs >= AUTOPILOT.shrinkAfterMs) || voters.every(hasFailed);
-  // Never two voters, because either crash would stop the cluster.
+  // Shrink to one voter, never to two: with two voters, a crash of either would stop the cluster.
   if (mustShrink && eligible.length > 0) return withVoters(eligible.slice(0, 1));
   return healthyQuorum(voters, eligible);
 }
 
-/** With two failed voters and too few spares for both, keeps the more responsive one. A full disk may soon stop its writes. */
+/**
+ * If two voters have failed and there is only one healthy learner, replaces the less responsive voter, so that a quorum
+ * is healthy again. A voter with a full disk still stores entries, but may soon stop.
+ */
 function healthyQuorum(voters: readonly MemberView[], eligible: readonly MemberView[]): Change | undefined {
   const unresponsiveMs = ({ silentMs, stalledMs }: MemberView): number => Math.max(silentMs, stalledMs);
   const [kept, replaced] = voters.filter(hasFailed).sort((one, other) => unresponsiveMs(one) - unresponsiveMs(other));
@@ -144,7 +156,10 @@ function healthyQuorum(voters: readonly MemberView[], eligible: readonly MemberV
   return withVoters([...eligible, kept]);
 }
 
-/** Swaps one voter for a learner, if all voters are healthy and that improves the spread. The leader comes first, so it stays. */
+/**
+ * Swaps one voter for a learner if all voters are healthy, and the voters then span more zones or machines. The leader
+ * is first in `eligible`, so it stays a voter.
+ */
 function betterSpread(eligible: readonly MemberView[]): Change | undefined {
   const voters = eligible.filter(({ isVoter }) => isVoter);
   if (voters.length < AUTOPILOT.voters) return undefined;
@@ -170,8 +185,9 @@ function retirement({ members }: EmbeddedView): Change | undefined {
 }
 
 /**
- * There can be too many members: a failed member may recover after it was replaced, or an instance was admitted to
- * improve the spread. Only healthy members count, so that a new member that never catches up displaces no other.
+ * Returns a learner to remove if the cluster exceeds its target size. That happens when a failed member recovers after
+ * it was replaced, or when an instance was admitted for its zone or machine. Only healthy members count, so that a new
+ * member that never catches up displaces no other.
  */
 function surplusLearner(members: readonly MemberView[]): MemberView | undefined {
   const healthy = members
@@ -182,7 +198,10 @@ function surplusLearner(members: readonly MemberView[]): MemberView | undefined 
   return healthy.findLast((member) => !member.isVoter && !needed.includes(member));
 }
 
-/** The steps of `lockd member replace`. Each follows from the view alone, so a new leader continues where the last one stopped. */
+/**
+ * Returns the next step in replacing a member that has lost its data: remove it, add it as a learner, promote it. The
+ * step depends only on the current view, so a new leader continues where the previous one stopped.
+ */
 function replacement({ members, listed, empty }: ListedView): Change | undefined {
   const ready = members.find(({ name, isVoter, isHealthy }) => !isVoter && isHealthy && listed.includes(name));
   if (ready !== undefined) {

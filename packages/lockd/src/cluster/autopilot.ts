@@ -10,7 +10,7 @@ import { type Change, type ClusterView, type MemberView, nextChange, voterWarnin
 
 const CHECK_INTERVAL_MS = 50;
 
-/** Completes the leader's view with what one kind of cluster knows besides Raft. */
+/** Supplies the facts that the autopilot cannot get from Raft. Embedded and standalone clusters each implement it. */
 export interface Roster {
   /** Time since the member announced that it leaves, or undefined. */
   leavingMs(name: NodeId): number | undefined;
@@ -30,12 +30,15 @@ export interface AutopilotDependencies {
   readonly transport: Pick<PeerTransport, 'versionOf' | 'lastVersionOf' | 'isDiskFull'>;
 }
 
-/** Runs on the leader: builds the view for the policy, and proposes the change that it returns. */
+/** Manages the members automatically. On the leader, collects their state and proposes what `nextChange` returns. */
 export class Autopilot {
   readonly #dependencies: AutopilotDependencies;
   readonly #roster: Roster;
   readonly #changes: Counter;
-  /** The commit index when this leader first saw each member. A member with less may not know that it was added. */
+  /**
+   * The commit index when this leader first saw each member. A member whose log is shorter may lack the entry that
+   * added it, so it does not count as caught up.
+   */
   #firstSeen = new Map<NodeId, number>();
   /** Since when this leader has known that a member's disk is full. */
   #diskFullSinceMs = new Map<NodeId, number>();
@@ -57,7 +60,7 @@ export class Autopilot {
     this.#nextCheckMs = 0;
   }
 
-  /** Called at the end of each turn. */
+  /** Proposes the next membership change, if one is due. Called after each iteration of the node's main loop. */
   tick(): void {
     const { clock, driver } = this.#dependencies;
     const nowMs = clock.nowMs();
@@ -75,7 +78,7 @@ export class Autopilot {
     if (change !== undefined) this.#propose(change, configuration.voters);
   }
 
-  /** Returns the members as this node sees them. It must be the leader. */
+  /** Returns the role and health of every member. Call it only on the leader. */
   members(): MemberView[] {
     const { self, own, clock, driver, transport } = this.#dependencies;
     const { configuration, commitIndex } = driver.status();

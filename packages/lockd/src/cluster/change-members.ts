@@ -21,7 +21,7 @@ abstract class MemberChange implements Operation {
   protected readonly cluster: Cluster;
   protected readonly node: NodeId;
   protected readonly args: OperationArguments;
-  /** Whether the change is in the log. From then on the configuration shows the outcome. */
+  /** Whether the change has been appended to the log. The operation then only waits for it to take effect. */
   protected isProposed = false;
   #whyNot: string | undefined;
 
@@ -104,7 +104,7 @@ export class AddMember extends MemberChange {
   }
 
   protected change(): ConfigurationChange | undefined {
-    // The node is a member already, so only its address changes. `add-learner` would take a voter's vote away.
+    // If the node is already a member, only its address changes. `add-learner` would demote a voter.
     if (roleOf(this.cluster.driver.status(), this.node) !== undefined) return undefined;
     return { type: 'add-learner', node: this.node };
   }
@@ -117,7 +117,7 @@ export class AddMember extends MemberChange {
     const { cluster, node } = this;
     if (roleOf(cluster.driver.status(), node) === undefined) return false;
     if (cluster.driver.addressOf(node)?.peer === this.args.peer) return true;
-    // The log did not accept the address before.
+    // The member was added, but its address is not in the log yet. The earlier proposal may have been rejected.
     this.#proposeAddress();
     return false;
   }
@@ -178,13 +178,13 @@ export class PromoteMember extends MemberChange {
 }
 
 /**
- * Removes a member. If that is the leader, it first hands leadership over, so that no election time-out passes without
- * a leader. The next leader removes it.
+ * Removes a member. To remove itself, the leader first transfers leadership, so that the cluster does not have to wait
+ * for an election timeout. The next leader then performs the removal.
  */
 export class RemoveMember extends MemberChange {
   #transferStartedMs: number | undefined;
   #checkedMs: number | undefined;
-  /** Whether to wait, because voters that are there may not have answered this leader yet. */
+  /** Whether to postpone the quorum check, because healthy voters may not have responded to this new leader yet. */
   #isTooEarly = false;
 
   protected check(): AdminAnswer | undefined {
@@ -200,7 +200,7 @@ export class RemoveMember extends MemberChange {
     const reachable = remaining.filter((voter) => isReachable(cluster, voter) && !isStalled(cluster, voter));
     const isAtRisk = reachable.length * 2 <= remaining.length && !args.force;
     this.#checkedMs ??= cluster.clock.nowMs();
-    // If the member to remove has just handed over leadership, this leader is new.
+    // This leader is new if the member to remove has just transferred leadership. Give the voters time to respond.
     this.#isTooEarly =
       isAtRisk &&
       cluster.clock.nowMs() - this.#checkedMs < cluster.electionTimeoutMs &&
@@ -222,7 +222,7 @@ export class RemoveMember extends MemberChange {
     if (node !== cluster.self) return { type: 'remove', node };
     const nowMs = cluster.clock.nowMs();
     this.#transferStartedMs ??= nowMs;
-    // If the transfer does not succeed in time, the leader removes itself (thesis §4.2.2).
+    // If the transfer does not succeed in time, the leader removes itself (Raft thesis §4.2.2).
     if (nowMs - this.#transferStartedMs > 2 * cluster.electionTimeoutMs) return { type: 'remove', node };
     cluster.driver.transferLeadership(undefined);
     return undefined;

@@ -5,7 +5,7 @@ import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.
 import { type Applicant, type EmbeddedView, hasRoomFor, type JoinStatus, type MemberView } from './autopilot-policy.ts';
 import type { LevelKeeper } from './level-keeper.ts';
 
-/** A join or leave request counts for this long. The instance repeats it, so it ends with the process. */
+/** A join or leave request expires after this time. A live instance repeats it, so only a dead one's expires. */
 const REQUEST_VALID_MS = 2000;
 
 export interface EmbeddedMembersDependencies extends AutopilotDependencies {
@@ -21,12 +21,15 @@ export interface MembershipRequest {
   readonly client: string;
   /** The highest cluster level that the instance supports. */
   readonly level: number;
-  /** Identity of its data directory. Undefined if it has none yet. */
+  /** ID of the instance's data directory. Undefined if the instance has none yet. */
   readonly directory: string | undefined;
-  /** End of its log. 0 if that is empty. */
+  /** Last index of the instance's log, or 0 if the log is empty. */
   readonly lastIndex: number;
   readonly failureDomain?: string | undefined;
-  /** Whether no leader has reached its peer port yet. It is then neither added nor eligible. Default false. */
+  /**
+   * True until a leader has connected to the instance's peer port. Meanwhile the instance is neither added nor
+   * promoted. Default false.
+   */
   readonly isUnreached?: boolean | undefined;
 }
 
@@ -44,7 +47,7 @@ export class EmbeddedMembers implements Roster {
     this.autopilot = new Autopilot(dependencies, this);
   }
 
-  /** Returns undefined if this node is not the leader. */
+  /** Handles an instance's request to join. Returns undefined if this node is not the leader. */
   join(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver, levels, addresses } = this.#dependencies;
     if (!driver.status().isReady) return undefined;
@@ -53,7 +56,7 @@ export class EmbeddedMembers implements Roster {
     const members = this.autopilot.members();
     const member = members.find((candidate) => candidate.name === name);
     if (member !== undefined) {
-      // The log of this name was deleted, and an empty directory never inherits a vote.
+      // A different directory ID means that this member's log was deleted. An empty directory must not inherit a vote.
       const registered = driver.instanceOf(name);
       if (registered !== undefined && registered !== (request.directory ?? registered)) return 'removed';
       addresses.onDiscovered(new Map([[name, peer]]));
@@ -62,7 +65,8 @@ export class EmbeddedMembers implements Roster {
       return member.isHealthy && !isUnreached ? 'caught-up' : 'member';
     }
     if (this.#wasRemoved(request)) return 'removed';
-    // Only an empty node is added. This leader may be deposed, and not know of the member.
+    // Only a node with an empty log is added. A node with a log may be a member that this leader does not know of,
+    // because this leader may have been deposed.
     if (request.lastIndex > 0) return 'waiting';
     if (request.level < levels.requiredLevel) return 'unsupported-level';
     if (isUnreached) return 'waiting';
@@ -82,7 +86,7 @@ export class EmbeddedMembers implements Roster {
     return 'waiting';
   }
 
-  /** Returns undefined if this node is not the leader. */
+  /** Handles an instance's request to leave. Returns undefined if this node is not the leader. */
   leave(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver } = this.#dependencies;
     const { isReady, configuration } = driver.status();
@@ -121,9 +125,10 @@ export class EmbeddedMembers implements Roster {
   }
 
   /**
-   * Whether a non-member was removed. The instance then deletes its log, so this must be true even if this leader is
-   * deposed. Both proofs come from applied entries, and names are never reused. The second one covers directories that
-   * the registry has forgotten: this node has applied the entry that added the member, if the member has it at all.
+   * Whether an instance that is not in the configuration was removed from it. The instance then deletes its log, so the
+   * answer must be correct even if this leader has been deposed. Both checks therefore use only applied entries, and
+   * member names are never reused. The second check covers directories that are no longer recorded as removed: this
+   * node has applied at least as much as the instance's log contains, including any entry that added the instance.
    */
   #wasRemoved({ directory, lastIndex }: MembershipRequest): boolean {
     const { driver } = this.#dependencies;

@@ -1,8 +1,8 @@
-/** A failure domain is `machine` or `zone/machine`. */
+/** Spreads voters over failure domains. A failure domain is a string of the form `machine` or `zone/machine`. */
 
-/** A member or an applicant. */
+/** A member, or an instance that asks to become one, with its failure domain. */
 export interface Located {
-  /** Undefined if the instance has none, or runs a version before 0.4.0. It then counts as alone in its own zone. */
+  /** Undefined if none is known, as before version 0.4.0. The instance then counts as the only one in its zone. */
   readonly failureDomain?: string | undefined;
 }
 
@@ -36,7 +36,7 @@ function machineOf(located: Located): unknown {
   return located.failureDomain ?? located;
 }
 
-/** A machine without a zone counts as a zone. */
+/** Returns the zone of a failure domain. A machine without a zone counts as a zone of its own. */
 function zoneOf(located: Located): unknown {
   return located.failureDomain?.split('/', 1)[0] ?? located;
 }

@@ -1,7 +1,9 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { ASK_LEADER, type Cluster, type Operation, refused, type Step } from './admin-operation.ts';
 
-/** Raises the cluster level to the highest one that all members understand. */
+/**
+ * The operation of `lockd finish-upgrade`: raises the cluster (feature) level to the highest that all members support.
+ */
 export class FinishUpgrade implements Operation {
   readonly #cluster: Cluster;
   #target: number | undefined;

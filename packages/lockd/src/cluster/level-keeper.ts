@@ -7,12 +7,15 @@ import type { Logger } from '../support/log.ts';
 import type { Proposer } from '../support/proposer.ts';
 
 /**
- * The level rises this long after the last member was upgraded. Until then the cluster can go back to the earlier
- * version.
+ * The cluster (feature) level rises automatically this long after the last member was upgraded. Until then, the cluster
+ * can be rolled back to the earlier version.
  */
 const DELAY_MS = 24 * 3600 * 1000;
 const CHECK_INTERVAL_MS = 1000;
-/** The first commands of a new cluster wait at most this long for its level, because a member may be missing. */
+/**
+ * A new cluster delays client commands for at most this long while it raises its feature level. The level cannot rise
+ * while a member is missing.
+ */
 const FIRST_RAISE_MS = 2000;
 
 export interface LevelKeeperDependencies {
@@ -21,7 +24,10 @@ export interface LevelKeeperDependencies {
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: LockTable;
-  /** Logs of the first release have lower indexes, those of later versions do not. If undefined, a cluster counts as new until a client uses it. */
+  /**
+   * Clusters created by version 0.1 have log indexes below this value, and later clusters above it. If undefined, a
+   * cluster counts as new until a client uses it.
+   */
   readonly firstIndexMin: number | undefined;
   readonly driver: Proposer & {
     isConfigurationConfirmed(): boolean;
@@ -40,9 +46,9 @@ export interface UpgradeBlocker {
 }
 
 /**
- * Raises the cluster level, on the leader. In a new cluster this happens at once. In an upgraded one it happens a day
- * after the last member was upgraded, or when an operator asks for it. Every member must be connected and understand
- * the level.
+ * Raises the cluster (feature) level, on the leader. In a new cluster this happens at once. In an upgraded cluster it
+ * happens a day after the last member was upgraded, or when an operator asks for it. Every member must be connected and
+ * support the new level.
  */
 export class LevelKeeper {
   readonly #dependencies: LevelKeeperDependencies;
@@ -54,20 +60,20 @@ export class LevelKeeper {
   }
 
   /**
-   * The level that peers must understand. Includes entries that are not committed yet, because this node may send them
-   * on.
+   * The cluster level that peers must support. An uncommitted entry that raises the level counts too, because this node
+   * may replicate it to them.
    */
   get requiredLevel(): number {
     const { table, driver } = this.#dependencies;
     return Math.max(table.level, driver.formatInUse());
   }
 
-  /** The cluster level in force. */
+  /** The current cluster (feature) level. */
   get current(): number {
     return this.#dependencies.table.level;
   }
 
-  /** The highest level that every connected member understands. */
+  /** The highest cluster level that every connected member supports. */
   get commonLevel(): number {
     return Math.min(...this.#members().map(({ version }) => version?.level ?? LATEST_LEVEL));
   }
@@ -84,7 +90,10 @@ export class LevelKeeper {
     return clock.nowMs() < this.#firstRaiseDueMs;
   }
 
-  /** Called at the end of each turn. Checks whether the level can rise: about once a second, unless commands wait. */
+  /**
+   * Raises the cluster level if that is due. Called after each iteration of the node's main loop, but checks only about
+   * once a second, unless client commands are waiting for the new level.
+   */
   tick(): void {
     const { clock, own } = this.#dependencies;
     if (own.level <= this.requiredLevel || clock.nowMs() < this.#nextCheckMs || !this.#leads) return;
@@ -93,7 +102,7 @@ export class LevelKeeper {
     if (!isRaised && this.isAboutToRaise()) this.#nextCheckMs = 0;
   }
 
-  /** Returns why the level cannot rise, or undefined if it can or is the highest already. */
+  /** Returns why the cluster level cannot rise, or undefined if it can rise or is already the highest. */
   blocker(): UpgradeBlocker | undefined {
     const { own, table, driver } = this.#dependencies;
     const members = this.#members();
@@ -120,8 +129,8 @@ export class LevelKeeper {
   }
 
   /**
-   * Proposes the next level. The caller must check `blocker` first. Returns whether the proposal was accepted. The
-   * level has risen once the table has applied the change.
+   * Proposes the highest cluster level that all members support. The caller must check `blocker` first. Returns whether
+   * Raft accepted the proposal. The level takes effect when the entry is applied.
    */
   raise(): boolean {
     const { driver, log, table } = this.#dependencies;
@@ -138,11 +147,14 @@ export class LevelKeeper {
     return role === 'leader' && isReady;
   }
 
-  /** Whether the waiting time is over. A new cluster does not wait, because it has no earlier version to go back to. */
+  /**
+   * Whether the rollback period after an upgrade is over. A new cluster has none, because it never ran an earlier
+   * version.
+   */
   #isTime(): boolean {
     const { clock, driver, firstIndexMin, table } = this.#dependencies;
-    // Clients may connect before the last initial member does. Once all initial members have met, the first level is
-    // never needed again.
+    // The log index identifies a new cluster even if clients have used it before the last initial member connected.
+    // Level 1 is needed only until all initial members have connected.
     const isNew =
       firstIndexMin === undefined
         ? table.isUntouched

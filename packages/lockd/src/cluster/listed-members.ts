@@ -7,7 +7,7 @@ import type { AutopilotDependencies, Roster } from './autopilot.ts';
 import type { ListedView, MemberView } from './autopilot-policy.ts';
 
 const INQUIRY_INTERVAL_MS = 1000;
-/** An answer counts for this long. The node may be restarted with its data at any time. */
+/** A node's report that its directory is empty is valid for this long, because it may restart with its data. */
 const ANSWER_VALID_MS = 1500;
 
 export interface ListedMembersDependencies extends Pick<AutopilotDependencies, 'self' | 'clock' | 'driver'> {
@@ -20,7 +20,10 @@ export interface ListedMembersDependencies extends Pick<AutopilotDependencies, '
 /** Finds the members of a standalone cluster that have returned with an empty data directory, for `--autopilot`. */
 export class ListedMembers implements Roster {
   readonly #dependencies: ListedMembersDependencies;
-  /** The empty nodes that answered last. Keeps their addresses, because the log forgets those of removed members. */
+  /**
+   * The nodes that reported an empty data directory. Their addresses are kept here, because the log drops the address
+   * of a removed member.
+   */
   readonly #empty = new Map<
     NodeId,
     { readonly hello: PeerHello; readonly address: MemberAddress; readonly atMs: number }
@@ -72,7 +75,7 @@ export class ListedMembers implements Roster {
         this.#empty.delete(name);
         return;
       }
-      // This node's own settings may lead through a proxy, so they do not belong in the log.
+      // Record the addresses that the node advertises. This node's own address for it may point to a local proxy.
       const advertised = { peer: hello.peer ?? peer, client: hello.client, isGiven: false };
       this.#empty.set(name, { hello, address: address?.isGiven === true ? address : advertised, atMs: clock.nowMs() });
     });

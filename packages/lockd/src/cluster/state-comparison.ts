@@ -7,12 +7,12 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { type Proposer, proposeCommand } from '../support/proposer.ts';
 
-/** Time between two comparisons. */
+/** Time between two comparisons of the members' state hashes. */
 const INTERVAL_MS = 3600 * 1000;
-/** Number of records that are hashed at once, in about a millisecond, and the pause after that. */
+/** The lock table is hashed in slices of this many entries, about a millisecond each, with a pause in between. */
 const SLICE_RECORDS = 300;
 const PAUSE_MS = 5;
-/** The level that introduced `compareState`. */
+/** The cluster (feature) level that introduced the log command `compareState`. */
 const LEVEL = 2;
 
 export interface StateComparisonDependencies {
@@ -21,7 +21,7 @@ export interface StateComparisonDependencies {
   readonly log: Logger;
   readonly table: LockTable;
   readonly driver: Proposer & {
-    /** Ends this node, because its state differs from that of the majority. */
+    /** Stops this node, because its state differs from that of the majority. */
     endDiffering(reason: string): void;
   };
   readonly peers: AppSender;
@@ -46,7 +46,7 @@ export class StateComparison {
   #isTimed = false;
   /** If this node leads: the hashes of the latest comparison. */
   #round: Round | undefined;
-  /** Index of the hash that this node has sent last. */
+  /** Log index of the last state hash that this node has sent to the leader. */
   #ownIndex = 0;
   readonly #equal: Counter;
   readonly #different: Counter;
@@ -65,7 +65,7 @@ export class StateComparison {
     );
   }
 
-  /** Begins or continues a comparison if one is due. To be called at the end of each turn. */
+  /** Begins or continues a comparison if one is due. Called after each iteration of the node's main loop. */
   tick(): void {
     this.#propose();
     if (this.#isTimed || this.#dependencies.table.sum === undefined) return;
@@ -73,7 +73,7 @@ export class StateComparison {
     this.#dependencies.clock.after(PAUSE_MS, () => this.#addUp());
   }
 
-  /** Handles the hash of a member's state. */
+  /** On the leader, records a member's state hash at a log index, and compares it with the other members' hashes. */
   onSum(from: NodeId, index: number, hash: string): void {
     const { role, configuration } = this.#dependencies.driver.status();
     if (role !== 'leader') return;
@@ -93,7 +93,7 @@ export class StateComparison {
     else if (voters.every((voter) => round.hashes.has(voter))) this.#raiseAlarm(round);
   }
 
-  /** The leader reports that this node's state differs from that of the majority. */
+  /** Stops this node when the leader reports that its state hash differs from that of the majority. */
   onDiffers(index: number): void {
     if (index === this.#ownIndex) this.#end(index);
   }

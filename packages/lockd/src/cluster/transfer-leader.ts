@@ -11,7 +11,7 @@ import {
   type Step,
 } from './admin-operation.ts';
 
-/** Hands leadership to one voter, or to the one with the longest log. */
+/** Transfers leadership to the given voter, or otherwise to the voter with the longest log. */
 export class TransferLeader implements Operation {
   readonly #cluster: Cluster;
   readonly #to: NodeId | undefined;

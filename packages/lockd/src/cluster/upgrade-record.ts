@@ -4,17 +4,18 @@ import { join } from 'node:path';
 const FILE = 'upgraded.json';
 
 /**
- * Returns since when programs of this cluster level use a data directory. Wall clock, milliseconds since 1970.
+ * Returns when a data directory was upgraded to a version that supports cluster level `level`, in Unix milliseconds.
  *
- * The time is in a file beside the log, which earlier versions ignore. `start` counts the starts of the directory. If
- * the last start is not in the file, an earlier version ran in between, and the time begins again.
+ * The time is stored in a file beside the log, which earlier versions ignore. `start` is the number of times that a
+ * node has started on the directory. If the file lacks the previous start, an earlier version ran in between, and the
+ * time is reset to `wallMs`.
  */
 export async function upgradedSince(dataDir: string, level: number, start: number, wallMs: number): Promise<number> {
   const path = join(dataDir, FILE);
   const before = await readRecord(path);
   const isSame = before?.level === level && before.start === start - 1 && before.sinceMs <= wallMs;
   const sinceMs = isSame ? before.sinceMs : wallMs;
-  // If the file cannot be written, the level rises later, or when an operator asks for it.
+  // A failed write is harmless: it only delays the automatic rise of the cluster level.
   await writeFile(path, `${JSON.stringify({ level, start, sinceMs })}\n`, { mode: 0o600 }).catch(() => undefined);
   return sinceMs;
 }

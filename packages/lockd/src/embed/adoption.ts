@@ -9,20 +9,23 @@ import { warn } from '../support/log.ts';
 import { directoryName } from './directory.ts';
 import type { InstanceSettings } from './options.ts';
 
-/** A directory is also unlocked while its instance starts, or while another of its processes takes over. */
+/**
+ * A directory must stay unlocked for this long to count as unused. It is also unlocked briefly while its instance
+ * starts, or moves to another process.
+ */
 const UNLOCKED_MS = 2000;
 const POLL_MS = 50;
 /** Time to wait for other processes that are choosing a directory for this port. */
 const TURN_TIMEOUT_MS = 60_000;
-/** A directory with one of these belongs to a cluster. */
+/** A directory that contains one of these files or folders has a cluster's data. */
 const DATA_NAMES = ['member', 'member.next', 'cluster.json'];
 
 type Settings = Pick<InstanceSettings, 'peers' | 'port' | 'dataDir' | 'log'>;
 
 /**
- * If the default directory `dataDir` does not exist, gives that name to the only unlocked directory of this port whose
- * host is not in a fixed `peers` list. `unlockedMs` is how long that directory must stay unlocked. Rejects with a
- * {@link NodeStartError}.
+ * If the default directory `dataDir` does not exist, renames the directory of this instance's earlier `host` to
+ * `dataDir`. That must be the only unlocked directory of this port whose host is not in a fixed `peers` list, and it
+ * must stay unlocked for `unlockedMs`. Rejects with a {@link NodeStartError}.
  */
 export async function adoptDirectory(
   settings: Settings,
@@ -32,7 +35,8 @@ export async function adoptDirectory(
   const { dataDir, port } = settings;
   if (existsSync(dataDir) || (await candidatesFor(settings)).length === 0) return;
   try {
-    // One process at a time: a second worker would take the first one's lock for a running instance, and begin empty.
+    // Only one process chooses at a time. Otherwise a second worker would mistake the first one's lock on a directory
+    // for a running instance, and start with an empty directory.
     const turn = join(dirname(dataDir), `adoption-${port}`);
     const deadlineMs = clock.nowMs() + TURN_TIMEOUT_MS;
     while (!existsSync(dataDir) && !(await whileLocked(turn, () => adopt(settings, unlockedMs)))) {
@@ -45,7 +49,9 @@ export async function adoptDirectory(
   }
 }
 
-/** Leaves `dataDir` existing, so that the other workers of this instance make no choice of their own. */
+/**
+ * Renames the earlier directory to `dataDir`, or creates `dataDir`. Other workers then find it, and skip the choice.
+ */
 async function adopt(settings: Settings, unlockedMs: number): Promise<void> {
   const { dataDir, log } = settings;
   if (existsSync(dataDir)) return;
@@ -66,12 +72,12 @@ async function adopt(settings: Settings, unlockedMs: number): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
 }
 
-/** Returns the default directories of this port that have data, and may be this instance's. */
+/** Returns the default data directories of this port that contain data, and may have belonged to this instance. */
 async function candidatesFor({ peers, port, dataDir }: Settings): Promise<string[]> {
   const withoutHost = directoryName(peers, port);
   const own = basename(dataDir);
   const listed = peers.type === 'list' ? peers.addresses.map(({ host }) => directoryName(peers, port, host)) : [];
-  // An operator who has moved the directory away, to a name such as `DIR.old` or `DIR-old`, wants an empty one.
+  // Skip names such as `DIR.old` or `DIR-old`: an operator has renamed that directory to get an empty one.
   const isMovedAway = (name: string): boolean => {
     const host = name.slice(withoutHost.length + 1);
     if (own === withoutHost) return !isAddress(host);
@@ -98,13 +104,13 @@ async function unlockedAmong(directories: readonly string[]): Promise<string[]> 
   return unlocked;
 }
 
-/** A running instance holds this lock. */
+/** Returns the path of the directory lock that a running instance holds. */
 function lockOf(dataDir: string): string {
   return join(dataDir, 'lock');
 }
 
 async function whileLocked(directory: string, work: () => Promise<void>): Promise<boolean> {
-  // This loads LevelDB, which most processes never need.
+  // Imported on demand, because the module loads LevelDB, which most processes never need.
   const { withDirectoryLock } = await import('../storage/directory-lock.ts');
   return withDirectoryLock(directory, work);
 }

@@ -6,7 +6,7 @@ import type { InitRequest, InitResult } from './discovery/init.ts';
 import type { InstanceReference, InstanceStatus, SettledState } from './instance.ts';
 
 const POLL_MS = 50;
-/** A problem that lasts this long causes a process warning. A takeover or an election is much shorter. */
+/** A problem that lasts this long causes a process warning. A normal failover or election is much shorter. */
 const WARN_AFTER_MS = 10_000;
 
 /** The default of the option `handover`. */
@@ -80,7 +80,10 @@ export interface EmbeddedCluster {
   init(options?: InitOptions): Promise<InitResult>;
 }
 
-/** Creates `client.cluster`, and emits one process warning for each lasting problem. The client itself warns if it gets no first session. */
+/**
+ * Creates `client.cluster`, and emits one process warning for each lasting problem. The warning about a missing first
+ * session comes from the client itself.
+ */
 export function clusterOf(
   client: LockClient,
   reference: InstanceReference,
@@ -98,7 +101,7 @@ export function clusterOf(
   };
   const warnUnlessReady = async (): Promise<void> => {
     const { state, reason, node } = await status();
-    // An instance that could not take the cluster over still gets locks from a leader.
+    // This process may not be ready and still get locks, if its client is connected to a leader that grants them.
     const isServed =
       node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
     if (state === 'ready') recovered();
@@ -119,7 +122,7 @@ export function clusterOf(
         const { state } = await status();
         if (state === 'ready') recovered();
         if (state !== 'pending') return state;
-        // A connected client has no event for a problem such as a full disk.
+        // Start the warning timer here, because a connected client emits no event for a problem such as a full disk.
         if (client.session !== 0) troubled();
         await pause(POLL_MS);
       }
@@ -131,7 +134,9 @@ export function clusterOf(
   };
 }
 
-/** Returns the timeout. As a signal listener, `leave` is called with the name of the signal. */
+/**
+ * Returns the handover timeout in milliseconds. Accepts a signal name too, because `leave` may be a signal listener.
+ */
 function parseLeaveOptions(options: unknown): number {
   if (options === undefined || (typeof options === 'string' && options.startsWith('SIG'))) return HANDOVER_MS;
   if (typeof options !== 'object') throw invalid("leave takes an object with options, such as { handover: '10s' }");
@@ -141,7 +146,7 @@ function parseLeaveOptions(options: unknown): number {
   return parseDuration(handover, '`handover`') ?? HANDOVER_MS;
 }
 
-/** Unknown options are rejected, because a misspelt `replaces` or `pause` would skip the pause. */
+/** Rejects unknown options, because a misspelled `replaces` or `pause` would skip the wait for old locks to expire. */
 function parseInitOptions(options: InitOptions | undefined): InitRequest {
   if (options !== undefined && typeof options !== 'object') throw invalid('init takes an object with options');
   const { pause: given, force, replaces, ...rest } = options ?? {};

@@ -35,19 +35,22 @@ import { openPort } from './thread/local-transport.ts';
 import { isDeniedByPermissionModel } from './thread/permission-model.ts';
 import { ServerThread } from './thread/server-thread.ts';
 
-/** The client's only endpoint is this machine's instance. This placeholder is used until its address is known. */
+/** Placeholder for the client's only endpoint, this machine's instance, until that instance's address is known. */
 const OWN_INSTANCE = 'wss://this-instance.invalid';
-/** Interval at which the state of the instance is read, for error messages and to replace its host. */
+/**
+ * Interval at which this process polls the instance, to explain errors and to take over if its host process is gone.
+ */
 const CHECK_MS = 1000;
 const LOCATE_MS = 5000;
 const RESPONSE_MS = 2000;
-/** An exit waits at most this long for the instance's thread to report whether it has a vote. */
+/** At process exit, wait at most this long for the instance's thread to report whether it is still a voter. */
 const EXIT_CHECK_MS = 500;
 
 /**
- * Every `peers` but `'this-machine'`. One process of a machine hosts the instance, in a thread, and all ask it for their
- * state. The client starts at that instance, which directs it to the leader. So it uses the cluster that the instance has
- * chosen, whatever else discovery returns.
+ * Implements every `peers` mode except `'this-machine'`. One process per machine hosts the embedded instance in a
+ * worker thread, and all processes poll that instance for its state. The client first connects to that instance, which
+ * redirects it to the leader. The client therefore uses the cluster that the instance has chosen, even if discovery
+ * finds others.
  */
 export class Clustered implements Instance {
   readonly #settings: InstanceSettings;
@@ -60,19 +63,22 @@ export class Clustered implements Instance {
   readonly #handover: Handover;
   #addresses: OwnAddresses | undefined;
   #control: ControlConnection | undefined;
-  /** The instance's last report, or why there is none. */
+  /** The instance's last status report, or an error message if there is no report. */
   #state: Report | string = 'this instance is starting';
-  /** Why the last request for a report failed. */
+  /** Why the last request for the instance's status report failed. */
   #silence = '';
   #checking: Promise<void> | undefined;
   #announcing: Promise<void> | undefined;
   #cancelCheck: (() => void) | undefined;
   #cancelExitWarning: (() => void) | undefined;
-  /** The instance's last answer to this process. Undefined if that has another directory, or runs lockd 0.3. */
+  /**
+   * The instance's last answer to this process's registration. Undefined if the instance uses another data directory,
+   * or runs lockd 0.3.
+   */
   #registration: Registration | undefined;
-  /** Whether the last report was that of a voter. */
+  /** Whether the instance was a voter in its last status report. */
   #isVoter = false;
-  /** The shortest `handover` option of `close`. */
+  /** The shortest `handover` timeout that any client has passed to `close`. */
   #closeTimeoutMs = Number.POSITIVE_INFINITY;
   #isStopped = false;
 
@@ -82,7 +88,7 @@ export class Clustered implements Instance {
     this.#clock = clock;
     this.#pod = peers.type === 'kubernetes' ? new InPod(settings, peers.selector, clock) : undefined;
     const tls = secretTls(settings.secrets);
-    // Only pending calls keep the process alive.
+    // Control sockets are unreferenced, so that only pending calls keep the process alive.
     this.#dialer = {
       clock,
       dial: (client) => dialControl(this.#routeTo(client), tls).on('upgrade', ({ socket }) => socket.unref()),
@@ -92,7 +98,10 @@ export class Clustered implements Instance {
     this.#sockets = webSocketTransport({ secret: settings.secrets });
   }
 
-  /** Hosts the instance unless another process does. Rejects for a local fault, but not if discovery fails. */
+  /**
+   * Starts the instance in this process, unless another process hosts it. Rejects for a local fault, such as an
+   * unusable directory, but not if discovery fails.
+   */
   static async start(settings: InstanceSettings, peers: ClusterPeers, clock: Clock): Promise<Clustered> {
     const instance = new Clustered(settings, peers, clock);
     try {
@@ -109,8 +118,9 @@ export class Clustered implements Instance {
   }
 
   /**
-   * This process would take the instance over with another directory, and so lose its vote. Another directory at the same
-   * path is accepted: it belongs to a container that replaces the instance's own, and waits for the port.
+   * Throws if the running instance uses another data directory than this process. If this process took the instance
+   * over, it would lack the log and lose the vote. A different directory at the same path is accepted: it belongs to a
+   * replacement container that is waiting for the port.
    */
   async #refuseOtherDirectory(): Promise<void> {
     const { dataDir, port } = this.#settings;
@@ -135,7 +145,7 @@ export class Clustered implements Instance {
     return {
       state: report === undefined || (report.state === 'ready' && problem !== undefined) ? 'pending' : report.state,
       reason: problem ?? null,
-      // Only the leader knows some risks, such as a dead voter.
+      // Merge in the leader's warnings, because only the leader knows of some risks, such as a dead voter.
       warnings: [...new Set([...(report?.warnings ?? []), ...instanceWarnings(node)])],
       clusterId: report?.cluster?.id ?? null,
       isHost: this.#election.server !== undefined,
@@ -186,7 +196,8 @@ export class Clustered implements Instance {
   #isVoteAbandoned(): boolean {
     if (this.#handover.isFinished) return false;
     const thread = this.#election.server;
-    // Without the thread, this process is the last one only if the host has gone, and it was the only other.
+    // A process that does not host the instance is its last one only if the host has exited, and only those two were
+    // registered.
     const mayBeLast = thread !== undefined || this.#control?.isClosed === true || typeof this.#state === 'string';
     const isLast = mayBeLast && this.#registration?.processes === (thread === undefined ? 2 : 1);
     return thread?.checkSync('isLastOfVoter', EXIT_CHECK_MS) ?? (this.#isVoter && isLast);
@@ -200,7 +211,7 @@ export class Clustered implements Instance {
     return this.#addresses === undefined ? undefined : clientUrlOf(this.#addresses.advertised);
   }
 
-  /** The port of the addresses of `peers` that have none. */
+  /** The default port for addresses in `peers` that have no port. */
   get #peersPort(): number {
     return this.#settings.advertise?.port ?? this.#settings.port;
   }
@@ -233,14 +244,14 @@ export class Clustered implements Instance {
     this.#cancelCheck = this.#clock.after(CHECK_MS, () => void this.#check().then(() => this.#checkLater()));
   }
 
-  /** Updates the state. Concurrent callers share one check. Never rejects. */
+  /** Refreshes this process's copy of the instance's status. Concurrent callers share one check. Never rejects. */
   #check(): Promise<void> {
     this.#checking ??= this.#findOrHost()
       .catch((error: unknown) => {
         this.#state = (error as Error).message;
       })
       .finally(() => {
-        // A process that has never reached its instance has no vote to wait for.
+        // A process that is not registered with an instance has no vote to hand over, so `leave` must not wait.
         if (this.#registration === undefined) this.#handover.onAnswer(this.#handover.isLeaving(), 'staying');
         this.#checking = undefined;
       });
@@ -261,7 +272,7 @@ export class Clustered implements Instance {
     if (!isResponding) await probe();
   }
 
-  /** Resolves to whether the instance responds. */
+  /** Fetches and stores the instance's status report. Resolves to whether the instance responded. */
   async #readReport(address: HostPort): Promise<boolean> {
     if (this.#isStopped) return false;
     if (this.#control?.isClosed !== false)
@@ -281,7 +292,10 @@ export class Clustered implements Instance {
     }
   }
 
-  /** Registers without waiting for a report, which may time out on an overloaded machine. Never rejects. */
+  /**
+   * Tells the instance whether this process is leaving, without first fetching a status report, which may time out on
+   * an overloaded machine. Never rejects.
+   */
   #announce(): Promise<void> {
     const control = this.#control;
     const isReachable = this.#election.server !== undefined || control?.isClosed === false;
@@ -299,7 +313,8 @@ export class Clustered implements Instance {
     const isLeaving = this.#handover.isLeaving();
     const thread = this.#election.server;
     if (thread === undefined) {
-      // The ID is read after the report, because each host writes a new one before it listens.
+      // Read the directory ID only after the instance has responded, because each new host process rewrites it before
+      // it listens.
       const answer = await control.request('process', {
         directoryId: readDirectoryId(this.#settings.dataDir),
         isLeaving,

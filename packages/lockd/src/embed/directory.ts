@@ -6,7 +6,7 @@ import { isAbsolute, join } from 'node:path';
 import { ConfigurationError } from '../config/config.ts';
 import type { Peers } from './peers.ts';
 
-/** Gives the processes of `'this-machine'` access to their node, and keeps other users of the machine out. */
+/** The auth token and cluster ID of `peers: 'this-machine'`. Other users of the machine cannot read them. */
 export interface LocalIdentity {
   readonly token: string;
   readonly clusterId: string;
@@ -14,7 +14,10 @@ export interface LocalIdentity {
 
 const FILES = { token: 'token', clusterId: 'cluster-id' } as const;
 
-/** Depends only on the user, the environment and the arguments, so that a restarted process finds it. */
+/**
+ * Returns the default data directory. It depends only on the user, the environment and the arguments, so that a
+ * restarted process finds its data.
+ */
 export function defaultDataDir(peers: Peers, port: number, host?: string): string {
   const name = directoryName(peers, port, host);
   const given = process.env['XDG_STATE_HOME'];
@@ -29,7 +32,7 @@ export function directoryName(peers: Peers, port: number, host?: string): string
   return [mode, port, ...(host === undefined ? [] : [host.toLowerCase().replace(/[^\w.-]/g, '_')])].join('-');
 }
 
-/** Returns lockd's folder in this platform's place for state below a home directory. */
+/** Returns lockd's state directory under `home`, following the convention of the operating system. */
 export function lockdDirectoryIn(home: string): string {
   if (process.platform === 'darwin') return join(home, 'Library', 'Application Support', 'lockd');
   return process.platform === 'win32'
@@ -37,7 +40,7 @@ export function lockdDirectoryIn(home: string): string {
     : join(home, '.local', 'state', 'lockd');
 }
 
-/** Returns the home directory that the environment names, and otherwise that of the account. */
+/** Returns the home directory from the environment (`HOME`), or otherwise from the password file. */
 export function currentHome(): string | undefined {
   return absolutePath(homedir);
 }
@@ -57,19 +60,19 @@ function absolutePath(read: () => string): string | undefined {
   }
 }
 
-/** Whether `'this-machine'` has used the directory. */
+/** Whether an application with `peers: 'this-machine'` has used the directory, and so has stored a cluster ID in it. */
 export function hasIdentity(dataDir: string): boolean {
   return existsSync(join(dataDir, FILES.clusterId));
 }
 
-/** Returns undefined if the directory has no identity. Throws file system errors. */
+/** Returns the directory's auth token and cluster ID, or undefined if either is missing. Throws file system errors. */
 export function readIdentity(dataDir: string): LocalIdentity | undefined {
   const token = readRecord(dataDir, FILES.token);
   const clusterId = readRecord(dataDir, FILES.clusterId);
   return token === undefined || clusterId === undefined ? undefined : { token, clusterId };
 }
 
-/** Returns the directory's identity, and generates it if there is none. Throws file system errors. */
+/** Returns the directory's auth token and cluster ID, and generates them if necessary. Throws file system errors. */
 export function ensureIdentity(dataDir: string): LocalIdentity {
   return {
     token: recordOnce(dataDir, FILES.token, randomBytes(32).toString('hex')),
@@ -77,7 +80,10 @@ export function ensureIdentity(dataDir: string): LocalIdentity {
   };
 }
 
-/** Writes `value` to a private file unless that exists, and returns the file's value. Of concurrent callers, one wins. */
+/**
+ * Writes `value` to a private file unless the file exists, and returns the file's content. Concurrent callers all get
+ * the value of the first writer.
+ */
 export function recordOnce(dataDir: string, name: string, value: string): string {
   const recorded = readRecord(dataDir, name);
   if (recorded !== undefined) return recorded;

@@ -74,14 +74,16 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
 async function startInstance(settings: InstanceSettings): Promise<Instance> {
   const { peers } = settings;
   if (peers.type === 'this-machine') return ThisMachine.start(settings, realClock);
-  // Loaded only now, so that a short script on one machine does not wait for it.
+  // Imported on demand, so that a short script with `peers: 'this-machine'` does not pay for loading it.
   const { Clustered } = await import('./clustered.ts');
   return Clustered.start(settings, peers, realClock);
 }
 
-/** Finds the data that earlier processes have left, although their environment or their `host` was another. */
+/**
+ * Returns the data directory to use. Finds the data of earlier processes even if their environment or `host` differed.
+ */
 async function chooseDirectory(settings: InstanceSettings): Promise<string> {
-  // A pod's directory must never serve another pod.
+  // In Kubernetes, never reuse an earlier directory, because it may be that of another pod.
   if (settings.isDataDirGiven || settings.peers.type === 'kubernetes') return settings.dataDir;
   if (settings.peers.type !== 'this-machine') {
     const { adoptDirectory } = await import('./adoption.ts');
@@ -110,8 +112,11 @@ async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<
 }
 
 /**
- * `bound` is set if the client's locks end with its connection. A handover and a stop of the node both close that
- * connection, so they wait until the client has closed it. The client keeps it open for bodies that outlast `close`.
+ * Adds `cluster` to the client, and makes its `close` release the embedded instance.
+ *
+ * `bound` is set with `onDisconnect: 'release'`, where locks end with the connection. Handing the vote over and
+ * stopping the node both close that connection, so they wait until the client has closed it. The client keeps it open
+ * for lock callbacks that are still running after `close`.
  */
 function withCluster(
   client: LockClient,
@@ -120,7 +125,8 @@ function withCluster(
   bound: OpenConnections | undefined,
 ): EmbeddedClient {
   const closeClient = client.close.bind(client);
-  // Inside a lock's body, `close` resolves before that body has ended. The node must run until the body's lock is released.
+  // Called inside a `withLock` callback, `close` resolves before that callback ends. This copy runs outside the
+  // callback's async context and waits for it, so that the node runs until the lock is released.
   const closeOutsideBodies = AsyncResource.bind((options: CloseOptions | undefined) => closeClient(options));
   if (bound !== undefined) {
     const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;
@@ -132,7 +138,7 @@ function withCluster(
   async function close(given?: EmbeddedCloseOptions): Promise<void> {
     const [options, handoverMs] = splitCloseOptions(given);
     const closing = closeClient(options);
-    // Invalid options reject at once, and must not make the instance leave.
+    // `close` rejects at once for invalid options. In that case the instance must not leave its cluster.
     await Promise.race([closing, Promise.resolve()]);
     if (bound === undefined) reference.beginRelease(handoverMs);
     await closing;
@@ -153,7 +159,9 @@ function withCluster(
   return Object.assign(client, { cluster, close });
 }
 
-/** `close` may also be called as an event listener, with any argument. */
+/**
+ * Separates `handover` from the client's own options. Accepts any argument, because `close` may be an event listener.
+ */
 function splitCloseOptions(given: EmbeddedCloseOptions | undefined): [CloseOptions | undefined, handoverMs: number] {
   if (typeof given !== 'object' || given === null || !('handover' in given)) return [given, HANDOVER_MS];
   const { handover, ...options } = given;

@@ -1,4 +1,6 @@
-/** Warns when the last process of a voter exits without a handover, which is how a deploy loses a cluster. */
+/**
+ * Warns when the last process of a voter exits without handing its vote over. A deploy can lose the cluster that way.
+ */
 import { writeSync } from 'node:fs';
 
 const STDERR = 2;
@@ -20,7 +22,7 @@ export function warnAtExit(isVoteAbandoned: () => boolean): () => void {
 function onExit(): void {
   if (Reflect.get(process, 'noProcessWarnings') === true || process.env['NODE_NO_WARNINGS'] === '1') return;
   try {
-    // `process.emitWarning` would wait for a turn of the event loop, and so may `process.stderr`.
+    // Write synchronously: `process.emitWarning` needs the event loop, which has stopped, and so may `process.stderr`.
     if ([...checks].some((check) => check())) writeSync(STDERR, `(node:${process.pid}) LockdWarning: ${MESSAGE}\n`);
   } catch {
     // A closed stderr must not change the exit code.

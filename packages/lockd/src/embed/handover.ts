@@ -1,12 +1,12 @@
 import { type Clock, pause } from '../support/clock.ts';
 import type { MachinePhase } from './discovery/local-processes.ts';
 
-/** Interval at which a waiting call asks the instance whether it has left. */
+/** Interval at which `wait` asks the instance whether it has left the cluster. */
 const POLL_MS = 20;
 
 /**
- * One process's part in the handover of its machine's vote: whether it is leaving, and the wait for the outcome. The
- * instance decides whether the machine leaves, because only it knows all processes.
+ * Tracks whether this process has asked to leave the cluster, and waits until the machine's vote is handed over. The
+ * machine's instance makes the decision, because only the instance knows all processes that share it.
  */
 export class Handover {
   readonly #clock: Pick<Clock, 'nowMs'>;
@@ -14,30 +14,35 @@ export class Handover {
   /** Set by `request`. Returns false while a handover would cost this process a lock. */
   #mayLeave: (() => boolean) | undefined;
   #isLeaving = false;
-  /** The instance's last answer to this process as a leaving one. */
+  /** The instance's last answer since this process announced that it is leaving. */
   #phase: MachinePhase | undefined;
-  /** Since when the machine may have been leaving. Timeouts count from here, so that `close` does not repeat the wait of `leave`. */
+  /**
+   * When the handover may have started. Timeouts count from here, so that `close` does not repeat the wait of `leave`.
+   */
   #sinceMs: number | undefined;
   #hasWaited = false;
 
-  /** `register` sends `isLeaving()` to the instance, which it hosts if necessary, and calls `onAnswer`. It never rejects. */
+  /**
+   * `register` must send `isLeaving()` to the instance, starting the instance if necessary, and pass the answer to
+   * `onAnswer`. It must never reject.
+   */
   constructor(clock: Pick<Clock, 'nowMs'>, register: () => Promise<void>) {
     this.#clock = clock;
     this.#register = register;
   }
 
-  /** Whether the process has left as the application must before it exits. */
+  /** Whether this process has asked to leave and has waited for the handover, as it should before it exits. */
   get isFinished(): boolean {
     return this.#isLeaving && this.#hasWaited;
   }
 
-  /** The process is leaving from the first moment at which `mayLeave` returns true. */
+  /** Asks to leave. The request takes effect as soon as `mayLeave` returns true. */
   request(mayLeave: () => boolean): void {
     this.#mayLeave = mayLeave;
     void this.#register();
   }
 
-  /** The process stays after all. */
+  /** Withdraws the request to leave. */
   cancel(): void {
     if (this.#mayLeave === undefined) return;
     this.#mayLeave = this.#phase = this.#sinceMs = undefined;
@@ -53,17 +58,22 @@ export class Handover {
     return this.#isLeaving;
   }
 
-  /** `wasLeaving` is what the process had sent. If it has no part in the instance's decision, `phase` is `staying`. */
+  /**
+   * Records the instance's answer to a registration that had `isLeaving: wasLeaving`. If this process is not registered
+   * with an instance, pass `staying`.
+   */
   onAnswer(wasLeaving: boolean, phase: MachinePhase): void {
     if (!wasLeaving || !this.#isLeaving) return;
     this.#phase = phase;
     this.#sinceMs = phase === 'staying' ? undefined : (this.#sinceMs ?? this.#clock.nowMs());
   }
 
-  /** Resolves when the machine has left, when it stays for another process, after `cancel`, or at the timeout. */
+  /**
+   * Resolves when the instance has left the cluster or stays for another process, after `cancel`, or at the timeout.
+   */
   async wait(timeoutMs: () => number): Promise<void> {
     const calledMs = this.#clock.nowMs();
-    // The process for which the machine stayed may be gone by now.
+    // Ask again: the process for which the instance stayed in the cluster may have exited since.
     if (this.#phase === 'staying') this.#phase = undefined;
     const isOver = (): boolean =>
       this.#mayLeave === undefined ||

@@ -9,7 +9,7 @@ const POLL_MS = 20;
 const RETRY_MS = 1000;
 /** A process that takes longer to start the server may be frozen, or its process ID may have been reused. */
 const MAX_START_MS = 10_000;
-/** A marker that has no process ID after this time was left incomplete. */
+/** A `starting` file that has no process ID after this time was left incomplete by a crash. */
 const MAX_WRITE_MS = 500;
 
 export interface HostElectionDependencies<Server> {
@@ -22,11 +22,11 @@ export interface HostElectionDependencies<Server> {
 }
 
 /**
- * Chooses which of the processes with one data directory hosts the server, which is a node or an embedded instance.
+ * Chooses which of the processes that share a data directory hosts the server, which is a node or an embedded instance.
  *
- * The directory lock of LevelDB decides. But testing that lock costs a thread that loads Raft, which all workers would
- * start at once. So a process first creates the marker `starting`, which names it, and the others wait. The marker only
- * saves work: if two processes try at once, one of them fails to get the lock.
+ * The directory lock of LevelDB decides. But to try that lock, a process must start a thread and load Raft, and all
+ * workers would do so at once. A process therefore first creates the marker file `starting` with its process ID, and
+ * the others wait. The marker only saves work: if two processes try at once, one of them fails to get the lock.
  */
 export class HostElection<Server> {
   readonly #dependencies: HostElectionDependencies<Server>;
@@ -35,7 +35,7 @@ export class HostElection<Server> {
   #starting: Promise<void> | undefined;
   #failure: Error | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
-  /** The process that had the marker at the last attempt, and since when it is known to have it. */
+  /** The process ID in the `starting` file at the last attempt, and when this process first saw it there. */
   #other: { readonly pid: number; readonly sinceMs: number } | undefined;
   #isStopped = false;
 
@@ -49,7 +49,7 @@ export class HostElection<Server> {
     return this.#server;
   }
 
-  /** Why the last attempt to start the server failed, until a server runs. */
+  /** Why the last attempt to start the server failed. Reset once a server runs in any process. */
   get failure(): Error | undefined {
     return this.#failure;
   }
@@ -76,20 +76,20 @@ export class HostElection<Server> {
     return server;
   }
 
-  /** Starts no server from now on. Resolves when a start in progress has ended. Never rejects. */
+  /** Prevents further starts of the server. Resolves when a start in progress has ended. Never rejects. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#starting?.catch(() => {});
   }
 
-  /** Resolves to false if another process is starting the server. */
+  /** Starts the server, unless `probe` finds it running. Resolves to false if another process is starting it. */
   async #tryToHost(probe: () => Promise<boolean>): Promise<boolean> {
     const { clock, checkDirectory } = this.#dependencies;
     try {
       checkDirectory?.();
       if (!this.#createMarker()) return false;
       try {
-        // Another process may have removed its marker just now, after a successful start.
+        // Probe again: another process may just have started the server and removed its `starting` file.
         if ((await probe()) || this.#isStopped) return true;
         this.#starting = this.#start();
         await this.#starting;
@@ -110,7 +110,7 @@ export class HostElection<Server> {
     this.#retryAtMs = clock.nowMs() + RETRY_MS;
   }
 
-  /** Returns false if another process has the marker. Throws file system errors. */
+  /** Creates the `starting` file. Returns false if another process has created it. Throws file system errors. */
   #createMarker(): boolean {
     try {
       writeMarker(this.#marker);
@@ -142,7 +142,7 @@ export class HostElection<Server> {
   }
 }
 
-/** Whether a server could not start because another process has its data directory. */
+/** Whether a server could not start because another process has locked its data directory. */
 export function isDirectoryLocked(error: unknown): boolean {
   return (
     error instanceof NodeStartError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'STORAGE_LOCKED'
@@ -150,8 +150,8 @@ export function isDirectoryLocked(error: unknown): boolean {
 }
 
 /**
- * The marker is a symbolic link whose target is the process ID, because lockd 0.3 respects no other form. Where links are
- * refused, as on Windows, it is a file.
+ * Writes this process's ID to the `starting` file. It is a symbolic link whose target is the ID, because lockd 0.3
+ * reads no other form. Where links are not permitted, as on Windows, it is a regular file.
  */
 function writeMarker(path: string): void {
   try {
@@ -162,7 +162,7 @@ function writeMarker(path: string): void {
   }
 }
 
-/** Returns the process ID, 0 if the marker has none, and undefined if there is no marker. */
+/** Returns the process ID in the `starting` file, 0 if the file has none, and undefined if there is no file. */
 function readMarker(path: string): number | undefined {
   for (const read of [() => readlinkSync(path), () => readFileSync(path, 'utf8')]) {
     try {

@@ -17,7 +17,7 @@ import { isLocal } from './locate.ts';
 import type { InstanceSettings } from './options.ts';
 
 const POD_FILE = 'pod.json';
-/** Minimum time between two requests for a pod that has not started. */
+/** Minimum time between two API requests while the API does not show this pod as started. */
 const ASK_MS = 500;
 
 /** Written to the data directory once the API has shown the pod as started. */
@@ -49,19 +49,20 @@ export class InPod {
     this.#api = new ApiClient(this.configuration.account, clock);
   }
 
-  /** The pod's node, below its zone. Known once `locate` has resolved. */
+  /** The pod's Kubernetes node, as `zone/node` or `node`. Known once `locate` has resolved. */
   get failureDomain(): string | undefined {
     return this.#record?.failureDomain;
   }
 
   /**
-   * Resolves to the pod's address if an instance may run in it. A restarted container does not need the API for that. Rejects with a
-   * {@link ConfigurationError} or a {@link NodeStartError} if waiting will not help.
+   * Resolves to the pod's IP address, once an instance may run in the pod. A restarted container reads the address from
+   * disk instead of the API. Rejects with a {@link ConfigurationError} or a {@link NodeStartError} if a retry will not
+   * help.
    */
   async locate(timeoutMs: number): Promise<string> {
     const { dataDir, host } = this.#settings;
     const recorded = this.#own(() => readRecord(dataDir, POD_FILE));
-    // The pod gets another address if its machine restarts.
+    // Ask the API again if the stored address is no longer local: a pod's address changes when its machine restarts.
     const record =
       recorded !== undefined && isLocal(recorded.ip)
         ? recorded
@@ -78,7 +79,7 @@ export class InPod {
     return record.ip;
   }
 
-  /** Callers poll, so a failure is kept for a moment. */
+  /** Reads this pod from the API. Callers poll, so the result, even a failure, is cached briefly. */
   #askOnce(isFirst: boolean): Promise<PodRecord> {
     this.#asking ??= this.#ask(isFirst).finally(() => {
       this.#clock.after(ASK_MS, () => {
@@ -94,7 +95,7 @@ export class InPod {
     const pod = await findOwnPod(this.#api, { ...account.pod, selector });
     const { name, uid, ip } = pod;
     if (!isLocal(ip)) throw new Error(`the Kubernetes API shows the address ${ip}, which this pod does not have`);
-    // Other `peers` record no pod. A member that is older than this pod came with a volume.
+    // Other `peers` modes write no pod.json. Member data that is older than this pod came from a persistent volume.
     const member = statSync(join(dataDir, 'member', 'member.json'), { throwIfNoEntry: false });
     if (isFirst && member !== undefined && member.mtimeMs < pod.createdMs) throw this.#foreign('an earlier pod');
     const record = { name, uid, ip, failureDomain: failureDomainOf(pod) };
@@ -102,7 +103,7 @@ export class InPod {
     return record;
   }
 
-  /** Returns the record that `read` finds, and throws if it is another pod's. */
+  /** Parses the content of pod.json that `read` returns. Throws if the file was written by another pod. */
   #own(read: () => string | undefined): PodRecord | undefined {
     let record: PodRecord | undefined;
     try {
@@ -126,7 +127,10 @@ export class InPod {
   }
 }
 
-/** Notes a client's `sessionTtl`, which the pause before a new cluster must outlast. `connect` rejects an invalid one. */
+/**
+ * Stores a client's `sessionTtl`, because a new cluster must wait that long for old sessions to expire. Ignores an
+ * invalid value, which `connect` rejects.
+ */
 export function noteSessionTtl(dataDir: string, given: unknown): void {
   const ttlMs = durationMs(given ?? DEFAULT_SESSION_TTL_MS);
   if (ttlMs === undefined || ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) return;

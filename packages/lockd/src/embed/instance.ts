@@ -28,24 +28,30 @@ export interface InstanceStatus {
   readonly node: NodeStatus | null;
 }
 
-/** A process's part in a cluster. Each mode of `peers` implements this. All clients of one data directory share it. */
+/**
+ * The embedded instance as one process sees it. Each `peers` mode implements this interface, and all clients with the
+ * same data directory share one object.
+ */
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
   readonly target: Pick<ConnectOptions, 'clusterId'> & { readonly transport: Transport };
-  /** Resolves within a bounded time, and never rejects. */
+  /** Implements `cluster.status()`. Resolves within a bounded time, and never rejects. */
   status(client: LockClient): Promise<InstanceStatus>;
-  /** Rejects with an `InitError`. */
+  /** Implements `cluster.init()`. Rejects with an `InitError`. */
   init(request: InitRequest, notify: (line: string) => void): Promise<InitResult>;
   /**
-   * Lets the instance hand its vote over as soon as `mayLeave` returns true, unless another process stays. Resolves when
-   * that is decided and done, or at the timeout. Never rejects.
+   * Asks the instance to hand its vote over as soon as `mayLeave` returns true. Resolves when the handover is done,
+   * when the instance stays because another process needs it, or at the timeout. Never rejects.
    */
   requestLeave?(handoverMs: number, mayLeave: () => boolean): Promise<void>;
   /** Withdraws `requestLeave`. */
   cancelLeave?(): void;
-  /** Whether a connection to this endpoint ends in a handover. */
+  /** Whether the endpoint is this machine's instance, whose client connections are closed by a handover. */
   isOwnEndpoint?(endpoint: string): boolean;
-  /** Starts the handover for which `stop` waits. Called when the last client begins to close. A later call can only shorten that wait. */
+  /**
+   * Starts the handover of the vote, which `stop` waits for. Called when the last client begins to close. A later call
+   * can only shorten the timeout.
+   */
   leave?(handoverMs: number): void;
   /** Called once, when the last client has closed. Never rejects. */
   stop(): Promise<void>;
@@ -56,15 +62,18 @@ export interface InstanceReference {
   readonly instance: Instance;
   /** Delays the handover of `leave` whenever `isBusy` returns true, until the reference is released. */
   delayLeaveWhile(isBusy: () => boolean): void;
-  /** Makes the whole process leave, whatever its other clients do. */
+  /** Implements `cluster.leave()`: asks to leave on behalf of all clients in this process that share the instance. */
   leave(handoverMs: number): Promise<void>;
-  /** Notes that the client has begun to close. The instance leaves its cluster if all its clients have. */
+  /** Notes that the client has begun to close. Once all its clients are closing, the instance leaves its cluster. */
   beginRelease(handoverMs: number): void;
   /** Stops the instance if this was the last reference. Repeated calls return the same promise. */
   release(): Promise<void>;
 }
 
-/** Another copy of lockd in this process may have created the record, so fields that 0.3 lacks are optional. */
+/**
+ * The reference count of one instance. Another copy of lockd in this process may have created this object, so fields
+ * that version 0.3 lacks are optional.
+ */
 interface Shared {
   /** The settings that all clients must have in common. */
   readonly signature: string;
@@ -115,7 +124,7 @@ export async function referenceInstance(
   const { newcomers } = shared;
   const self = Symbol();
   newcomers.add(self);
-  // A new client that outlasts all that have left is a hot reload, not a shutdown.
+  // If the clients that called `leave` have closed and a newer one is open, this is a hot reload: stay in the cluster.
   const stayIfReloaded = (instance: Instance): void => {
     if (shared.leaving === 0 && newcomers.size > 0) instance.cancelLeave?.();
   };

@@ -1,4 +1,7 @@
-/** Checks for two mistakes with `'this-machine'`: a cluster that is smaller than the application, and one that is larger. */
+/**
+ * Detects two mistakes with `peers: 'this-machine'`: an application with replicas on several machines, and two
+ * applications that share one set of locks.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { printableJson } from '@lockd/client/protocol';
@@ -15,12 +18,12 @@ const PLATFORMS = {
   FLY_MACHINE_ID: 'Fly.io',
   RAILWAY_REPLICA_ID: 'Railway',
   RENDER: 'Render',
-  // Unlike VERCEL, this is set only at run time.
+  // Unlike VERCEL, VERCEL_REGION is set only at run time, not during the build.
   VERCEL_REGION: 'Vercel',
   AWS_LAMBDA_FUNCTION_NAME: 'AWS Lambda',
   WEBSITE_INSTANCE_ID: 'Azure App Service',
   CONTAINER_APP_REPLICA_NAME: 'Azure Container Apps',
-  // Unlike a service, a job has no K_SERVICE.
+  // A Cloud Run job does not set K_SERVICE, unlike a Cloud Run service.
   CLOUD_RUN_JOB: 'Cloud Run',
 } as const;
 /** Files that Docker and Podman create. */
@@ -36,7 +39,7 @@ export function refuseOrchestrator({ isDataDirGiven }: InstanceSettings): void {
     );
 }
 
-/** Warns if the application may have replicas. */
+/** Warns if the process runs in a container or on a hosting platform, where replicas would not share their locks. */
 export function warnOfContainer(): void {
   const [variable, platform] = Object.entries(PLATFORMS).find(([name]) => Boolean(process.env[name])) ?? [];
   if (variable !== undefined) {

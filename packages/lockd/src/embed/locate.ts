@@ -10,7 +10,7 @@ import type { Discover } from './discovery/prober.ts';
 import { type InstanceSettings, isWildcard } from './options.ts';
 import type { Peers } from './peers.ts';
 
-/** The routes to this many instances decide which network they are in. */
+/** To find its own address, an instance checks the routes to at most this many other instances. */
 const ROUTES_CHECKED = 8;
 
 export type ClusterPeers = Exclude<Peers, { readonly type: 'this-machine' }>;
@@ -18,13 +18,13 @@ export type ClusterPeers = Exclude<Peers, { readonly type: 'this-machine' }>;
 /** The addresses of an instance's client port. */
 export interface OwnAddresses {
   readonly bound: HostPort;
-  /** Where the other machines reach it. A container may have no route to this address. */
+  /** The address at which other machines reach the instance. A container may have no route to it. */
   readonly advertised: HostPort;
-  /** Where the processes of its own machine reach it. */
+  /** The address at which processes on the same machine reach the instance. */
   readonly local: HostPort;
 }
 
-/** `host` is the address to listen on. */
+/** Returns the addresses of an instance that listens on `host`. */
 export function ownAddresses(
   host: string,
   { port, advertise }: Pick<InstanceSettings, 'port' | 'advertise'>,
@@ -41,8 +41,9 @@ export function configuredHost({ host, advertise }: Pick<InstanceSettings, 'host
 }
 
 /**
- * Instances with one host in their addresses run on one machine. Host names prove less: each container has its own, and
- * cloned machines share one. Instances on loopback are a development setup, which needs no warning about its one machine.
+ * Returns the advertised host as the failure domain, because instances with the same host run on one machine. The OS
+ * host name is less reliable: each container has its own, and cloned machines share one. Returns undefined for
+ * loopback, a development setup that needs no warning about running on one machine.
  */
 export function defaultFailureDomain({ host }: HostPort): string | undefined {
   return isLoopback(host) ? undefined : host.toLowerCase();
@@ -52,7 +53,9 @@ export function clientUrlOf(address: HostPort): string {
   return `wss://${formatHostPort(address)}`;
 }
 
-/** Rejects if DNS or the application's function fails. Has no timeout. */
+/**
+ * Returns the addresses of the instances. Rejects if DNS, the API or the application's function fails. Has no timeout.
+ */
 export async function resolvePeers(peers: ClusterPeers, port: number): Promise<readonly HostPort[]> {
   if (peers.type === 'list') return peers.addresses;
   if (peers.type === 'function') return peers.list();
@@ -76,8 +79,9 @@ export function initCommandOf(peers: ClusterPeers, port: number, defaultPort: nu
 }
 
 /**
- * Returns the discovered address that is local, and otherwise the source address of the routes to the others. Throws a
- * {@link ConfigurationError} if there are several, and another error if there is none yet.
+ * Returns this instance's IP address: the discovered address that is local, or otherwise the source address of the
+ * routes to the other instances. Throws a {@link ConfigurationError} if there are several, and another error if there
+ * is none yet.
  */
 export async function findOwnHost(discovered: readonly HostPort[], port: number): Promise<string> {
   const resolved = await Promise.allSettled(
@@ -105,7 +109,10 @@ export async function findOwnHost(discovered: readonly HostPort[], port: number)
   return host;
 }
 
-/** A dual-stack name has two records for each instance, which listens on one. So AAAA records count only without A records. */
+/**
+ * Resolves a DNS name. Uses AAAA records only if there are no A records, because a dual-stack name has both for each
+ * instance, and an instance listens on only one.
+ */
 async function ipAddressesOf(name: string): Promise<readonly string[]> {
   const addresses = await addressesOf(name);
   return addresses.some(isIPv4) ? addresses.filter(isIPv4) : addresses;
@@ -119,7 +126,9 @@ export function isLocal(host: string): boolean {
   );
 }
 
-/** Connecting a UDP socket selects a route, and sends nothing. */
+/**
+ * Returns the local address from which a host is reached. Connecting a UDP socket selects a route, and sends nothing.
+ */
 function sourceOf({ host, port }: HostPort): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = createSocket(isIPv4(host) ? 'udp4' : 'udp6');

@@ -2,7 +2,7 @@ import type { Connection, ConnectionHandler, Transport } from '@lockd/client';
 
 /** Tracks the connections of one client, from their dial until either side closes them. */
 export class OpenConnections {
-  /** The transport for that client. */
+  /** The transport to give to the client whose connections are tracked. */
   readonly transport: Transport;
   /** The endpoint of each open connection. */
   readonly #open = new Map<Connection, string>();

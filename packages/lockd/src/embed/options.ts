@@ -35,7 +35,9 @@ const MEANT = {
   log: /^log(ger|ging)?$/,
 } as const;
 
-/** Like `MEANT`, but these only cause a warning, because programs that pass them have worked without their effect. */
+/**
+ * Misspellings that cause a warning instead of an error, because existing programs already pass them without effect.
+ */
 const PROBABLY_MEANT = {
   advertise: /^(adverti[sz]e\w*|(public|external|announced?)(host|address|ip|port))$/,
   failureDomain: /^((failure|fault)(domain|zone)s?|(availability)?zone|rack|machine)$/,
@@ -104,15 +106,15 @@ export interface EmbedOptions extends SessionOptions {
 /** The validated options that select and configure an instance. */
 export interface InstanceSettings {
   readonly peers: Peers;
-  /** The first signs, and all are trusted. Empty for `'this-machine'`. */
+  /** The shared secrets. The first signs certificates, and all are trusted. Empty for `'this-machine'`. */
   readonly secrets: readonly string[];
   /** An absolute path. */
   readonly dataDir: string;
   readonly isDataDirGiven: boolean;
-  /** An IPv6 address has no brackets. Undefined if none was given, and for `'this-machine'`. */
+  /** The address to listen on, without brackets for IPv6. Undefined if none was given, and for `'this-machine'`. */
   readonly host: string | undefined;
   readonly port: number;
-  /** Undefined if none was given, and for `'this-machine'`. So is `failureDomain`. */
+  /** `advertise` and `failureDomain` are undefined if they were not given, and for `'this-machine'`. */
   readonly advertise: HostPort | undefined;
   readonly failureDomain: string | undefined;
   readonly log: Logger | undefined;
@@ -256,7 +258,7 @@ function parseDataDir(given: unknown): string | undefined {
   return resolve(path);
 }
 
-/** An empty string, as from an empty environment variable, selects the default. */
+/** Validates an optional string. Returns undefined for an empty string, as from an empty environment variable. */
 function optionalText(given: unknown, what: string): string | undefined {
   if (given === undefined || given === null || given === '') return undefined;
   if (typeof given !== 'string') throw new ConfigurationError(`${what} must be a string`);

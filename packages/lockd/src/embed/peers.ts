@@ -1,4 +1,4 @@
-/** The `peers` and `port` of `embed` and of the CLI. */
+/** Parses the `peers` and `port` settings of `embed` and of the CLI. */
 import { hostProblem, isDnsEndpoint, printableJson, withoutSecrets } from '@lockd/client/protocol';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../config/config.ts';
@@ -6,13 +6,13 @@ import { DEFAULTS } from '../config/settings.ts';
 import { parseSelector } from './kubernetes/selector.ts';
 
 const MAX_PORT = 65_535 - PEER_PORT_OFFSET;
-/** Not the default of other nodes, so that an application can run beside `lockd cluster`. */
+/** Differs from the default port of other nodes, so that an application can run beside `lockd cluster`. */
 export const THIS_MACHINE_PORT = 7100;
 const MAX_PEERS = 1024;
 
 export const THIS_MACHINE = 'this-machine';
 const FORMS = `'${THIS_MACHINE}', 'kubernetes:SELECTOR', 'dns:NAME', a list of HOST or HOST:PORT, or a function that returns such a list`;
-/** A port after the colon makes it a host named `kubernetes`. */
+/** Matches the prefix of `kubernetes:SELECTOR`, but not `kubernetes:7101`, which is a host and a port. */
 const KUBERNETES = /^(kubernetes|k8s):(?!\d+([\s,]|$))/i;
 
 /** How instances find each other. Every address has an instance's client port. */
@@ -55,7 +55,7 @@ export function parsePeers(
   return { peers: { type: 'list', addresses }, port };
 }
 
-/** Accepts digits too, because the value may come from an environment variable. */
+/** Parses a client port. Accepts a string of digits too, because the value may come from an environment variable. */
 function parsePort(given: unknown, what: string): number | undefined {
   if (given === undefined || given === null || given === '') return undefined;
   const port = typeof given === 'string' && /^\s*\d+\s*$/.test(given) ? Number(given) : given;
@@ -84,7 +84,7 @@ function parseDns(text: string, names: SettingNames): Peers {
   return { type: 'dns', name };
 }
 
-/** Returns the addresses without duplicates. `port` is for hosts without one. */
+/** Parses a list of addresses, and removes duplicates. `port` is the default port. */
 function parseList(given: unknown, port: number, what: string): readonly HostPort[] {
   const list: readonly unknown[] = Array.isArray(given) ? [...(given as unknown[])] : [given];
   if (!list.every((each) => typeof each === 'string'))

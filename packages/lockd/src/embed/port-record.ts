@@ -2,8 +2,8 @@
  * Records which directory serves a port of `'this-machine'`. The default directory depends on `HOME` and
  * `XDG_STATE_HOME`, which differ between a shell, cron and systemd, and two directories would be two sets of locks.
  *
- * A port's record is a folder of numbered files, of which the highest names the directory. A process changes the record
- * by creating the next file, so of several processes that try at once, exactly one succeeds.
+ * A port's record is a folder of numbered files. The file with the highest number contains the directory's path. A
+ * process changes the record by creating the next file, so of several processes that try at once, exactly one succeeds.
  */
 import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { accountHome, currentHome, hasIdentity, lockdDirectoryIn, readRecord, re
 
 const PRIVATE = { recursive: true, mode: 0o700 } as const;
 const TEMPORARY_DIRECTORIES = ['/tmp', '/var/tmp'];
-/** A read is repeated if other processes replace the record meanwhile. */
+/** Limit on attempts to read a port's record, which other processes may replace during a read. */
 const MAX_READS = 100;
 
 export interface DirectoryChoice {
@@ -29,8 +29,9 @@ interface PortRecord {
 }
 
 /**
- * Returns the directory for a process without `dataDir`, whose environment gives it the default directory `own`. With
- * `'update'`, it also records that directory. Never throws: without a usable record, the result is `own`.
+ * Returns the data directory for a process that has no `dataDir` option: the one recorded for the port, or the
+ * process's default directory `own`. With `'update'`, it also records the choice. Never throws: without a usable
+ * record, the result is `own`.
  */
 export function directoryOfPort(port: number, own: string, mode: 'read' | 'update'): DirectoryChoice {
   let recorded: string | undefined;
@@ -40,8 +41,8 @@ export function directoryOfPort(port: number, own: string, mode: 'read' | 'updat
     const folder = join(lockdDirectoryIn(home), 'ports', String(port));
     const current = readPortRecord(folder);
     recorded = current.dataDir;
-    // A recorded directory that is still empty is recorded again. Another process may have found it missing just
-    // before it was created, and must not replace the record after this process has begun to use it.
+    // If the recorded directory is still empty, record it again under a new number. Another process may have found it
+    // missing just before it was created, and must not replace the record after this process has begun to use it.
     const isSettled = recorded === undefined ? isTemporary(own) : hasIdentity(recorded) || hasIdentity(own);
     if (mode === 'update' && !isSettled) recorded = replaceRecord(folder, current.version, recorded ?? own);
   } catch {
@@ -65,9 +66,12 @@ function readPortRecord(folder: string): PortRecord {
   throw new Error(`${folder} keeps changing`);
 }
 
-/** Records `dataDir`, unless another process has replaced that version. Returns the directory that is recorded now. */
+/**
+ * Records `dataDir` as the port's directory, unless another process has replaced `version` first. Returns the directory
+ * that is recorded now.
+ */
 function replaceRecord(folder: string, version: number, dataDir: string): string | undefined {
-  // The directory comes first, because a record counts only while its directory exists.
+  // Create the data directory first, because a record is valid only while its directory exists.
   for (const directory of [dataDir, folder]) mkdirSync(directory, PRIVATE);
   recordOnce(folder, String(version + 1), realpathSync(dataDir));
   const current = readPortRecord(folder);
@@ -80,13 +84,19 @@ function versionsIn(folder: string): number[] {
   return names.filter((name) => /^[1-9]\d{0,14}$/.test(name)).map(Number);
 }
 
-/** Another user could create a deleted directory again, and would then know its auth token. */
+/**
+ * Whether the directory exists and belongs to this user. Another user could recreate a deleted directory, and would
+ * then know its auth token.
+ */
 function isOwnDirectory(path: string): boolean {
   const found = isAbsolute(path) ? statSync(path, { throwIfNoEntry: false }) : undefined;
   return found?.isDirectory() === true && found.uid === (process.geteuid?.() ?? found.uid);
 }
 
-/** Whether the directory is one of a test, which other processes must not follow. A temporary home makes it ordinary. */
+/**
+ * Whether the directory is under a temporary directory, as in a test, and so must not be recorded for other processes.
+ * False if the home directory is temporary too.
+ */
 function isTemporary(dataDir: string): boolean {
   const roots = [tmpdir(), ...TEMPORARY_DIRECTORIES].flatMap((root) => [root, realPathOf(root)]);
   const isInside = (path: string): boolean =>

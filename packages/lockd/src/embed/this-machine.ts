@@ -26,16 +26,19 @@ const HOST = '127.0.0.1';
 const NODE_NAME = 'this-machine';
 /** Timeout for a response from the node. */
 const RESPONSE_MS = 2000;
-/** A client that has a session gets the node's status within this time, unless the machine is busy. */
+/**
+ * A client that has a session normally gets the node's status within this time. After that, the node is asked directly.
+ */
 const PROMPT_MS = 250;
 /** A node that has no leader for this long needs an operator. */
 const NO_QUORUM_MS = 30_000;
-/** Every takeover replays the log since the last snapshot, so keep that short. */
+/** Take snapshots early, because a process that takes the node over must replay the log since the last snapshot. */
 const SNAPSHOT_MIN_BYTES = 4 * 1024 * 1024;
 
 /**
- * `peers: 'this-machine'`. Every process is a client of one node on loopback. A process that finds the port closed tries to
- * start that node, and succeeds if it gets both the directory lock and the port. A frozen host keeps both.
+ * Implements `peers: 'this-machine'`. Every process is a client of one node on loopback. A process that finds the port
+ * closed tries to start that node, and succeeds if it gets both the directory lock and the port. A frozen host process
+ * keeps both, so no other process can take over.
  */
 export class ThisMachine implements Instance {
   readonly target: Instance['target'];
@@ -45,9 +48,9 @@ export class ThisMachine implements Instance {
   readonly #url: string;
   readonly #election: HostElection<EmbeddedNode>;
   readonly #sockets: Transport = webSocketTransport();
-  /** The running search for the node. All dials share it. */
+  /** The attempt in progress to find or start the node. Concurrent connection attempts share it. */
   #search: Promise<void> | undefined;
-  /** Whether this process has reached the cluster. It must then never bootstrap another. */
+  /** Whether this process has reached the cluster. If so, it must never bootstrap a second one. */
   #hasSeenCluster = false;
   #leaderlessSinceMs: number | undefined;
 
@@ -85,12 +88,13 @@ export class ThisMachine implements Instance {
     warnOfContainer();
     const instance = new ThisMachine(settings, identity, clock);
     try {
-      // Another program may listen on the port. An attempt to start the node reveals that.
+      // An open port is not enough, because another program may listen on it. Starting the node then reports the
+      // conflict.
       await instance.#findOrHost(
         async () => (await isListening(settings.port)) && (await instance.#askNode()).isReachable,
       );
     } catch (error) {
-      // The directory has a host, which may be frozen or stopping.
+      // A locked directory is not an error: another process hosts the node, although it may be frozen or stopping.
       if (!isDirectoryLocked(error)) throw error;
     }
     return instance;
@@ -123,7 +127,10 @@ export class ThisMachine implements Instance {
     };
   }
 
-  /** The client sends no request without a session, which the node may be refusing. So a slow answer is not awaited alone. */
+  /**
+   * Gets the node's status through the client. If that is slow, also asks the node directly: the client sends no
+   * request without a session, and the node may be refusing sessions.
+   */
   async #nodeStatus(client: LockClient): Promise<NodeStatus> {
     const throughClient = client.status({ timeout: RESPONSE_MS });
     const prompt = await within(this.#clock, PROMPT_MS, throughClient);
@@ -141,7 +148,10 @@ export class ThisMachine implements Instance {
     await this.#stopNode('the hosting process has closed its last client');
   }
 
-  /** Connects as soon as a node runs. Failing at once would add the backoff of the SDK to every takeover. */
+  /**
+   * Opens a connection as soon as a node runs. Failing at once would add the client's reconnect backoff to every
+   * failover.
+   */
   #open(handler: ConnectionHandler): Connection {
     let connection: Connection | undefined;
     let isClosed = false;
@@ -176,7 +186,10 @@ export class ThisMachine implements Instance {
     this.#hasSeenCluster ||= existsSync(logDirectory(this.#settings.dataDir));
   }
 
-  /** A new cluster would grant the locks that the clients of the old one still hold. */
+  /**
+   * Throws if the data directory was deleted or replaced. A node on it would start a new cluster, and grant locks that
+   * clients of the old one still hold.
+   */
   #refuseOtherDirectory(): void {
     const { dataDir } = this.#settings;
     const isSame = readIdentity(dataDir)?.clusterId === this.#identity.clusterId;
@@ -210,7 +223,9 @@ export class ThisMachine implements Instance {
     }
   }
 
-  /** The clients then dial again, and one of their processes starts the node. */
+  /**
+   * Stops the node if this process hosts it. The remaining clients reconnect, and one of their processes restarts it.
+   */
   async #stopNode(reason: string): Promise<void> {
     const node = this.#election.resign();
     await node?.stop(reason).catch((error: unknown) => {
@@ -219,14 +234,17 @@ export class ThisMachine implements Instance {
   }
 
   async #askNode(): Promise<NodeAnswer> {
-    // A script that runs alone never needs this.
+    // Imported on demand, because a script that runs alone never queries another process's node.
     const { askNode } = await import('../support/node-connection.ts');
     const { token, clusterId } = this.#identity;
     return askNode(this.#url, { credentials: token, clusterId, tls: undefined }, RESPONSE_MS, this.#clock);
   }
 }
 
-/** A host with lockd 0.3 reports no conditions, and is ready although its disk is full. */
+/**
+ * Returns why the node refuses locks, or undefined. Also checks `role`, because lockd 0.3 reports no `conditions`, and
+ * reports ready even with a full disk.
+ */
 function refusalOf({ conditions, role, reason }: NodeStatus): string | undefined {
   const refusal = conditions?.find(({ code, effect }) => effect === 'refuses-locks' && code !== 'no-leader');
   return refusal?.message ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
@@ -239,14 +257,14 @@ function isListening(port: number): Promise<boolean> {
       socket.destroy();
       resolve(result);
     };
-    // The accept queue of a frozen host may be full.
+    // A timeout counts as listening, because the accept queue of a frozen host process may be full.
     socket.setTimeout(RESPONSE_MS, () => end(true));
     socket.on('connect', () => end(true));
     socket.on('error', () => end(false));
   });
 }
 
-/** Replaces remedies that are meant for the operator of a standalone node. */
+/** Rewrites a start error for users of `embed`. The original advice is meant for the operator of a standalone node. */
 function explained(error: unknown, { dataDir, port }: InstanceSettings): unknown {
   if (!(error instanceof NodeStartError)) return error;
   if (isDirectoryLocked(error))

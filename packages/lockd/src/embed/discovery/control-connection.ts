@@ -10,13 +10,16 @@ const NOT_AN_INSTANCE = 'the server at this address is not an embedded lockd ins
 /** The `code` of a socket error if the server has responded, but has another secret or protocol. */
 export const HANDSHAKE_FAILED = 'LOCKD_HANDSHAKE_FAILED';
 
-/** What a control connection needs. `dial` starts to connect to a client URL, with `SUBPROTOCOL_CONTROL`. */
+/**
+ * What a control connection (for status, join and leave requests) needs. `dial` starts to connect to an instance's
+ * client URL, with `SUBPROTOCOL_CONTROL`.
+ */
 export interface Dialer {
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly dial: (client: string) => FrameSocket;
 }
 
-/** The control requests of one embedded instance. */
+/** A connection for sending control requests, such as `report` or `join`, to one embedded instance. */
 export class ControlConnection extends RequestConnection {
   readonly client: string;
 
@@ -34,7 +37,7 @@ export class ControlConnection extends RequestConnection {
     this.client = client;
   }
 
-  /** Resolves to the answer, even a refusal. */
+  /** Sends a control request. Resolves to the instance's answer, even if the answer is a refusal. */
   request(op: ControlOperation, args: object = {}, timeoutMs: number = ANSWER_TIMEOUT_MS): Promise<AdminAnswer> {
     return this.sendAdmin(op, args, timeoutMs);
   }

@@ -8,21 +8,24 @@ import { join } from 'node:path';
 
 const FILE = 'directory-id';
 
-/** Replaces the ID at each start of an instance, so that a clone of the whole disk differs. The caller must hold its lock. */
+/**
+ * Writes a new directory ID, and returns it. Called at each start of an instance, so that a clone of the whole disk
+ * gets a different ID. The caller must hold the directory lock.
+ */
 export function renewDirectoryId(dataDir: string): string {
   const path = join(dataDir, FILE);
   try {
     writeFileSync(`${path}.tmp`, randomUUID(), { mode: 0o600 });
     renameSync(`${path}.tmp`, path);
   } catch {
-    // The instance must also start on a full disk.
+    // Ignore the error, because the instance must also start on a full disk.
   }
   return readDirectoryId(dataDir);
 }
 
 /**
- * Returns the path itself if the directory has no ID. The ID includes the inode of its file, because a process with a copy
- * of a running instance's directory would take that instance over with an outdated log.
+ * Returns the directory's ID, or its path if it has none. The ID includes the inode of the ID file, so that a copy of
+ * the directory has a different ID. Otherwise a process with a copy could take the instance over with an outdated log.
  */
 export function readDirectoryId(dataDir: string): string {
   const path = join(dataDir, FILE);

@@ -3,18 +3,24 @@ import { addressOf, type ClusterRecord, isLater, type Report } from './protocol.
 
 const ADDRESSES_SHOWN = 3;
 
-/** What an instance concludes from a probe. `rivals` are the IDs of other clusters that have a leader. */
+/**
+ * What an instance concludes after it has queried the other instances. `rivals` are the IDs of other clusters that have
+ * a leader.
+ */
 export type DiscoveryResult =
-  /** The instance belongs in `cluster`: its own, the successor of its own, or for a newcomer the only one with a leader. */
+  /**
+   * The instance belongs in `cluster`, which has a leader. That is its own cluster, the cluster that replaced its own,
+   * or for a new instance the only cluster with a leader.
+   */
   | { readonly type: 'leader'; readonly cluster: ClusterRecord; readonly leader: string; readonly rivals: string[] }
   | { readonly type: 'leaderless'; readonly cluster: ClusterRecord; readonly forMs: number; readonly rivals: string[] }
-  /** Every discovered instance knows no cluster, or refuses the connection. */
+  /** Each discovered instance either knows of no cluster or refuses the TCP connection. */
   | { readonly type: 'no-cluster' }
   | { readonly type: 'unknown'; readonly reason: string };
 
 type Known = Report & { readonly cluster: ClusterRecord };
 
-/** Decides which cluster an instance belongs in. `own` is the cluster that it has joined, and undefined for a newcomer. */
+/** Decides which cluster an instance belongs in. `own` is the cluster that it has joined, or undefined if it is new. */
 export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): DiscoveryResult {
   const known = probe.reports.filter((report): report is Known => report.cluster !== null);
   const led = known.filter(({ leader }) => leader !== null).sort((one, other) => other.term - one.term);
@@ -22,8 +28,9 @@ export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): D
   const clusters = [...new Map(known.map(({ cluster }) => [cluster.id, cluster])).values()].sort(
     (one, other) => other.firstIndex - one.firstIndex,
   );
-  // The later cluster prevails, because clients follow only to a higher first index. One that does not name the earlier
-  // cluster must have a leader, because it may be left over from an interrupted command.
+  // The later cluster wins, because clients only switch to a cluster whose log starts at a higher index. Unless it
+  // names the earlier cluster in `replaces`, it must have a leader: it could be left over from an interrupted `lockd
+  // init`.
   const replaces = (later: ClusterRecord, earlier: ClusterRecord): boolean =>
     later.replaces === earlier.id || (isLater(later, earlier) && isLed(later));
   const current = clusters.filter((cluster) => !clusters.some((other) => replaces(other, cluster)));
@@ -38,7 +45,8 @@ export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): D
   }
   cluster ??= live[0] ?? current[0];
   if (cluster === undefined) return withoutCluster(probe);
-  // Every clean restart leaves only a memory of the cluster. A wrong secret or `peers` must then stall the deploy.
+  // After a clean restart, an instance has only its cluster's ID and no log. If `secret` or `peers` seems to be wrong,
+  // report that instead of a lost quorum, so that the instance stays unready and the deploy stops.
   const isMisconfigured = probe.discoveryProblem !== undefined || probe.unreachable.some(({ mayBeNode }) => mayBeNode);
   if (isMisconfigured && known.every(({ isRemembered }) => isRemembered)) return withoutCluster(probe);
 
@@ -52,7 +60,8 @@ export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): D
 
 function withoutCluster({ discoveryProblem, unreachable }: ProbeResults): DiscoveryResult {
   if (discoveryProblem !== undefined) return { type: 'unknown', reason: `${discoveryProblem}. Check \`peers\`` };
-  // A refusal comes from an instance that is starting, or from a release without lockd. Any other failure may hide a cluster.
+  // A refused connection comes from an instance that is starting, or from an application release without lockd. Behind
+  // any other failure there may be a running cluster.
   const silent = unreachable.filter(({ isRefused }) => !isRefused);
   if (silent.length === 0) return { type: 'no-cluster' };
   return { type: 'unknown', reason: `no cluster was found, and ${describeUnreachable(silent)}` };

@@ -24,7 +24,7 @@ import {
   type Report,
 } from './protocol.ts';
 
-/** For operations that read or write a whole log. */
+/** Timeout for requests that read or write a whole log. */
 const DISK_TIMEOUT_MS = 120_000;
 const LEADER_TIMEOUT_MS = 30_000;
 const POLL_MS = 20;
@@ -77,22 +77,28 @@ export async function initCluster(request: InitRequest, environment: InitEnviron
   }
 }
 
-/** Every cluster that is created for these pods has this family, so the clients of an earlier one follow it. */
+/**
+ * Returns the family ID that all clusters of these pods share. A client switches to a new cluster only if it has the
+ * family ID of the client's previous cluster.
+ */
 export function familyOf({ namespace, selector }: Pick<PodReport, 'namespace' | 'selector'>): string {
   return `kubernetes-${createHash('sha256').update(`${namespace}/${selector}`).digest('hex').slice(0, 24)}`;
 }
 
-/** Returns how long a session like those of these pods' clients can outlast its cluster. It is 0 outside pods. */
+/**
+ * Returns how long the sessions of these pods' clients can stay valid after their cluster is lost, in milliseconds.
+ * Returns 0 outside Kubernetes.
+ */
 export function sessionPauseMs(reports: readonly Report[]): number {
   return withGrace(Math.max(0, ...reports.map(({ pod }) => pod?.sessionTtlMs ?? 0)));
 }
 
-/** One run of `lockd init`. A caller that decides without an operator uses the steps instead of `run`. */
+/** One run of `lockd init`. Automatic initialization in Kubernetes calls the individual steps instead of `run`. */
 export class Init {
   readonly #request: InitRequest;
   readonly #environment: InitEnvironment;
   readonly #connections = new Map<string, ControlConnection>();
-  /** The reserved instances, by the ID of their start. */
+  /** The instances that this run has reserved against concurrent runs, by `Report.id`. */
   #instances = new Map<string, Reserved>();
   /** The instances that were unreachable when the operator was asked about a replacement. Undefined before that. */
   #writtenOff: readonly Unreachable[] | undefined;
@@ -119,7 +125,7 @@ export class Init {
     if (pauseMs > 0) {
       notify(`Waiting ${durationText(pauseMs)} for the locks of the earlier cluster to expire.`);
       await this.#wait(pauseMs);
-      // Instances may have come and gone meanwhile.
+      // Instances may have started or stopped during the pause, so discover and reserve them again.
       done = await this.#reserveAll();
       if (done !== undefined) return done;
       if (replaces !== undefined) await this.quarantineAll();
@@ -136,7 +142,7 @@ export class Init {
     for (const connection of this.#connections.values()) connection.close();
   }
 
-  /** Asks instances for their reports. `found` has them by the ID of their start. */
+  /** Requests the status reports of the instances at these client URLs. `found` is keyed by `Report.id`. */
   async probe(clients: Iterable<string>): Promise<{ found: Map<string, Reserved>; unreachable: Unreachable[] }> {
     const unreachable: Unreachable[] = [];
     const found = new Map<string, Reserved>();
@@ -158,12 +164,15 @@ export class Init {
     return { found, unreachable };
   }
 
-  /** Reserves the instances from `probe`, and updates their reports. The other steps apply to exactly these. */
+  /**
+   * Reserves the instances from `probe`, so that they join or create no other cluster, and refreshes their reports. The
+   * later steps apply to exactly these instances.
+   */
   async reserve(found: ReadonlyMap<string, Reserved>): Promise<void> {
     const advertised = [...found.values()].map(({ report }) => report.client);
     const shared = advertised.find((client, at) => advertised.indexOf(client) !== at);
     if (shared !== undefined) throw new InitError('same-address', describeSharedAddress(shared));
-    // In a fixed order, so that one of two concurrent commands gets all instances.
+    // Reserve in a fixed order, so that one of two concurrent `lockd init` commands gets all instances.
     this.#instances = new Map([...this.#instances].filter(([id]) => found.has(id)));
     for (const [id, instance] of [...found].sort(([one], [other]) => (one < other ? -1 : 1))) {
       await this.#reserve(instance);
@@ -171,11 +180,11 @@ export class Init {
     }
   }
 
-  /** Reserves every discovered instance. Resolves to a result if the successor exists already. */
+  /** Reserves every discovered instance. Resolves to a result only if the replacement cluster already exists. */
   async #reserveAll(): Promise<InitResult | undefined> {
     const clients = new Set([...this.#connections.keys(), ...(await this.#discover())]);
     const { found, unreachable } = await this.probe(clients);
-    // Check first, so that a mistaken command does not disturb a running cluster.
+    // Check before reserving, so that a mistaken `lockd init` does not disturb a running cluster.
     const done = this.#check([...found.values()]);
     if (done !== undefined) return done;
     if (found.size === 0)
@@ -196,7 +205,7 @@ export class Init {
     return this.#check([...found.values()]);
   }
 
-  /** In steps, because a timer overflows after 24 days. */
+  /** Waits in short steps, because a single timer overflows after 24 days. */
   async #wait(ms: number): Promise<void> {
     const { clock } = this.#environment;
     const endMs = clock.nowMs() + ms;
@@ -221,14 +230,17 @@ export class Init {
 
   #renewLater(): void {
     this.#cancelRenewal = this.#environment.clock.after(RESERVATION_MS / 4, () => {
-      // A lost reservation closes its connection, which the next step notices.
+      // Errors can be ignored: an instance closes the connection when its reservation expires, so the next step fails.
       for (const { connection } of this.#instances.values())
         connection.request('reserve', {}, RESERVATION_MS).catch(() => undefined);
       this.#renewLater();
     });
   }
 
-  /** Throws if an instance knows a cluster that forbids a new one. Returns a result if the successor exists already. */
+  /**
+   * Throws if an instance belongs to a cluster that this run must not replace. Returns a result if the replacement
+   * cluster already exists.
+   */
   #check(instances: readonly Reserved[]): InitResult | undefined {
     const { replaces } = this.#request;
     const reports = instances.map(({ report }) => report);
@@ -236,14 +248,14 @@ export class Init {
       if (cluster !== null && cluster.replaces === replaces && leader !== null)
         return { clusterId: cluster.id, leader: addressOf(leader), already: true };
     const lost = this.#lostCluster(reports);
-    // A leader comes first, because it makes the other advice wrong.
+    // Check instances with a leader first. If there is a leader, the error must not recommend `--replaces`.
     for (const { client, cluster, leader, isRemembered } of reports.toSorted(
       (one, other) => one.leaderlessMs - other.leaderlessMs,
     )) {
       if (cluster === null) continue;
       const isReplaced = lost !== undefined && (cluster.id === lost.id || isLater(lost, cluster));
       if (isReplaced && leader === null) continue;
-      // That instance would join the successor.
+      // An instance that only remembers an unrelated cluster, and has no log of it, will join the new cluster.
       if (isRemembered === true && lost !== undefined && cluster.family !== lost.family) continue;
       const belongs = `${addressOf(client)} belongs to cluster ${cluster.id}`;
       if (leader !== null)
@@ -300,7 +312,10 @@ export class Init {
     );
   }
 
-  /** Returns the longest pause that any surviving log calls for. */
+  /**
+   * Prints the assumptions behind the pause in which old locks expire. Returns the longest pause that any surviving log
+   * requires, in milliseconds.
+   */
   announcePause(): number {
     const largest = (field: keyof PauseCoverage | 'pauseMs'): number =>
       Math.max(...[...this.#instances.values()].map(({ summary }) => summary?.[field] ?? 0));
@@ -323,8 +338,8 @@ export class Init {
   }
 
   /**
-   * Asks exactly one instance. Another attempt could create a second cluster, because the first may have succeeded.
-   * `automatic` is set if no operator has asked for the cluster.
+   * Creates the cluster on the best instance, and waits for a leader. It never retries on another instance: the first
+   * attempt may have succeeded, and there would be two clusters. `automatic` is set if no operator is involved.
    */
   async bootstrap(automatic?: {
     readonly family: string;
@@ -345,11 +360,11 @@ export class Init {
     if (founder.summary !== undefined) this.#announceReservations(founder.summary);
     const above = Math.max(...instances.flatMap(({ report, summary }) => [report.index, summary?.index ?? 0]));
     const pod = instances.find(({ report }) => report.pod !== undefined)?.report.pod;
-    // A newcomer may have seen the lost cluster without joining it.
+    // An instance that never joined the lost cluster may still have seen it, and so know its family ID.
     const seen = this.#reports.find(({ lastFound }) => lastFound?.id === replaces)?.lastFound;
     const family = (this.#lostCluster(this.#reports) ?? seen)?.family ?? (pod === undefined ? replaces : familyOf(pod));
     const lineage = automatic && { ...automatic, origin: { ...automatic.origin, recoveredIndex: index } };
-    // In pods, a creation is the successor of any earlier cluster of the family.
+    // In Kubernetes, a new cluster always counts as the successor of any earlier cluster of these pods.
     const args = { replaces: replaces ?? family, family, above, ...lineage };
     const { cluster } = await ask(founder, 'bootstrap', args, DISK_TIMEOUT_MS);
     if (!isClusterRecord(cluster)) throw malformed(founder);
@@ -366,8 +381,9 @@ export class Init {
 }
 
 /**
- * Sorts the most up-to-date log first. Among equal logs, an instance with free disk space comes first, then one that
- * stays, and then the oldest version, because all others can join it.
+ * Comparator for choosing the instance that creates the cluster. The most up-to-date log comes first. Ties go to an
+ * instance with free disk space, then to one that is not leaving, and then to the oldest version, which all others can
+ * join.
  */
 function byFitness(one: Reserved, other: Reserved): number {
   const rank = ({ report, summary }: Reserved): number[] => {
@@ -385,7 +401,7 @@ function byFitness(one: Reserved, other: Reserved): number {
   return theirs.map((value, at) => value - (ours[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
 }
 
-/** Resolves to an answer that is no refusal. */
+/** Sends a control request to a reserved instance. Rejects with an {@link InitError} if it fails or is refused. */
 async function ask(
   { connection }: Reserved,
   op: ControlOperation,

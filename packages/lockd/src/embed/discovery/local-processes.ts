@@ -3,13 +3,17 @@ import type { AdminAnswer } from '@lockd/client/protocol';
 import { refused } from '../../cluster/admin-operation.ts';
 import type { Clock } from '../../support/clock.ts';
 
-/** After a change of the host, the other processes need this long to register again. They check once a second. */
+/**
+ * When another process takes over as the instance's host, the remaining processes need this long to register again.
+ * They poll once a second.
+ */
 const REGISTER_MS = 1500;
 
 /**
- * - `staying`: a process still needs the instance as a member.
- * - `leaving`: no registered process does, and the handover has not finished.
- * - `left`: the instance has no membership to give up.
+ * Whether a machine's instance is leaving its cluster.
+ * - `staying`: at least one process still needs the instance to be a member.
+ * - `leaving`: all registered processes are leaving, and the handover has not finished.
+ * - `left`: the instance is no longer a member.
  */
 export type MachinePhase = 'staying' | 'leaving' | 'left';
 
@@ -22,16 +26,19 @@ export interface Registration {
 
 export interface LocalProcessesDependencies {
   readonly clock: Pick<Clock, 'after'>;
-  /** Only processes that have read this ID use the instance's directory, and so can take the instance over. */
+  /** ID of the instance's data directory. Only processes that send this ID share the directory, and can take over. */
   readonly directoryId: string;
-  /** Whether the instance has started as a member. Otherwise it has no vote that an early decision could cost. */
+  /**
+   * Whether the instance was a member when it started. If not, it can leave at once, because it has no vote to lose.
+   */
   readonly isMember: boolean;
   readonly controller: { setLeaving(isLeaving: boolean): void; readonly hasLeft: boolean };
 }
 
 /**
- * Makes the instance leave while all its processes are leaving, and return when one that stays registers. A process is
- * registered for the life of its control connection, so one that is killed stops counting at once.
+ * Tracks the processes that share one instance. The instance leaves its cluster when all of them are leaving, and
+ * rejoins when a process registers that is not. A registration lasts as long as the process's control connection, so a
+ * killed process stops counting at once.
  */
 export class LocalProcesses {
   readonly #dependencies: LocalProcessesDependencies;

@@ -4,24 +4,27 @@ import type { FrameSocket } from '../../support/frame-socket.ts';
 const TIMEOUT_MS = 2000;
 /** A port that was not reached is dialled again after this time. */
 const RETRY_MS = 500;
-/** The instance repeats its request sooner than this. Later, another one may have the address. */
+/**
+ * A result is cached for this long. An instance repeats its join request sooner, and later the address may belong to
+ * another instance.
+ */
 const RESULT_VALID_MS = 2000;
 const MAX_ADDRESSES = 256;
 
-/** `portProblem` is absent until the first attempt has failed. */
+/** The result of dialing an instance's peer port. `portProblem` is absent until an attempt has failed. */
 export interface PortCheck {
   readonly isReached: boolean;
   readonly portProblem?: string | undefined;
 }
 
 /**
- * The leader's check that an instance accepts connections at its peer port. A link does not show that, because the
- * instance may have dialled it. Instances whose ports are all blocked could not continue the cluster.
+ * Lets the leader check that an instance accepts connections on its peer port. An open peer connection does not prove
+ * that, because the instance may have dialed it. Voters whose ports are all blocked could not reach each other.
  */
 export class PeerPortChecks {
   readonly #clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly #dial: (address: string) => FrameSocket;
-  /** By peer address. `endedMs` is infinite during an attempt. */
+  /** The checks by peer address. `endedMs` is infinite while an attempt is in progress. */
   readonly #checks = new Map<string, { readonly result: PortCheck; readonly endedMs: number }>();
 
   constructor(clock: Pick<Clock, 'nowMs' | 'after'>, dial: (address: string) => FrameSocket) {

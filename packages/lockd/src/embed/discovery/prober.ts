@@ -5,11 +5,14 @@ import { RequestFailure } from '../../support/request-connection.ts';
 import { ControlConnection, type Dialer } from './control-connection.ts';
 import type { ControlOperation, Report } from './protocol.ts';
 
-/** A probe waits this long for discovery, and again for the instances. Late answers help the next probe. */
+/**
+ * A probe waits this long for discovery, and as long again for the instances' reports. A late discovery result is used
+ * by the next probe.
+ */
 const STEP_MS = 1000;
-/** A call of discovery that takes longer is abandoned. */
+/** A discovery call that takes longer than this is abandoned. */
 export const DISCOVERY_TIMEOUT_MS = 10_000;
-/** Each new connection costs a TLS handshake, so one that is used regularly stays open. */
+/** An unused connection stays open for this long, because each new connection costs a TLS handshake. */
 const IDLE_MS = 3000;
 const MAX_CALLERS = 8;
 
@@ -24,18 +27,18 @@ export interface Unreachable {
   readonly mayBeNode?: boolean | undefined;
 }
 
-/** A probe asks the instances in `known`, and a random sample of the discovered ones, but none in `skipped`. */
+/** Which instances a probe queries: those in `known`, and a random sample of the discovered ones, except `skipped`. */
 export interface ProbePlan {
   readonly known: readonly string[];
   readonly skipped: readonly string[];
-  /** With 0, discovery is not called. */
+  /** Number of discovered instances to query. With 0, discovery is not called. */
   readonly sampleSize: number;
 }
 
 export interface ProbeResults {
   /** Why discovery returned no address. Undefined if it returned some. */
   readonly discoveryProblem: string | undefined;
-  /** Discovery's last answer. */
+  /** The client URLs that discovery returned last. */
   readonly discovered: readonly string[];
   readonly reports: readonly Report[];
   readonly unreachable: readonly Unreachable[];
@@ -44,13 +47,13 @@ export interface ProbeResults {
 export interface ProberDependencies extends Dialer {
   readonly discover: Discover;
   readonly random: Random;
-  /** Whether a report counts as a response. Default: each does. */
+  /** Returns false for a report that must count as no response. By default, every report is accepted. */
   readonly accepts?: ((report: Report) => boolean) | undefined;
   /** Called if an instance closes a connection. */
   readonly onLost: (client: string) => void;
 }
 
-/** Asks the discovered instances what they know, and keeps the control connections of one instance. */
+/** Queries the other instances for their status reports, and keeps this instance's control connections to them. */
 export class Prober {
   readonly #dependencies: ProberDependencies;
   readonly #connections = new Map<string, { readonly connection: ControlConnection; usedMs: number }>();
@@ -65,7 +68,10 @@ export class Prober {
     this.#dependencies = dependencies;
   }
 
-  /** Sends `own` with each request, so that an instance that cannot find this one learns of it. Never rejects. */
+  /**
+   * Collects the reports of the instances in the plan. Each request includes this instance's report `own`, so that
+   * instances whose discovery misses this one still learn of it. Never rejects.
+   */
   async probe({ known, skipped, sampleSize }: ProbePlan, own: Report): Promise<ProbeResults> {
     const { clock } = this.#dependencies;
     if (sampleSize > 0) {
@@ -101,12 +107,12 @@ export class Prober {
     return { discoveryProblem, discovered, reports, unreachable };
   }
 
-  /** Adds the report that came with another instance's probe to the next results. */
+  /** Stores the report that another instance sent with its request, for the results of the next probe. */
   onCaller(report: Report): void {
     if (this.#callers.size < MAX_CALLERS || this.#callers.has(report.id)) this.#callers.set(report.id, report);
   }
 
-  /** Sends a request to one instance. Resolves to a refusal if no answer comes soon. */
+  /** Sends a request to one instance. Resolves to an `unreachable` refusal if it fails or takes more than a second. */
   async ask(client: string, op: ControlOperation, args: object): Promise<AdminAnswer> {
     const unreachable = (message: string): AdminAnswer => ({ ok: false, reason: 'unreachable', message });
     const asked = this.#connectionTo(client).request(op, args);
@@ -137,7 +143,7 @@ export class Prober {
     for (const { connection } of this.#connections.values()) connection.close();
   }
 
-  /** After a failure the last answer stays in use. */
+  /** Refreshes the discovered addresses. If discovery fails, the previous addresses stay in use. */
   async #discover(): Promise<void> {
     const { clock, discover } = this.#dependencies;
     try {

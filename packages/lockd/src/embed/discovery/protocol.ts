@@ -12,7 +12,7 @@ import type { PortCheck } from './peer-port-checks.ts';
 
 export const SUBPROTOCOL_CONTROL = 'lockd.v1.control';
 
-/** The `admin` operations of a control connection. The last two need a reservation. */
+/** The `admin` operations of a control connection. `quarantine` and `bootstrap` require an earlier `reserve`. */
 export type ControlOperation =
   | 'report'
   | 'join'
@@ -23,7 +23,10 @@ export type ControlOperation =
   | 'quarantine'
   | 'bootstrap';
 
-/** A reservation ends if `reserve` is not repeated within this time, because a dead machine does not close its connections. */
+/**
+ * The reservation of an instance by `lockd init` expires unless `reserve` is repeated within this time, because a dead
+ * machine does not close its connections.
+ */
 export const RESERVATION_MS = 10_000;
 
 /** A member's name begins with up to this many characters of its host name. */
@@ -31,13 +34,13 @@ export const MAX_HOST_IN_NAME = 48;
 
 export interface ClusterRecord {
   readonly id: string;
-  /** ID of the first cluster in its line of successors. */
+  /** ID of the original cluster that this one has replaced, directly or not. Clients switch only within a family. */
   readonly family: string;
-  /** Where its log begins. A successor begins higher. */
+  /** The first index of the cluster's log. A replacement cluster starts at a higher index. */
   readonly firstIndex: number;
   /** ID of the cluster that `lockd init --replaces` named. */
   readonly replaces: string | null;
-  /** Set if the instances have created it without an operator. */
+  /** Set if the instances created the cluster automatically, without an operator. */
   readonly origin?: Origin | undefined;
 }
 
@@ -47,9 +50,9 @@ export interface Origin {
   readonly kind: 'created' | 'replaced';
   /** Unix time. */
   readonly atMs: number;
-  /** The end of the log that it was recovered from, or 0 if none survived. */
+  /** Last index of the log that the cluster was recovered from, or 0 if no log survived. */
   readonly recoveredIndex: number;
-  /** The last client URLs of voters that were taken for stopped, with the IDs of their clusters. */
+  /** The last client URLs of the old voters that were assumed to have stopped, with the IDs of their clusters. */
   readonly missingVoters: readonly { readonly client: string; readonly clusterId: string }[];
 }
 
@@ -64,9 +67,9 @@ export interface PodReport {
   readonly isInitializing: boolean;
 }
 
-/** The facts that decide between two copies of a member, or of a cluster. */
+/** The state of an instance's log. It decides which side stops if a data directory was copied, and both copies run. */
 export interface LogReport {
-  /** The end of the log. */
+  /** Last index of the log. */
   readonly index: number;
   /** Whether the directory was ever detected as a copy. */
   readonly isCopy: boolean;
@@ -74,67 +77,72 @@ export interface LogReport {
   readonly isSoleVoter: boolean;
   /** Whether the node is in contact with a leader, which may be itself. */
   readonly hasLeader: boolean;
-  /** Whether it is the leader, and has applied the first entry of its term. */
+  /** Whether the node is the leader, and has applied the first entry of its term. */
   readonly isServing: boolean;
 }
 
 export const STATES = ['ready', 'uninitialized', 'no-quorum', 'pending'] as const;
 
-/** What an instance knows. Answer to `report` and `reserve`. */
+/** An instance's status, and what it knows about its cluster. The answer to `report` and `reserve`. */
 export interface Report {
-  /** Random ID of this start, which identifies an instance that is discovered under several addresses. */
+  /**
+   * Random ID, new at each start of the instance. It identifies an instance that is discovered under several addresses.
+   */
   readonly id: string;
   /** URL of the instance's client port. */
   readonly client: string;
-  /** Where it keeps its member's data. */
+  /** Path of the instance's member data directory. */
   readonly directory: string;
-  /** The highest cluster level that it supports. */
+  /** The highest cluster (feature) level that the instance supports. */
   readonly level: number;
   readonly state: (typeof STATES)[number];
   /** Why the state is not `ready`, and the remedy. */
   readonly reason: string | null;
   readonly warnings: readonly string[];
-  /** Whether it is giving up its membership, or has done so. Absent before 0.4.0. */
+  /** Whether the instance is leaving its cluster, or has left it. Absent before 0.4.0. */
   readonly isLeaving?: boolean | undefined;
-  /** Whether its disk is too full for a node. Absent before 0.4.0. */
+  /** Whether the instance's disk is too full to run a node. Absent before 0.4.0. */
   readonly isDiskFull?: boolean | undefined;
-  /** The cluster that it has joined. */
+  /** The cluster that the instance has joined, or null. */
   readonly cluster: ClusterRecord | null;
-  /** Whether it only remembers `cluster` from an earlier start, and would join another one. Absent before 0.4.0. */
+  /**
+   * Whether the instance has only a note of `cluster` from an earlier start, and would join another cluster. Absent
+   * before 0.4.0.
+   */
   readonly isRemembered?: boolean | undefined;
-  /** The last cluster that its probes have found, if that is not `cluster`. Absent before 0.4.0. */
+  /** The last cluster that the instance has found among its peers, if that is not `cluster`. Absent before 0.4.0. */
   readonly lastFound?: ClusterRecord | undefined;
-  /** Its name as a member. Null if it has no data directory. */
+  /** The instance's member name. Null if it has no member data directory. */
   readonly name: string | null;
-  /** Client URL of the leader, if the instance is in contact with one. Never hearsay. */
+  /** Client URL of the leader, if this instance itself is in contact with it. Never copied from another's report. */
   readonly leader: string | null;
   readonly term: number;
   /** Time since the instance last had a leader, or since its start. */
   readonly leaderlessMs: number;
   readonly members: readonly Member[];
-  /** The highest log index that it has seen. */
+  /** The highest log index that the instance has seen. */
   readonly index: number;
-  /** Null unless its node's log is open. Absent before 0.4.0. */
+  /** Null unless the instance's node has opened its log. Absent before 0.4.0. */
   readonly log?: LogReport | null | undefined;
   readonly pod?: PodReport | undefined;
 }
 
 /**
- * The leader's answer to `join` and `leave`. It has the result of a port check if the request had `isReached: false`.
- * Version 0.3 neither asks for that check nor makes it.
+ * The leader's answer to `join` and `leave`. If the request had `isReached: false`, it includes whether the leader
+ * could connect to the instance's peer port. Version 0.3 neither requests nor performs that check.
  */
 export interface MembershipAnswer extends Pick<Report, 'term' | 'members' | 'index'>, Partial<PortCheck> {
   readonly seat: JoinStatus;
 }
 
-/** Answer to `quarantine`. */
+/** What a stopped node's log contains. The answer to `quarantine`, which `lockd init --replaces` sends. */
 export interface LogSummary extends PauseCoverage {
-  /** The end of the instance's log. Both are 0 if it has no usable one. */
+  /** Last index of the instance's log. `index` and `term` are 0 if there is no usable log. */
   readonly index: number;
   readonly term: number;
-  /** The pause that this log calls for, or the one in the request. */
+  /** Time until the locks in this log have expired, unless the request gave its own `pauseMs`. */
   readonly pauseMs: number;
-  /** The first names of the keyed locks without expiry in this log, and the number of all. Absent if there are none. */
+  /** Some names of the keyed locks without expiry in this log. `withoutExpiryCount` has the total. Absent if none. */
   readonly withoutExpiry?: readonly string[];
   readonly withoutExpiryCount?: number;
 }
@@ -156,11 +164,14 @@ export function addressOf(client: string): string {
 
 /** Whether `later` was created, directly or not, to replace `earlier` or a cluster that `earlier` replaced. */
 export function isLater(later: ClusterRecord, earlier: ClusterRecord): boolean {
-  // If no instance knew the family of a replaced cluster, that cluster's ID has become the family.
+  // If no instance knew the family ID of a replaced cluster, the successor uses that cluster's own ID as its family.
   return [earlier.family, earlier.id].includes(later.family) && later.firstIndex > earlier.firstIndex;
 }
 
-/** Like `isLater`, but also true if `later` has another family, because no instance knew that of the cluster it replaced. */
+/**
+ * Like `isLater`, but also true if `later` names `earlier` in `replaces`. Their family IDs differ if no instance knew
+ * the family of `earlier` when it was replaced.
+ */
 export function isSuccessor(later: ClusterRecord, earlier: ClusterRecord): boolean {
   return later.replaces === earlier.id || isLater(later, earlier);
 }

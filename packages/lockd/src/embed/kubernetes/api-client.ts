@@ -16,10 +16,13 @@ import { readServiceAccount, type ServiceAccount } from './service-account.ts';
 
 const PAGE_SIZE = 250;
 const MAX_PAGES = 200;
-/** For one page, or one event of a watch. A pod usually takes 5 to 20 KiB. */
+/** Size limit for one page of a list, or one event of a watch. A pod usually takes 5 to 20 KiB. */
 const MAX_BODY_LENGTH = 64 * 1024 * 1024;
 const REQUEST_TIMEOUT_MS = 10_000;
-/** The server ends a watch after this time or up to twice as much, which also bounds one that has gone silent. */
+/**
+ * The API server ends a watch after one to two times this duration. That also limits how long a dead one goes
+ * unnoticed.
+ */
 const WATCH_SECONDS = 60;
 const KEEP_ALIVE_MS = 10_000;
 const MIN_BACKOFF_MS = 250;
@@ -84,7 +87,8 @@ export class ApiClient implements PodApi {
     const previous = this.#backoff;
     if (previous !== undefined && this.#clock.nowMs() < previous.untilMs) throw previous.error;
     try {
-      // The token that comes with a 410 continues in a later state, and could miss a pod.
+      // After a 410 Gone, list from the start. The continue token in that response is for a later state, and could miss
+      // a pod.
       const snapshot = await this.#readPages(query, signal).catch((error: unknown) => {
         if (!isGone(error)) throw error;
         return this.#readPages(query, signal);
@@ -156,7 +160,7 @@ export class ApiClient implements PodApi {
     }
   }
 
-  /** Returns the error for the caller, with the fix, and delays the next request. */
+  /** Returns an error that tells the user how to fix a failed request, and starts the backoff for the next request. */
   #explain(cause: Error): Error {
     const { server, name, pod } = this.#account;
     const { status, retryAfterMs } = cause instanceof StatusError ? cause : { status: 0, retryAfterMs: 0 };
@@ -194,7 +198,7 @@ interface Snapshot {
 }
 
 function selectorsOf({ selector, name }: PodQuery): Parameters {
-  // A namespace may keep thousands of completed pods.
+  // Filter out completed pods, because a namespace may keep thousands of them.
   const fieldSelector = name === undefined ? 'status.phase!=Succeeded,status.phase!=Failed' : `metadata.name=${name}`;
   return { labelSelector: selector, fieldSelector };
 }
@@ -246,7 +250,7 @@ function bounded(text: string): string {
   return text;
 }
 
-// The API's objects, as far as they are read --------------------------------------------------------------------------
+// The fields of Kubernetes API objects that lockd reads ---------------------------------------------------------------
 
 interface Status {
   readonly code?: number;

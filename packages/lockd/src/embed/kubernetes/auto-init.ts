@@ -1,6 +1,7 @@
 /**
- * Creates or replaces a cluster without an operator. This is safe if a pod that the API does not list has stopped: once
- * a list has only pods that were reserved before it was read, no other instance can serve a cluster or create one.
+ * Creates or replaces a cluster in Kubernetes without an operator. This is safe if a pod that the API does not list has
+ * stopped. The instance first reserves the instances of all pods, which keeps them from joining or creating a cluster.
+ * If a later pod list shows no other pod, no other instance can serve a cluster or create one.
  */
 
 import { type Clock, within } from '../../support/clock.ts';
@@ -11,14 +12,17 @@ import { addressOf, type Origin, type Report } from '../discovery/protocol.ts';
 import { isPodOfMissingVoter, judge, type Obstacle, objectionOfOutsider, type Plan } from './conditions.ts';
 import { addressesIn, mayRun, type Pod, type PodApi, type PodIdentity } from './pod.ts';
 
-/** How long an address outside the selector may take to respond. */
+/** How long a pod that does not match the selector may take to respond. */
 const OUTSIDER_TIMEOUT_MS = 2000;
 const MAX_OUTSIDERS_AT_ONCE = 128;
-/** Each list that has a new pod needs another one. */
+/** The pods are listed again whenever a list shows a new pod, at most this many times. */
 const MAX_LISTS = 5;
 const POLL_MS = 250;
 const RETRY_MS = 1000;
-/** After the pause, a starting pod gets this long to respond. Longer reservations would lock out `lockd init --force`. */
+/**
+ * After the wait for old locks to expire, a starting pod gets this long to respond. The instances stay reserved
+ * meanwhile, so a longer time would block `lockd init --force`.
+ */
 const AFTER_PAUSE_MS = 30_000;
 const MAX_MISSING_VOTERS = 12;
 
@@ -28,7 +32,7 @@ export interface AutoInitDependencies extends Dialer {
   readonly self: PodIdentity;
   /** Returns the client URL for a pod's address. */
   readonly clientOf: (ip: string) => string;
-  /** Receives assumptions and losses, one line at a time. */
+  /** Receives messages about what the new cluster assumes and what data is lost, one line at a time. */
   readonly notify: (line: string) => void;
   /** Receives what the procedure is waiting for. */
   readonly onProgress: (reason: string) => void;
@@ -36,13 +40,17 @@ export interface AutoInitDependencies extends Dialer {
   readonly onOutsiders: (clients: readonly string[]) => void;
 }
 
-/** What the attempt has established no longer holds, so it must begin again, pause included. */
+/**
+ * The conditions that an attempt to create a cluster has checked no longer hold. It must start over, and wait again.
+ */
 class OutdatedError extends Error {}
 
-/** Pods forbid a new cluster for now. */
+/** A new cluster cannot be created for now, because some pods may serve another cluster. */
 export class BlockedError extends Error {
   readonly obstacles: readonly Obstacle[];
-  /** Whether they are outside the selector. Such an instance may have granted locks during the pause. */
+  /**
+   * Whether those pods do not match the selector. Such a pod may have granted locks while this instance was waiting.
+   */
   readonly isOutside: boolean;
 
   constructor(obstacles: readonly Obstacle[], isOutside: boolean) {
@@ -67,8 +75,8 @@ async function reportOf(client: string, dialer: Dialer): Promise<Report | undefi
 }
 
 /**
- * Asks the running pods of the namespace and the plan's missing voters, but no client URL in `skipped`. Resolves to those
- * that forbid a new cluster. Rejects if the API fails.
+ * Queries all running pods of the namespace and the last addresses of the missing voters, except the client URLs in
+ * `skipped`. Resolves to the pods that prevent a new cluster. Rejects if the Kubernetes API fails.
  */
 export async function searchNamespace(
   dependencies: AutoInitDependencies,
@@ -102,14 +110,14 @@ export async function searchNamespace(
   return obstacles;
 }
 
-/** One attempt. It holds its reservations from its first check until the cluster exists. */
+/** One attempt to create a cluster automatically. It keeps all instances reserved until the cluster exists. */
 export class AutoInit {
   readonly #dependencies: AutoInitDependencies;
   readonly #plan: Plan;
   readonly #init: Init;
-  /** Ends if this instance's reservation does. While it lasts, no other instance can create a cluster. */
+  /** The connection that reserves this pod's own instance. While it is open, no other pod can create a cluster. */
   #own: ControlConnection | undefined;
-  /** The pods that knew a cluster, and were quarantined. Set when the pause begins. */
+  /** UIDs of the pods whose old nodes were stopped. Set when the wait for old locks to expire begins. */
   #quarantined: ReadonlySet<string | undefined> | undefined;
   #isAborted = false;
 
@@ -118,7 +126,7 @@ export class AutoInit {
     const { clock, dial, notify } = dependencies;
     this.#dependencies = dependencies;
     this.#plan = plan;
-    // A first start cannot be distinguished from the loss of every pod, so a creation is a replacement too.
+    // The first start of an application looks the same as the loss of all its pods, so always act as a replacement.
     const request = { replaces: plan.lost?.id ?? plan.family };
     this.#init = new Init(request, { clock, dial, notify, discover: async () => [] });
   }
@@ -151,7 +159,7 @@ export class AutoInit {
     let pauseMs = 0;
     let instances = before;
     for (;;) {
-      // A new pod may report a longer TTL.
+      // Compute the wait again after each check, because a new pod may report a longer session TTL.
       const neededMs = Math.max(logPauseMs, sessionPauseMs(instances.map(({ report }) => report)), 1);
       if (neededMs <= pauseMs) return;
       pauseMs = neededMs;
@@ -177,7 +185,7 @@ export class AutoInit {
     }
   }
 
-  /** Checks all conditions, and reserves every pod. */
+  /** Reserves the instance of every pod, and throws unless it is safe to create a cluster. */
   async #check(): Promise<readonly Reserved[]> {
     const { api, self, clientOf } = this.#dependencies;
     let pods = await api.list({ selector: self.selector });
@@ -188,7 +196,8 @@ export class AutoInit {
       const isReserved = (pod: Pod): boolean => reserved.some(({ report }) => report.pod?.uid === pod.uid);
       pods = await api.list({ selector: self.selector });
       if (pods.some((pod) => mayRun(pod) && !isReserved(pod))) continue;
-      // A reservation that ended before the list was read would have let its instance act unseen.
+      // Confirm that every reservation has lasted. If one ended before the list was read, that instance may have joined
+      // or created a cluster unnoticed.
       const confirmed = await this.#reserve(pods);
       if (confirmed.every(({ connection }) => reserved.some((each) => each.connection === connection)))
         return confirmed;
@@ -211,7 +220,8 @@ export class AutoInit {
       if (this.#quarantined === undefined && (verdict.waitMs > 0 || verdict.plan.lost?.id !== this.#plan.lost?.id))
         throw new OutdatedError('the cluster has changed');
     };
-    // The first check keeps a running cluster from being disturbed. Only the second one sees reserved instances.
+    // Check before reserving, so as not to disturb a running cluster, and again afterwards, when the instances can no
+    // longer change their cluster.
     check();
     await this.#init.reserve(found);
     check();
@@ -219,7 +229,9 @@ export class AutoInit {
     return instances;
   }
 
-  /** A cluster that was not stopped before the pause may have granted locks during it. */
+  /**
+   * Throws if a pod reports a cluster that was not stopped before the wait, and so may have granted locks during it.
+   */
   #checkNoNewCluster(reports: readonly Report[], quarantined: ReadonlySet<string | undefined>): void {
     const { lost } = this.#plan;
     for (const { cluster, pod, client } of reports) {

@@ -5,7 +5,10 @@ import type { Unreachable } from '../discovery/prober.ts';
 import { addressOf, type ClusterRecord, isLater, MAX_HOST_IN_NAME, type Report } from '../discovery/protocol.ts';
 import { mayRun, type Pod, type PodIdentity } from './pod.ts';
 
-/** Voters that are all present may only be restarting or electing. */
+/**
+ * A cluster whose quorum is still present is replaced only after this long without a leader, because its voters may
+ * just be restarting or electing one.
+ */
 const LEADERLESS_MS = 30_000;
 export const LEADERLESS_WITHOUT_QUORUM_MS = 5000;
 
@@ -19,25 +22,28 @@ export interface Observation {
 export interface Obstacle {
   /** Name of the pod, or the address of an instance that is in no known pod. */
   readonly name: string;
-  /** Continues a sentence that begins with the name. */
+  /** Why the pod prevents a new cluster. Messages print it after `name`, as the rest of the sentence. */
   readonly reason: string;
 }
 
-/** What replaces what. A creation replaces no known cluster. */
+/** The cluster that a new one would replace. `lost` is undefined if no pod knows of an earlier cluster. */
 export interface Plan {
   readonly lost: ClusterRecord | undefined;
   readonly family: string;
-  /** The voters that no listed pod has, with their last client URLs. */
+  /** The voters of the lost cluster that run in none of the listed pods, with their last client URLs. */
   readonly missingVoters: readonly { readonly name: string; readonly client: string }[];
 }
 
 export type Verdict =
   | { readonly type: 'has-leader' }
   | { readonly type: 'blocked'; readonly plan: Plan; readonly obstacles: readonly Obstacle[] }
-  /** `waitMs` is the time for which the cluster may still elect a leader. */
+  /** A new cluster may be created after `waitMs`. Until then, the old cluster may still elect a leader. */
   | { readonly type: 'clear'; readonly plan: Plan; readonly waitMs: number };
 
-/** Judges the pods that match the selector. `clientOf` returns the client URL for a pod's address. */
+/**
+ * Decides from the pods that match the selector whether a new cluster may be created. `clientOf` returns the client URL
+ * for a pod's address.
+ */
 export function judge(observation: Observation, self: PodIdentity, clientOf: (ip: string) => string): Verdict {
   const { pods } = observation;
   const listed = pods.filter(mayRun);
@@ -61,7 +67,7 @@ export function judge(observation: Observation, self: PodIdentity, clientOf: (ip
     const reason = objectionTo(pod, observation, self, clientOf) ?? foreignClusterIn(pod, reports, lost);
     return reason === undefined ? [] : [{ name: pod.name, reason }];
   });
-  // Other instances ask only the listed pods, so the reservation of an unlisted one would not stop them.
+  // Other instances query only the listed pods. If this pod is not listed, they would not notice its attempt.
   if (!listed.some(({ uid }) => uid === self.uid))
     obstacles.push({ name: self.name, reason: 'runs this instance, but is not listed as running' });
   if (obstacles.length > 0) return { type: 'blocked', plan, obstacles };
@@ -73,7 +79,7 @@ export function judge(observation: Observation, self: PodIdentity, clientOf: (ip
   return { type: 'clear', plan, waitMs };
 }
 
-/** Returns why a listed pod may serve a cluster that this instance cannot see or stop. */
+/** Returns why a listed pod prevents a new cluster: it may serve one that this instance cannot see or stop. */
 function objectionTo(
   pod: Pod,
   { reports, unreachable }: Observation,
@@ -96,14 +102,14 @@ function objectionTo(
   return `${state}does not respond at ${addressOf(client)} (${cause}), and may hold a vote`;
 }
 
-/** A successor continues one line of clusters, so only an operator can choose between two. */
+/** Returns a reason if the pod's cluster is unrelated to `lost`. Only an operator can choose which one to continue. */
 function foreignClusterIn(pod: Pod, reports: readonly Report[], lost: ClusterRecord | undefined): string | undefined {
   const cluster = reports.find((report) => report.pod?.uid === pod.uid)?.cluster ?? undefined;
   if (cluster === undefined || lost === undefined || cluster.id === lost.id || isLater(lost, cluster)) return undefined;
   return `belongs to cluster ${cluster.id}, which is unrelated to cluster ${lost.id}. Delete the pods of one of them`;
 }
 
-/** The voters according to the most advanced instance. Empty if none knows them. */
+/** Returns the voters according to the instance with the highest log index. Empty if no instance knows them. */
 function votersOf(reports: readonly Report[]): readonly Member[] {
   const [latest] = reports.filter(({ members }) => members.length > 0).sort((one, other) => other.index - one.index);
   return latest?.members.filter(({ role }) => role === 'voter') ?? [];
@@ -114,20 +120,24 @@ export function isOfOtherNamespace({ pod }: Report, self: PodIdentity): boolean 
   return pod !== undefined && pod.namespace !== self.namespace;
 }
 
-/** Returns why an instance outside the selector forbids a new cluster. Its silence does not. */
+/**
+ * Returns why an instance whose pod does not match the selector prevents a new cluster, or undefined if it does not.
+ */
 export function objectionOfOutsider(report: Report, self: PodIdentity): string | undefined {
   const { cluster, pod } = report;
   if (isOfOtherNamespace(report, self)) return undefined;
   if (cluster !== null) return `does not match the selector, but belongs to cluster ${cluster.id}`;
-  // While a label is being changed, both groups of pods may be about to create a cluster. One of them yields.
+  // While a label is being changed, both groups of pods may be about to create a cluster. The group whose selector
+  // sorts first goes ahead.
   if (pod?.isInitializing === true && pod.selector < self.selector)
     return `is creating a cluster for the selector ${pod.selector}`;
   return undefined;
 }
 
 /**
- * Whether a pod outside the selector is the very pod of a missing voter, as after a change of its label. It is still
- * listed, so its silence proves nothing. A member's name is the beginning of its host name, and a random suffix.
+ * Whether a pod outside the selector is the pod of a missing voter, as after a change of its label. That pod still
+ * exists, so its voter may be running even if it does not respond. A member's name is the beginning of its host name
+ * plus a random suffix.
  */
 export function isPodOfMissingVoter(
   { name, ip }: Pod,
@@ -139,7 +149,10 @@ export function isPodOfMissingVoter(
   return missingVoters.some((voter) => voter.client === client && voter.name.replace(/-[^-]*$/, '') === host);
 }
 
-/** Returns the position of a pod among those that may run the procedure, oldest first, or undefined if it may not. */
+/**
+ * Returns a pod's position, oldest first, among the running pods that may create a cluster, or undefined if it is not
+ * one of them.
+ */
 export function rankOf(pods: readonly Pod[], uid: string): number | undefined {
   const rank = pods
     .filter((pod) => mayRun(pod) && !pod.isTerminating)

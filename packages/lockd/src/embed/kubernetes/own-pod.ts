@@ -3,15 +3,16 @@ import { ConfigurationError } from '../../config/config.ts';
 import type { Clock } from '../../support/clock.ts';
 import { mayRun, type Pod, type PodApi, type PodIdentity } from './pod.ts';
 
-/** Between two watches. Doubles while they fail or end at once. */
+/** Delay between two watches of the pod. It doubles while watches fail or end at once. */
 const MIN_REWATCH_MS = 500;
 const MAX_REWATCH_MS = 8000;
-/** A watch that stays open this long works. */
+/** A watch that stays open this long counts as healthy, and resets the backoff. */
 const ESTABLISHED_MS = 5000;
 
 /**
- * Resolves once the API shows the pod as started. No instance may run before that, because others do not wait for a pod
- * that has never started. Rejects with a {@link ConfigurationError} if waiting will not help.
+ * Resolves to this pod once the API shows it as started. No instance may run before that, because other pods ignore a
+ * pod that has never started when they create a cluster. Rejects with a {@link ConfigurationError} if a retry will not
+ * help.
  */
 export async function findOwnPod(api: PodApi, self: PodIdentity): Promise<Pod & { readonly ip: string }> {
   const { name, uid, selector } = self;
@@ -39,11 +40,14 @@ export interface PodWatchDependencies {
   readonly random: Random;
   /** Called with the reason why the watch fails, and with undefined when it works again. */
   readonly onProblem: (problem: string | undefined) => void;
-  /** Called after each read of the pod, with the reason why it does not belong to the application, if there is one. */
+  /** Called after each update of the pod, with the reason why its instance must leave the cluster, or undefined. */
   readonly onRead: (reasonToLeave: string | undefined) => void;
 }
 
-/** Watches until the pod is being deleted, or `signal` aborts. A pod that has lost its label may get it back. */
+/**
+ * Watches this pod until it is being deleted, or `signal` aborts. The watch continues if the pod stops matching the
+ * selector, because its label may be restored.
+ */
 export async function watchOwnPod(
   { api, self, clock, random, onProblem, onRead }: PodWatchDependencies,
   signal: AbortSignal,
@@ -65,7 +69,7 @@ export async function watchOwnPod(
     });
   };
   while (!signal.aborted) {
-    // A failure does not show the state of the pod. In particular, a 401 may come from an expired token.
+    // A failed watch does not mean that the pod is gone. In particular, a 401 may come from an expired token.
     const problem = await api.watch({ name, selector }, onPod, watching.signal).then(
       () => undefined,
       (error: unknown) => (error as Error).message,

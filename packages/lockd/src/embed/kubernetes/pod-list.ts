@@ -1,7 +1,7 @@
 import type { Clock } from '../../support/clock.ts';
 import type { Pod, PodApi } from './pod.ts';
 
-/** The pods that match the selector, as last read. It serves discovery and diagnosis, and never a decision. */
+/** Caches the pods that match the selector, for discovery and error messages. Creating a cluster needs a fresh list. */
 export class PodList {
   readonly #api: PodApi;
   readonly #selector: string;
@@ -27,8 +27,8 @@ export class PodList {
   }
 
   /**
-   * How often each instance may read the list. All do so while they have no leader, and each response grows with their
-   * number, so the interval grows with its square: 2 s up to 20 pods, and a minute from 110.
+   * Minimum time between two reads of the list. All instances read it while they have no leader, and each response
+   * lists all pods, so the interval grows with the square of their number: 2 s up to 20 pods, and a minute from 110.
    */
   get intervalMs(): number {
     return Math.min(60_000, Math.max(2000, 5 * (this.#pods?.length ?? 0) ** 2));

@@ -21,19 +21,24 @@ import { PodList } from './pod-list.ts';
 /** Durations are in milliseconds. */
 const TIMING = {
   tickMs: 250,
-  /** A newcomer usually finds a running cluster within this time, and then needs no check. */
+  /** Delay before the first check whether a cluster must be created. A new pod usually finds a running one sooner. */
   firstCheckMs: 1000,
-  /** An instance that is not a member finds the next leader among the members, without the API. */
+  /**
+   * For this long after losing its leader, an instance that is not a member asks only the known members, not the API.
+   */
   failoverMs: 3000,
-  /** With a leader, the list only serves to notice another cluster. */
+  /** Interval between pod lists while there is a leader. The list is then needed only to detect a second cluster. */
   idleListMs: 30_000,
-  /** A search lists and dials the whole namespace, so only the oldest pod repeats it more often. */
+  /**
+   * Interval between searches for a cluster in the whole namespace. They dial every pod, so only the oldest pod
+   * searches more often.
+   */
   searchMs: 10_000,
-  /** The oldest pod may be cut off from the API. Each younger one acts this much later. */
+  /** The oldest pod creates the cluster. In case it cannot reach the API, each younger pod tries this much later. */
   takeOverMs: 5000,
-  /** How long a creation or replacement stays among the warnings. */
+  /** How long the status shows a warning after a cluster was created or replaced automatically. */
   lossWarningMs: 600_000,
-  /** A newcomer waits this long for terminating pods, which usually end or respond, before `settled()` resolves. */
+  /** A new pod waits this long for unresponsive terminating pods to end or respond, before `settled()` resolves. */
   terminatingMs: 30_000,
 } as const;
 
@@ -60,7 +65,8 @@ export function openPodController(
   pod: PodEnvironment,
 ): Promise<Controller> {
   const platform = new PodPlatform(environment, pod);
-  // A cluster from `dns:`, or from another selector, has another family. Its clients must follow a creation too.
+  // A cluster that was created with `dns:` or another selector has a different family ID. Announce the ID of these pods
+  // too, so that its clients switch to an automatically created cluster.
   const node = { ...environment.node, nextFamily: familyOf(pod.identity) };
   return Controller.open({ ...environment, node, platform, discover: () => platform.discover() });
 }
@@ -81,17 +87,17 @@ class PodPlatform implements Platform {
   #watchProblem: string | undefined;
   /** Client URLs of pods outside the selector that know a cluster. Undefined until the namespace has been searched. */
   #outsiders: readonly string[] | undefined;
-  /** Whether the last search has found an instance that forbids a new cluster. */
+  /** Whether the last search of the namespace found a pod outside the selector that prevents a new cluster. */
   #isBlockedOutside = false;
-  /** Whether the last check has found no cluster, and only terminating pods could hide one. */
+  /** Whether the last check found no cluster, and the only pods that did not respond are terminating. */
   #awaitsOnlyTerminating = false;
   #attempt: AutoInit | undefined;
   /** What keeps a cluster from being created or replaced, while the instance has no leader. */
   #progress: string | undefined;
-  /** The result of the last check, while the instance has no leader. */
+  /** The cluster to replace according to the last check. Undefined while the instance has a leader. */
   #plan: Plan | undefined;
   #checkAtMs: number;
-  /** Since when nothing but an older pod keeps this instance from acting. */
+  /** Since when this instance could create a cluster, and is only waiting for an older pod to do so first. */
   #clearSinceMs: number | undefined;
   #reportedClusterId: string | undefined;
 
@@ -169,7 +175,10 @@ class PodPlatform implements Platform {
     };
   }
 
-  /** Waits for the API only if it has no list yet, so that an outage of the API cannot delay a failover. */
+  /**
+   * Returns the client URLs of the pods. Waits for the API only if no list is cached, so that an outage of the API
+   * cannot delay a failover.
+   */
   async discover(): Promise<readonly string[]> {
     const list = this.#list;
     const { cluster = null, leader = null, leaderlessMs = 0, name = null } = this.#instance?.report() ?? {};
@@ -181,17 +190,18 @@ class PodPlatform implements Platform {
   }
 
   #stateOf({ state, cluster, leader, leaderlessMs, isLeaving }: Report): Report['state'] {
-    // The pod of a dead machine stays listed, and would keep the whole application from becoming ready.
+    // The pod of a dead machine stays terminating, and would otherwise keep the whole application from becoming ready.
     const isStuck = this.#awaitsOnlyTerminating && leaderlessMs >= TIMING.terminatingMs && isLeaving !== true;
     const isUninitialized = state === 'uninitialized' || (isStuck && cluster === null && leader === null);
     if (!isUninitialized) return state;
-    // A rolling deploy must not remove pods with another label before this instance has looked for their cluster.
+    // Stay unready until the namespace has been searched. Otherwise a rolling deploy could remove pods with another
+    // label before this instance has found their cluster.
     return this.#outsiders?.length === 0 ? 'uninitialized' : 'pending';
   }
 
   #reasonWithoutLeader({ cluster, reason, isLeaving }: Report): string | null {
     const lost = this.#plan?.lost ?? cluster ?? undefined;
-    // Until the first check, only the advice to create the cluster by hand is wrong.
+    // Before the first check, keep the general reason unless it recommends `lockd init`, which pods do not need.
     const isAdviceWrong = lost === undefined && reason?.endsWith(this.#initCommand) === true;
     const progress = this.#progress ?? (isAdviceWrong ? CREATING : undefined);
     if (progress === undefined || isLeaving === true) return reason;
@@ -232,7 +242,7 @@ class PodPlatform implements Platform {
       this.#progress = undefined;
       this.#plan = undefined;
       this.#clearSinceMs = undefined;
-      // Their addresses will pass to other pods.
+      // Forget the pods outside the selector, because their addresses will be reused by other pods.
       if (leader !== null) this.#outsiders = [];
       this.#isBlockedOutside = false;
       return;
@@ -250,14 +260,20 @@ class PodPlatform implements Platform {
     return rankOf(this.#list.pods ?? [], this.#pod.identity.uid);
   }
 
-  /** The oldest pod checks often. The others mostly need to know what to report. */
+  /**
+   * Time between two checks. The oldest pod checks often, because it creates the cluster. The others check mainly to
+   * keep their status current.
+   */
   get #intervalMs(): number {
     const { pods = [], intervalMs } = this.#list;
     if (this.#rank === 0) return this.#isBlockedOutside ? intervalMs : Math.max(1000, 20 * pods.length);
     return this.#isBlockedOutside ? Math.max(intervalMs, TIMING.searchMs) : intervalMs;
   }
 
-  /** Observes the pods, and creates or replaces the cluster if it is this instance's turn. Resolves to what is in the way. */
+  /**
+   * Queries the pods, and creates or replaces the cluster if it is this instance's turn. Resolves to a description of
+   * what the instance is waiting for, if anything.
+   */
   async #check(isNewcomer: boolean): Promise<string | undefined> {
     const { identity: self, clientOf } = this.#pod;
     const clearSinceMs = this.#clearSinceMs ?? this.#clock.nowMs();
@@ -277,7 +293,8 @@ class PodPlatform implements Platform {
       areTerminating(unreachable, pods, clientOf);
     if (verdict.type === 'has-leader') return undefined;
 
-    // A node that an interrupted attempt has quarantined no longer knows the voters.
+    // Keep the earlier plan if no pod knows the old voters any more, because an interrupted attempt stopped their
+    // nodes.
     const isForgotten =
       verdict.plan.lost?.id === this.#plan?.lost?.id && reports.every(({ members }) => members.length === 0);
     const plan = (isForgotten ? this.#plan : undefined) ?? verdict.plan;
@@ -287,7 +304,7 @@ class PodPlatform implements Platform {
     if (failure !== undefined) throw failure;
     const rank = this.#rank;
     const active = pods.find(({ uid }) => reports.some(({ pod }) => pod?.uid === uid && pod.isInitializing));
-    // Reservations would keep the instances from joining a cluster that was found there, so this search needs none.
+    // This search reserves no instance, because a reserved instance could not join a cluster that the search finds.
     const search = async (): Promise<string | undefined> => {
       const obstacles = await searchNamespace(this.#dependencies, plan, clients);
       this.#isBlockedOutside = obstacles.length > 0;
@@ -324,7 +341,10 @@ class PodPlatform implements Platform {
   }
 }
 
-/** Whether some addresses are silent, and all belong to terminating pods. A rollout can do those no further harm. */
+/**
+ * Whether some addresses do not respond, and all of them belong to terminating pods. Those pods are being deleted
+ * anyway, so a rollout need not wait for them.
+ */
 function areTerminating(
   unreachable: readonly Unreachable[],
   pods: readonly Pod[],

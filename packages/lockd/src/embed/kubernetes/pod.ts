@@ -3,19 +3,21 @@
 export interface Pod {
   readonly name: string;
   readonly uid: string;
-  /** The primary address. Undefined until the pod has a network. */
+  /** The pod's primary IP address. Undefined until the pod has a network. */
   readonly ip: string | undefined;
-  /** Undefined until the pod is scheduled. */
+  /** Name of the Kubernetes node. Undefined until the pod is scheduled. */
   readonly node: string | undefined;
   readonly labels: Readonly<Record<string, string>>;
   readonly createdMs: number;
-  /** Whether one of its containers or sidecars has ever run. Ordinary init containers do not count. Never reverts. */
+  /**
+   * Whether one of the pod's containers or sidecars has ever run. Ordinary init containers do not count. Never reverts.
+   */
   readonly hasStarted: boolean;
-  /** Whether its phase is `Succeeded` or `Failed`. */
+  /** Whether the pod's phase is `Succeeded` or `Failed`. */
   readonly hasEnded: boolean;
-  /** Whether it has a `deletionTimestamp`. */
+  /** Whether the pod has a `deletionTimestamp`. */
   readonly isTerminating: boolean;
-  /** Its `terminationGracePeriodSeconds`. */
+  /** The pod's `terminationGracePeriodSeconds`. */
   readonly gracePeriodSeconds: number;
 }
 
@@ -28,7 +30,7 @@ export interface PodQuery {
 
 /** Read access to the pods of one namespace. Both methods settle within a bounded time, and may reject. */
 export interface PodApi {
-  /** A consistent read: the result was the complete truth at one instant during the call. */
+  /** Lists pods with a linearizable read: the result was complete and current at one instant during the call. */
   list(query: PodQuery): Promise<readonly Pod[]>;
   /**
    * Calls `onPod` with the result of a consistent read, and then with every change. Its argument is undefined if the pod
@@ -42,7 +44,7 @@ export interface PodIdentity {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
-  /** In the canonical form of `parseSelector`. */
+  /** The label selector, in the canonical form that `parseSelector` returns. */
   readonly selector: string;
 }
 

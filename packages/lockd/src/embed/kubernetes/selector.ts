@@ -1,6 +1,9 @@
 /** Label selectors, in the syntax of `kubectl --selector`. */
 
-/** These differ between the pods of one application, so a selector with them would give each part its own cluster. */
+/**
+ * Labels that differ between the pods of one application. A selector with one of them would split the application into
+ * several clusters.
+ */
 const REVISION_LABEL =
   /(^|[/-])(pod-template-hash|revision-hash|pod-template-generation)$|^serving\.knative\.dev\/revision(UID)?$|^statefulset\.kubernetes\.io\/pod-name$|^apps\.kubernetes\.io\/pod-index$/;
 
@@ -12,7 +15,7 @@ const EXAMPLE = 'such as kubernetes:app=shop';
 interface Requirement {
   readonly key: string;
   readonly isNegated: boolean;
-  /** Undefined if only the presence of the label counts. */
+  /** The values to match. Undefined if only the presence of the label counts. */
   readonly values: readonly string[] | undefined;
 }
 
@@ -50,7 +53,10 @@ function parseRequirement(text: string): Requirement | undefined {
   return { key, isNegated, values: [...new Set(values.split(',').map((value) => value.trim()))].sort() };
 }
 
-/** Kubernetes allows an empty value, but here it is likelier to come from an unset variable. */
+/**
+ * Checks the syntax of a label's key and values. Kubernetes allows an empty value, but it is rejected here, because it
+ * probably comes from an unset variable.
+ */
 function isValid({ key, values = [] }: Requirement): boolean {
   const slash = key.indexOf('/');
   const hasValidPrefix = slash < 0 || PREFIX.test(key.slice(0, slash));

@@ -1,4 +1,4 @@
-/** The files and environment variables that Kubernetes gives to a container. */
+/** Reads the service account from the files and environment variables that Kubernetes gives to a container. */
 import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import type { HostPort } from '../../config/addresses.ts';
@@ -54,7 +54,10 @@ interface Claims {
   readonly pod?: { readonly name?: unknown; readonly uid?: unknown };
 }
 
-/** The token names its pod. The host name does not, with `hostNetwork`, `spec.hostname` or a long pod name. */
+/**
+ * Reads the service account and the pod from the token. The host name is not the pod's name with `hostNetwork`,
+ * `spec.hostname` or a long pod name.
+ */
 function claimsOf(token: string): Pick<ServiceAccount, 'name' | 'pod'> | undefined {
   try {
     const payload = Buffer.from(token.split('.')[1] ?? '', 'base64url').toString();

@@ -18,13 +18,13 @@ import { GATEWAY_LIMITS } from '../../requests/limits.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 
-/** A caller sends one request at a time, besides the renewal of its reservation. */
+/** Limit on concurrent requests per connection. A well-behaved caller has one, plus the renewal of its reservation. */
 const MAX_PENDING_OPERATIONS = 16;
 
 export interface ControlServerDependencies {
   readonly clock: Clock;
   readonly status: () => NodeStatus;
-  /** Returns why a client gets no session here. Called when one has asked for it. */
+  /** Returns the reason why a client cannot open a session at this instance. Called when a client has tried to. */
   readonly turnAway: () => string;
   /** Handles an operation of a control connection. Never rejects. */
   readonly control: (op: string, args: Readonly<Record<string, unknown>>, from: Connection) => Promise<AdminAnswer>;
@@ -43,7 +43,10 @@ export class ControlServer {
     this.#dependencies = dependencies;
   }
 
-  /** `refusal` is the reason why the caller is not authenticated. */
+  /**
+   * Accepts a connection. If `refusal` is set, authentication has failed, and the connection is closed with that
+   * reason.
+   */
   accept(socket: FrameSocket, codec: Codec, isControl: boolean, refusal: string | undefined): void {
     const { clock, onClosed } = this.#dependencies;
     const cancel = clock.after(GATEWAY_LIMITS.helloTimeoutMs, () => connection.cut());
@@ -86,7 +89,7 @@ export class ControlServer {
         connection.send(['result', message[REQUEST.admin.id], answer]);
       });
     } else {
-      // The `lockd` command then tries the members of the welcome.
+      // On `no-leader`, the `lockd` command tries the members that the `welcome` message listed.
       const answer = refused('no-leader', status().reason ?? 'this instance runs no node');
       connection.send(['result', message[REQUEST.admin.id], answer]);
     }
@@ -120,7 +123,9 @@ export class ControlServer {
     ]);
   }
 
-  /** With this code, clients of every version try another endpoint and keep the reason. */
+  /**
+   * Rejects a client with LOCKD_OVERLOADED, on which clients of every version try another endpoint and keep the reason.
+   */
   #turnAway(connection: Connection): void {
     connection.fail('LOCKD_OVERLOADED', this.#dependencies.turnAway(), true);
   }

@@ -16,26 +16,32 @@ import { type Evidence, secondLeaderAmong, suspectsAmong } from './split-brain.t
 
 /** Durations are in milliseconds. */
 export const TIMING = {
-  /** A restarted member looks for a successor of its cluster, or a copy of itself, for at most this long, before its node starts. */
+  /**
+   * Before it starts its node, a restarted member spends at most this long checking whether its cluster was replaced,
+   * or whether a copy of its directory is running.
+   */
   startupProbeMs: 2000,
   /** Time between two checks of the node. */
   checkMs: 250,
-  /** A request that the leader has accepted is repeated soon at first, and then less often. */
+  /** An accepted join or leave request is repeated at this interval at first, and then less and less often. */
   minRepeatMs: 20,
   maxRepeatMs: 500,
   maxRepeatLeavingMs: 100,
-  /** Time between two requests of an instance that is only a client. */
+  /** Time between two requests to the leader from an instance that is not a member, and only acts as a client. */
   clientRepeatMs: 1000,
-  /** An answer of the leader counts as contact with it for this long. */
+  /** After an answer from the leader, the instance counts as in contact with it for this long. */
   contactMs: 3000,
-  /** A failing disk must not fill the cluster with silent members. */
+  /**
+   * Delay before an instance tries to join again after a disk error. Otherwise a failing disk would fill the cluster
+   * with dead members.
+   */
   storeRetryMs: 30_000,
 } as const;
 
 /**
- * An instance without a leader searches for one. A member with a leader only watches for other clusters, and in between
- * rechecks the addresses that may hide one. Each new connection costs both ends milliseconds of CPU time, so a large
- * application must not open them all during an election.
+ * How often an instance queries other instances, and how many. Without a leader, it searches for one. A member with a
+ * leader only watches for other clusters, and in between rechecks suspicious or unreachable addresses. The samples are
+ * small, because each new connection costs both ends milliseconds of CPU time, which could delay an election.
  */
 const PROBES = {
   search: { intervalMs: 500, sampleSize: 64 },
@@ -52,34 +58,34 @@ export interface Target {
   readonly leader: string;
 }
 
-/** What the probes of other instances have shown. */
+/** What this instance has learned by querying (probing) the other instances. */
 interface Discovery extends Evidence {
   readonly unreachable: readonly Unreachable[];
-  /** The last cluster that they have found. `lockd init --replaces` may have no other source for its family. */
+  /** The last cluster that a probe has found. `lockd init --replaces` may have no other source for its family ID. */
   readonly lastFound?: ClusterRecord | undefined;
-  /** For how long they have found no cluster, without the time in which discovery failed. */
+  /** For how long the probes have found no cluster, excluding the time in which discovery failed. */
   readonly noClusterMs: number;
-  /** The part of that time in which discovery listed this instance, and so was no older than the instance. */
+  /** The part of `noClusterMs` in which discovery listed this instance, which shows that its result was not stale. */
   readonly listedMs: number;
-  /** When the last one ended. */
+  /** When the last probe ended. */
   readonly atMs: number;
-  /** When the last one ended that used discovery. */
+  /** When the last probe that called discovery ended. */
   readonly sampledMs: number;
-  /** Client URLs of the instances that may serve beside this instance's leader. */
+  /** Client URLs of other leaders and of copies of this member, which could indicate a split brain. */
   readonly suspects: readonly string[];
   /** Whether the next probe must not wait for its interval. */
   readonly isUrgent: boolean;
 }
 
-/** What a controller keeps from one round to the next. */
+/** The state that a `Controller` keeps between the iterations of its loop. */
 export interface InstanceState {
-  /** `left`: the instance is leaving, and has no membership to give up. */
+  /** `left` means that the instance was asked to leave, and is no longer a member. */
   readonly phase: 'staying' | 'leaving' | 'left' | 'stopped';
-  /** The cluster that it has joined last. It stays with that one even if it is not a member. */
+  /** The cluster that the instance has joined last. The instance keeps using it even while it is not a member. */
   readonly joined: ClusterRecord | undefined;
-  /** The leader, according to the running node, or else to the last probe or answer. */
+  /** The current leader, according to the running node, or otherwise to the last probe or the last leader's answer. */
   readonly target: Target | undefined;
-  /** The leader's last answer. `sinceMs` is when the leader first gave that answer. */
+  /** The leader's last answer to a join or leave request. `sinceMs` is when the leader first reported that status. */
   readonly contact: (MembershipAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
   /** Whether a leader has reached this instance's peer port. */
   readonly isReached: boolean;
@@ -99,7 +105,7 @@ export interface LocalView {
   readonly isRunning: boolean;
   /** Whether the node is in contact with a leader. */
   readonly hasLeader: boolean;
-  /** Client URL of that leader, if the node knows it. */
+  /** Client URL of the leader, if the node knows it. */
   readonly leaderUrl: string | undefined;
   /** The other members in the node's configuration. */
   readonly peers: readonly { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[];
@@ -113,7 +119,7 @@ export interface LeaderRequest {
   readonly target: Target;
 }
 
-/** What the controller does in one round. Without a request, it waits for `delayMs`. */
+/** What the controller does in one iteration of its loop: it sends a request to the leader, or waits for `delayMs`. */
 export type Action = { readonly probe: ProbeKind | undefined } & (
   | { readonly request: LeaderRequest }
   | { readonly delayMs: number }
@@ -122,7 +128,7 @@ export type Action = { readonly probe: ProbeKind | undefined } & (
 /** A change of the data directory. */
 export type DirectoryChange =
   | { readonly type: 'join'; readonly cluster: ClusterRecord; readonly members: MembershipAnswer['members'] }
-  /** The cluster does not need a directory of this instance, which only remembers the cluster. */
+  /** Give up the member directory, which the cluster no longer needs, and keep only the cluster's identity. */
   | { readonly type: 'vacate'; readonly cluster: ClusterRecord };
 
 export function initialState(nowMs: number): InstanceState {
@@ -158,7 +164,7 @@ export function clusterOf({ joined }: InstanceState, { record }: LocalView): Clu
   return own === undefined || (joined !== undefined && isLater(joined, own)) ? joined : own;
 }
 
-/** The last answer of the leader, unless it is too old or a later request has failed. */
+/** Returns the leader's last answer, unless it is too old or a later request has failed. */
 export function freshContact(state: InstanceState, view: LocalView): InstanceState['contact'] {
   const { contact, askFailure } = state;
   if (contact === undefined || askFailure !== undefined || contact.cluster.id !== clusterOf(state, view)?.id)
@@ -166,7 +172,10 @@ export function freshContact(state: InstanceState, view: LocalView): InstanceSta
   return view.nowMs - contact.atMs < TIMING.contactMs ? contact : undefined;
 }
 
-/** The leader's answer that is in force. A member that has caught up sends no requests while its node has a leader. */
+/**
+ * Returns the instance's membership status according to the leader. `caught-up` stays valid while the node has a
+ * leader, because such a member sends no more join requests.
+ */
 export function joinStatusOf(state: InstanceState, view: LocalView): JoinStatus | undefined {
   if (state.contact?.seat !== 'caught-up') return freshContact(state, view)?.seat;
   return view.hasLeader ? 'caught-up' : undefined;
@@ -180,7 +189,7 @@ export function withLeaving(state: InstanceState, view: LocalView, isLeaving: bo
   return { ...state, phase: mayBeMember ? 'leaving' : 'left' };
 }
 
-/** Brings the state up to date with the node. No change of the data directory may be in progress. */
+/** Returns the instance's state, updated from its node's status. No change of the data directory may be in progress. */
 export function observe(state: InstanceState, view: LocalView): InstanceState {
   const { nowMs, record, isRunning, hasLeader, leaderUrl: leader } = view;
   const { phase, contact } = state;
@@ -189,7 +198,7 @@ export function observe(state: InstanceState, view: LocalView): InstanceState {
     ...state,
     phase: phase === 'staying' || phase === 'stopped' ? phase : hasLeft ? 'left' : 'leaving',
     ledMs: hasLeader ? nowMs : state.ledMs,
-    // The node may have been removed, or have fallen behind.
+    // A node without a leader no longer counts as caught up: it may have been removed, or have fallen behind.
     contact: !hasLeader && contact?.seat === 'caught-up' ? { ...contact, seat: 'member' } : contact,
     target: record === undefined || leader === undefined ? state.target : { cluster: record.cluster, leader },
   };
@@ -203,7 +212,8 @@ export function nextAction(state: InstanceState, view: LocalView): Action {
   if (phase === 'staying' && joinStatusOf(state, view) === 'caught-up') return { probe, delayMs: TIMING.checkMs };
   const hasFailed = storeFailure !== undefined && view.nowMs - storeFailure.atMs < TIMING.storeRetryMs;
   const canRun = view.isRunning || !(hasFailed || view.isDiskFull);
-  // An instance that does not want to be a member still needs the leader's address. A leave request gets it.
+  // An instance that cannot or should not be a member sends leave requests, whose answers keep the leader's address
+  // current.
   return { probe, request: { op: phase === 'staying' && canRun ? 'join' : 'leave', target } };
 }
 
@@ -219,12 +229,12 @@ function dueProbe(state: InstanceState, { nowMs, isRunning, peers }: LocalView):
   return discovery.isUrgent || (isRunning && hasGaps) ? ifDue('recheck') : undefined;
 }
 
-/** Returns whom a probe asks. `own` is this instance's report. */
+/** Returns the instances that a probe should query. `own` is this instance's status report. */
 export function probePlan(kind: ProbeKind, { discovery }: InstanceState, view: LocalView, own: Report): ProbePlan {
   const { sampleSize } = PROBES[kind];
   const members = own.members.flatMap(({ client }) => client ?? []);
   if (!view.hasLeader) return { known: [...members, ...discovery.suspects], skipped: [own.client], sampleSize };
-  // An address is not an identity: another cluster may run where a member used to be.
+  // Skip only connected members. Another cluster may be running at the address of a disconnected member.
   const connected = view.peers.flatMap(({ client, isConnected }) => (isConnected && client !== null ? client : []));
   const lost = own.cluster?.origin?.missingVoters.map(({ client }) => client) ?? [];
   const silent = discovery.unreachable.map(({ client }) => client).filter((client) => !lost.includes(client));
@@ -232,17 +242,20 @@ export function probePlan(kind: ProbeKind, { discovery }: InstanceState, view: L
   return { known: [...members, ...discovery.suspects, ...more], skipped: [own.client, ...connected], sampleSize };
 }
 
-/** Returns the state after the instance has set the directory of a fork aside. It must find the other leader. */
+/**
+ * Returns the state after the instance has given up its directory because of a split brain. It must then find the
+ * leader of the side that continues.
+ */
 export function afterFork(state: InstanceState, cluster: ClusterRecord): InstanceState {
   return withUrgentProbe({ ...state, joined: cluster, target: undefined, contact: undefined });
 }
 
-/** Returns a state in which the next round starts a probe. */
+/** Returns a state in which the controller's next iteration probes the other instances without delay. */
 export function withUrgentProbe(state: InstanceState, isUrgent = true): InstanceState {
   return { ...state, discovery: { ...state.discovery, isUrgent } };
 }
 
-/** What follows from the response to a request. `delayMs` is the time until the next round. */
+/** The outcome of a join or leave request. `delayMs` is the time until the controller's next iteration. */
 export interface AnswerOutcome {
   readonly state: InstanceState;
   readonly change?: DirectoryChange | undefined;
@@ -289,7 +302,7 @@ function afterRefusal(state: InstanceState, target: Target, { leader, message }:
   return {
     state: {
       ...state,
-      // A probe may have found another leader meanwhile.
+      // Forget the leader that refused, but keep another leader that a probe has found meanwhile.
       target: state.target?.leader === target.leader ? undefined : state.target,
       askFailure: ` at ${addressOf(target.leader)}: ${String(message)}`,
     },
@@ -303,7 +316,8 @@ function directoryChange(
   { op, target: { cluster } }: LeaderRequest,
   { seat, members }: MembershipAnswer,
 ): DirectoryChange | undefined {
-  // A node that has failed asks under a new name, but may recover, and the quorum may depend on its vote.
+  // An instance whose node has failed asks to join under a new name. Keep its old directory while the old name is a
+  // member, because that node may recover, and the quorum may depend on its vote.
   const isListed = members.some(({ name }) => name === record?.name);
   if ((seat === 'full' && !isListed) || (seat === 'removed' && isRunning)) return { type: 'vacate', cluster };
   const isAdmitted = seat === 'member' && op === 'join' && !isRunning && phase === 'staying';
@@ -322,12 +336,12 @@ export function afterProbe(
   const { nowMs: atMs } = view;
   const reports = probe.reports.filter(({ id }) => id !== own.id);
   const result = conclude(clusterOf(state, view), { ...probe, reports: [own, ...reports] });
-  // A failure of discovery is no sign of a cluster. It only pauses the count, so that it cannot stall a first deploy.
+  // A discovery failure only pauses the time counted without a cluster. Resetting it could stall a first deploy.
   const isPaused = result.type === 'unknown' && probe.discoveryProblem !== undefined;
   const isCounted = !isPaused && previous.result.type === 'no-cluster' && Number.isFinite(previous.atMs);
   const passedMs = isCounted ? atMs - previous.atMs : 0;
   const continues = result.type === 'no-cluster' || isPaused;
-  // A list may have the instance under another name.
+  // Discovery may list this instance under another host name. Its own report is then among the responses.
   const isListed = probe.discovered.includes(own.client) || reports.length < probe.reports.length;
   return {
     ...state,

@@ -56,14 +56,14 @@ import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn } from './spl
 
 /** Extends an instance with what an orchestrator's API knows. */
 export interface Platform {
-  /** Called once, when the instance runs. */
+  /** Called once, when the instance has started. */
   start(instance: { report(): Report; updateLeaving(): void }): void;
   stop(): void;
   /** Whether the instance must leave, even if its processes stay. The platform calls `updateLeaving` after a change. */
   readonly isLeaving: boolean;
-  /** Returns the report with the platform's state, reason and warnings. */
+  /** Returns the instance's status report with the platform's state, reason and warnings added. */
   amend(report: Report): Report;
-  /** Whether another instance's report counts. One from a reused address does not. */
+  /** Whether to use another instance's report. False if an unrelated instance has taken over the address. */
   accepts(report: Report): boolean;
 }
 
@@ -104,7 +104,7 @@ export class Controller {
   readonly #portChecks: PeerPortChecks;
   readonly #metrics = new MetricsRegistry();
   readonly #pause: Pause;
-  /** The pending calls of `leave`. */
+  /** Callbacks that resolve the pending calls of `leave`. */
   readonly #onLeft = new Set<() => void>();
   #state: InstanceState;
   /** The name under which this instance asks to join, while it runs no node. */
@@ -168,7 +168,7 @@ export class Controller {
     });
   }
 
-  /** Rejects if the data directory cannot be read. */
+  /** Creates the controller from the instance's stored data. Rejects if the data directory cannot be read. */
   static async open(environment: ControllerEnvironment): Promise<Controller> {
     const { store } = environment;
     const record = await store.read();
@@ -191,8 +191,8 @@ export class Controller {
   }
 
   /**
-   * Makes the instance give up its membership, or ask for it again. It keeps directing its clients to the leader, and its
-   * node serves until the removal is confirmed. May be called at any time, and repeatedly.
+   * Makes the instance leave its cluster, or rejoin it. A leaving instance keeps redirecting its clients to the leader,
+   * and its node serves until the removal is confirmed. May be called at any time, and repeatedly.
    */
   setLeaving(isLeaving: boolean): void {
     this.#isAskedToLeave = isLeaving;
@@ -209,12 +209,14 @@ export class Controller {
     this.#pause.wake();
   }
 
-  /** Whether the instance is leaving, and has no membership to give up. */
+  /** Whether the instance was asked to leave, and is no longer a member. */
   get hasLeft(): boolean {
     return this.#state.phase === 'left';
   }
 
-  /** Starts to leave. Resolves when the instance has left, and after `timeoutMs` at the latest, without giving up. */
+  /**
+   * Starts to leave the cluster. Resolves when the instance has left, or after `timeoutMs`, while leaving continues.
+   */
   async leave(timeoutMs: number): Promise<void> {
     this.setLeaving(true);
     if (this.hasLeft) return;
@@ -227,7 +229,7 @@ export class Controller {
     this.#onLeft.delete(onLeft);
   }
 
-  /** Stops the node and closes all connections. A member stays one, and keeps its directory. Never rejects. */
+  /** Stops the node and closes all connections. The instance keeps its membership and its directory. Never rejects. */
   async stop(): Promise<void> {
     this.#state = { ...this.#state, phase: 'stopped' };
     this.#pause.wake();
@@ -248,7 +250,8 @@ export class Controller {
     const { service } = this.#member;
     const isControl = subprotocol === SUBPROTOCOL_CONTROL;
     const codec = codecFor(isControl ? SUBPROTOCOL_JSON : subprotocol);
-    // A node without a leader keeps its clients, so that they learn of the next leader at once.
+    // A node without a leader still accepts clients, so that they learn of the next leader at once. The exception is an
+    // instance that has reached the leader by other means, and can redirect them.
     const isServed = this.#member.hasLeader || freshContact(this.#state, this.#view()) === undefined;
     if (service !== undefined && isServed && !isControl) service.acceptClient(socket, subprotocol, arrival);
     else if (codec !== undefined) this.#controlServer.accept(socket, codec, isControl, arrival.refusal);
@@ -324,7 +327,7 @@ export class Controller {
   /** Returns the status for `lockd status`, with or without a node. */
   status(): NodeStatus {
     const { client, level, state, reason, warnings, name, leader, term, members } = this.report();
-    // Clients must not settle on a cluster that is only remembered.
+    // Omit a cluster that the instance only remembers from an earlier start, or clients would bind to its ID.
     const cluster = clusterOf(this.#state, this.#view());
     const { family = '', firstIndex = 0, replaces = null } = cluster ?? {};
     const node = this.service?.status();
@@ -371,7 +374,7 @@ export class Controller {
 
   // The loop ---------------------------------------------------------------------------------------------------------
 
-  /** Takes the next action. Resolves to the time until the next round. */
+  /** Runs one iteration of the controller's loop. Resolves to the delay until the next one. */
   async #round(): Promise<number> {
     await this.#member.maintain();
     void this.#member.measureDisk();
@@ -388,7 +391,10 @@ export class Controller {
     if (this.hasLeft) for (const onLeft of this.#onLeft) onLeft();
   }
 
-  /** Sends a request to the leader, and acts on the answer. Resolves to the time until the next round. */
+  /**
+   * Sends a join or leave request to the leader, and acts on the answer. Resolves to the delay until the next
+   * iteration.
+   */
   async #ask(request: LeaderRequest): Promise<number> {
     const { client, node, clusterLevel: level = LATEST_LEVEL } = this.#environment;
     const { op, target } = request;
@@ -403,7 +409,7 @@ export class Controller {
     };
     const answer =
       target.leader === client ? this.#answerMembership(op, args) : await this.#prober.ask(target.leader, op, args);
-    // The answer is about the node and the log that the request described.
+    // The answer applies only to the node and log that the request described. Do not act on it if they have changed.
     const now = this.#member.identity();
     if (now?.name !== before?.name) return TIMING.minRepeatMs;
     const { state, change, delayMs } = afterAnswer(this.#state, this.#view(), request, answer);
@@ -416,7 +422,8 @@ export class Controller {
 
   async #changeDirectory(change: DirectoryChange): Promise<void> {
     const member = this.#member;
-    // If a new directory fails too, the disk is at fault.
+    // If the previous directory was damaged, the disk may be at fault. Record that as a failure, which delays the next
+    // join if the new directory fails too.
     let reason = member.outage?.role === 'damaged' ? member.outage.reason : undefined;
     try {
       if (change.type === 'vacate') return await member.vacate(change.cluster, 'this instance is no longer a member');
@@ -432,7 +439,10 @@ export class Controller {
     this.#state = { ...this.#state, storeFailure };
   }
 
-  /** Runs beside the loop, because an address that does not respond must not delay requests to the leader. */
+  /**
+   * Starts a probe of the other instances, unless one is running. The main loop does not wait for it, because an
+   * unresponsive address must not delay requests to the leader.
+   */
   #probe(kind: ProbeKind): Promise<void> {
     this.#probing ??= this.#runProbe(kind).finally(() => {
       this.#probing = undefined;
@@ -455,7 +465,8 @@ export class Controller {
     const verdict = this.#verdict();
     if (verdict !== undefined) await this.#yield(verdict);
     else if (member.record !== undefined) {
-      // A copy must not draw the links away from a member that is connected.
+      // Do not update the address of a connected member. Otherwise a copy of its directory could take over its
+      // connections.
       const connected = this.#view().peers.filter(({ isConnected }) => isConnected);
       const found = probe.reports.filter(({ cluster }) => cluster?.id === member.record?.cluster.id);
       member.onDiscovered(found.filter(({ name }) => !connected.some((peer) => peer.name === name)));
@@ -470,7 +481,10 @@ export class Controller {
     return record && verdictOn(record.cluster, this.report(), this.#state.discovery);
   }
 
-  /** Two copies that start together compare their logs first. The one that prevails gives the other time to stop. */
+  /**
+   * Resolves to a verdict if the node must not start. If a copy of this member starts at the same time, the two compare
+   * their logs first, and the winner gives the other time to stop.
+   */
   async #beforeStart(): Promise<Verdict | undefined> {
     const clock = this.#clock;
     const untilMs = clock.nowMs() + TIMING.startupProbeMs;
@@ -485,7 +499,10 @@ export class Controller {
     }
   }
 
-  /** Stops the node for good. The leader of a fork also stops the other members, which would otherwise continue it. */
+  /**
+   * Stops the node permanently, because its cluster was replaced or has lost against a copy of itself. In the second
+   * case the leader also stops its followers, which would otherwise elect a new leader and continue.
+   */
   async #yield({ cause, reason }: Verdict): Promise<void> {
     const member = this.#member;
     const { record, service } = member;
@@ -502,7 +519,7 @@ export class Controller {
     }
   }
 
-  // Requests of others -----------------------------------------------------------------------------------------------
+  // Requests from other instances and from lockd init ----------------------------------------------------------------
 
   async #control(op: string, args: Readonly<Record<string, unknown>>, connection: Connection): Promise<AdminAnswer> {
     if (op === 'report') return this.#answerProbe(args);
@@ -541,7 +558,7 @@ export class Controller {
     const view = this.#view();
     const request = membershipRequestIn(args);
     if (request === undefined) return refused('invalid', 'the request is malformed');
-    // The address may belong to another instance by now.
+    // The sender may have a stale address, which now belongs to an instance of another cluster.
     if (args['clusterId'] !== clusterOf(this.#state, view)?.id)
       return refused('another-cluster', 'the contacted instance is not in this cluster');
     const isLeader = record?.cluster.id === args['clusterId'] && service?.isServing === true;
@@ -560,7 +577,7 @@ export class Controller {
   }
 }
 
-/** The pause between two rounds. */
+/** An interruptible sleep between two iterations of the controller's loop. */
 class Pause {
   readonly #clock: Clock;
   #isWoken = false;
@@ -572,7 +589,7 @@ class Pause {
 
   async wait(delayMs: number): Promise<void> {
     await new Promise<void>((resolve) => {
-      // Even a woken loop pauses, so that clients cannot make it spin.
+      // Even after `wake`, sleep briefly, so that clients cannot make the loop spin.
       let cancel = this.#clock.after(this.#isWoken ? Math.min(delayMs, TIMING.minRepeatMs) : delayMs, resolve);
       this.#end = () => {
         cancel();

@@ -10,11 +10,20 @@ import type { Report } from '../discovery/protocol.ts';
 import type { InstanceState } from './controller-policy.ts';
 import type { Outage } from './member.ts';
 
-/** Instances that start together need this long to find each other. */
+/**
+ * An instance reports `uninitialized` only after this time, because instances that start together need it to find each
+ * other.
+ */
 const UNINITIALIZED_AFTER_MS = 3000;
-/** An answer that lacks this instance may come from a cache, and lack the running cluster too. This outlasts the cache. */
+/**
+ * The wait before `uninitialized` if discovery does not list this instance. Such a result may come from a stale cache,
+ * and may omit a running cluster too.
+ */
 const UNLISTED_AFTER_MS = 60_000;
-/** A cluster without a leader may only be restarting. A rolling deploy must not destroy its disks meanwhile. */
+/**
+ * An instance reports `no-quorum` only after this time, because a cluster without a leader may just be restarting.
+ * Until then it is not ready, which keeps a rolling deploy from deleting the voters' disks.
+ */
 const NO_QUORUM_AFTER_MS = 30_000;
 
 export const HAS_LEFT = 'this instance has left the cluster: it gets locks as a client, and cannot become a voter';
@@ -24,9 +33,11 @@ export interface Situation {
   /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
   readonly joinStatus: JoinStatus | undefined;
   readonly result: DiscoveryResult;
-  /** For how long the probes have found no cluster, without the time in which discovery failed. */
+  /**
+   * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
+   */
   readonly noClusterMs: number;
-  /** The part of that time in which discovery's answer was known to be current. */
+  /** The part of `noClusterMs` in which the discovery result was known to be current. */
   readonly listedMs: number;
   /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
   readonly leaderlessMs: number;
@@ -37,7 +48,7 @@ export interface Situation {
   readonly storeFailure: string | undefined;
   /** Why the disk has too little room for a node. */
   readonly diskShortage: string | undefined;
-  /** Why the leader has not reached the peer port. */
+  /** Why the leader could not connect to this instance's peer port. */
   readonly portProblem: string | undefined;
   readonly peerAddress: string;
   readonly outage: Outage | undefined;
@@ -114,7 +125,7 @@ function describeQuorumLoss(
   return `${causes.join('; ')}. It resumes when a quorum of its voters returns with their data. If they are lost for good, run: ${initCommand} --replaces ${cluster.id}`;
 }
 
-/** Returns a warning if the instance's cluster has a leader, and so has another one. */
+/** Returns a split-brain warning if both the instance's cluster and another cluster have a leader. */
 export function splitWarnings(result: DiscoveryResult): string[] {
   const isSplit = result.type === 'leader' && result.rivals.length > 0;
   return isSplit ? [describeSplit([result.cluster.id, ...result.rivals])] : [];

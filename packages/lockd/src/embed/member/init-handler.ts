@@ -19,7 +19,7 @@ export interface InitHandlerDependencies {
   readonly onReleased: () => void;
 }
 
-/** Keeps the answer to `quarantine` small. */
+/** Limit on the lock names in the answer to `quarantine`, which keeps that answer small. */
 const MAX_NAMES_REPORTED = 20;
 
 type Arguments = Readonly<Record<string, unknown>>;
@@ -28,7 +28,10 @@ type Arguments = Readonly<Record<string, unknown>>;
 export class InitHandler {
   readonly #dependencies: InitHandlerDependencies;
   #reservation: { readonly connection: Connection; readonly cancelExpiry: () => void } | undefined;
-  /** The connection whose bootstrap is running. That outlasts an interrupted command, and reports no cluster until it ends. */
+  /**
+   * The connection of the `lockd init` whose bootstrap is running. The instance stays reserved until the bootstrap
+   * ends, even if that command is interrupted, because it reports no cluster until then.
+   */
   #founder: Connection | undefined;
 
   constructor(dependencies: InitHandlerDependencies) {
@@ -39,7 +42,7 @@ export class InitHandler {
     return this.#reservation !== undefined || this.#founder !== undefined;
   }
 
-  /** Reserves the instance, or renews the reservation. */
+  /** Reserves the instance for one run of `lockd init`, or renews that reservation. */
   reserve(connection: Connection): AdminAnswer {
     const { clock, report } = this.#dependencies;
     if ((this.#reservation?.connection ?? this.#founder ?? connection) !== connection)
@@ -49,7 +52,7 @@ export class InitHandler {
     return { ok: true, ...report() };
   }
 
-  /** Stops the node of a cluster that is being replaced, and reports what its log has. */
+  /** Stops the node of a cluster that is being replaced, and answers with a summary of its log. */
   async quarantine({ replaces, pauseMs: given }: Arguments, connection: Connection): Promise<AdminAnswer> {
     const { member, report } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;

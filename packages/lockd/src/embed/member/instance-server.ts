@@ -25,16 +25,16 @@ import { MemberDirectory } from './member-directory.ts';
 
 export interface InstanceConfiguration {
   readonly dataDir: string;
-  /** The client port, as bound. */
+  /** The address that the client port listens on. */
   readonly address: HostPort;
-  /** The client port, as other instances and clients reach it. Default: `address`. */
+  /** The address at which other instances and clients reach the client port. Default: `address`. */
   readonly advertise?: HostPort | undefined;
   /** The machine of this instance, or `zone/machine`. */
   readonly failureDomain?: string | undefined;
   readonly secrets: readonly string[];
-  /** See `ControllerEnvironment`. */
+  /** The `lockd init` command for these instances, for use in messages. */
   readonly initCommand: string;
-  /** See `ControllerEnvironment`. */
+  /** Whether `peers` is a fixed list, which cannot be out of date. */
   readonly hasFixedPeers?: boolean | undefined;
 }
 
@@ -42,14 +42,17 @@ export interface InstanceConfiguration {
 export interface InstanceServer {
   /** Accepts a client in this process. */
   acceptLocal(socket: FrameSocket): void;
-  /** See `LocalProcesses`. */
+  /** Records whether the process that hosts the instance is leaving, and returns whether the instance is. */
   registerHost(isLeaving: boolean): Registration;
   /** Whether the instance is a voter, and no other process could take it over. */
   isLastOfVoter(): boolean;
   stop(): Promise<void>;
 }
 
-/** Rejects with a {@link NodeStartError}, and then leaves nothing open. */
+/**
+ * Locks the data directory, and starts the instance on its two ports. Rejects with a {@link NodeStartError}, and then
+ * leaves nothing open.
+ */
 export async function startInstanceServer(
   { dataDir, address, advertise = address, failureDomain, secrets, initCommand, hasFixedPeers }: InstanceConfiguration,
   openController: (environment: Omit<ControllerEnvironment, 'discover'>) => Promise<Controller>,
@@ -65,7 +68,8 @@ export async function startInstanceServer(
     await mkdir(join(dataDir, 'lock'), { recursive: true, mode: 0o700 });
     unlock = await lockDirectory(join(dataDir, 'lock'));
     const pem = secretTls(secrets);
-    // Loading the certificates is most of the cost of starting a connection, and a probe starts eight at once.
+    // Create the TLS context once. Loading the certificates is most of the cost of a connection, and an instance opens
+    // eight at a time.
     const dialing = { ...pem, secureContext: createSecureContext(pem) };
     const controller: Controller = await openController({
       client: `wss://${formatHostPort(advertise)}`,
@@ -96,7 +100,7 @@ export async function startInstanceServer(
     const listenPeer = { host: address.host, port: address.port + PEER_PORT_OFFSET };
     listeners.push(await listenForPeers({ listenPeer, secret: secrets }, listening));
     listeners.push(await listenForClients({ listenClient: address, secret: secrets }, listening, SUBPROTOCOL_CONTROL));
-    // A rejection is a bug, and ends the thread.
+    // `run` rejects only because of a bug. The unhandled rejection then ends the thread.
     void controller.run();
     return {
       acceptLocal: (socket) => controller.acceptClient(socket, SUBPROTOCOL_MSGPACK),
@@ -112,7 +116,10 @@ export async function startInstanceServer(
   }
 }
 
-/** Starts with the host name, which is the pod's name in Kubernetes, so that an operator can find the instance. */
+/**
+ * Returns a unique member name. It starts with the host name, which is the pod's name in Kubernetes, so that an
+ * operator can find the instance.
+ */
 function newName(): string {
   const host = hostname().replace(/[^A-Za-z0-9-].*/, '');
   return `${host.slice(0, MAX_HOST_IN_NAME).replace(/^-+/, '') || 'instance'}-${randomBytes(6).toString('hex')}`;
@@ -123,7 +130,7 @@ function servedBy(controller: Controller): Served {
     acceptClient: (socket, subprotocol, arrival) => controller.acceptClient(socket, subprotocol, arrival),
     acceptPeer: (socket) => controller.acceptPeer(socket),
     status: () => controller.status(),
-    // The instance restarts or replaces its node by itself.
+    // The liveness check never fails, because the instance restarts or replaces a failed node by itself.
     whyNotLive: () => undefined,
     whyOut: () => undefined,
     whyNotReady: () => controller.report().reason ?? undefined,

@@ -12,20 +12,21 @@ import { type ClusterRecord, isClusterRecord } from '../discovery/protocol.ts';
 import type { MemberRecord, MemberStore } from './member.ts';
 
 const RECORD_FILE = 'member.json';
-/** Beside the member's directory, where version 0.3 ignores it. */
+/** Stores the instance's last cluster. The file is outside the member's directory, and version 0.3 ignores it. */
 const CLUSTER_FILE = 'cluster.json';
-/** An empty file in a member's directory that was detected as a copy. */
+/** The presence of this empty file records that the member's directory was detected as a copy. */
 const COPY_FILE = 'copied';
 
 /**
- * Keeps an instance's member in `DIR/member`, which is an ordinary data directory plus the member's name and cluster.
- * Whole directories are renamed, so a name never meets another log. The caller must hold the lock of `DIR`.
+ * Stores an instance's member data in `DIR/member`: an ordinary data directory, plus a file with the member's name and
+ * cluster. Directories are replaced by renaming, so a member name is never paired with another log. The caller must
+ * hold the lock of `DIR`.
  */
 export class MemberDirectory implements MemberStore {
   readonly path: string;
   readonly #dataDir: string;
   readonly #clock: Clock;
-  /** Being created. It is complete once it has its record. */
+  /** Path of a member directory under construction. That directory is complete once it contains member.json. */
   readonly #next: string;
   readonly #previous: string;
   readonly #trash: string;
@@ -40,7 +41,7 @@ export class MemberDirectory implements MemberStore {
   }
 
   async read(): Promise<MemberRecord | undefined> {
-    // A crash between the two renames of `create` must not lose a recovered log.
+    // Finish a `create` that crashed between its two renames. Otherwise a recovered log would be lost.
     if (!existsSync(this.path) && existsSync(join(this.#next, RECORD_FILE))) await this.#move(this.#next, this.path);
     await remove(this.#next);
     await remove(this.#trash);

@@ -12,7 +12,10 @@ import { type ClusterRecord, type LogReport, type Origin, peerAddressOf } from '
 import type { Verdict } from './split-brain.ts';
 
 const MIB = 1024 * 1024;
-/** Every deploy brings newcomers. With a short log they load a snapshot, instead of replaying up to 80 MiB. */
+/**
+ * Embedded nodes keep a short log, because every deploy adds new members. These then load a snapshot, instead of
+ * replaying up to 80 MiB.
+ */
 const SNAPSHOT_MIN_BYTES = 4 * MIB;
 const KEEP_LOG_BYTES = 2 * MIB;
 /** Delay before a node whose storage has failed is opened again. */
@@ -31,16 +34,19 @@ export interface MemberRecord {
  * Stores the data directory of at most one cluster member. Each change is atomic and durable. All methods may reject.
  */
 export interface MemberStore {
-  /** For messages. */
+  /** Path of the member's data directory, for messages. */
   readonly path: string;
   read(): Promise<MemberRecord | undefined>;
-  /** Creates a directory, and sets an existing one aside. `fill` writes the beginning of its log, and closes the storage. */
+  /**
+   * Creates a member directory, and moves an existing one aside. `fill` writes the first log entries, and must close
+   * the storage.
+   */
   create(record: MemberRecord, fill?: (storage: LogStorage) => Promise<void>): Promise<void>;
   openLog(): LogStorage;
   openHistory?(): HistoryStore;
   /** Replays the log of the stopped node. Resolves to undefined if it is empty. */
   readLog(): Promise<RecoverySource | undefined>;
-  /** Keeps the directory for an operator, until the next one is set aside. */
+  /** Moves the member directory aside for an operator to inspect. It replaces the previous such directory. */
   setAside(): Promise<void>;
   discard(): Promise<void>;
   /** Whether `markCopy` was called on this member's directory, or on one that it was copied from. */
@@ -49,7 +55,7 @@ export interface MemberStore {
   /** The cluster that the instance belonged to last. It is kept outside the member's directory, and outlasts it. */
   readCluster?(): Promise<ClusterRecord | undefined>;
   writeCluster?(cluster: ClusterRecord): Promise<void>;
-  /** Free space on the device. */
+  /** Resolves to the free space on the disk, in bytes. */
   freeBytes?(): Promise<number>;
 }
 
@@ -59,7 +65,10 @@ export interface MemberEnvironment {
   readonly store: MemberStore;
   /** The highest cluster level that the node accepts. Default: the latest. */
   readonly clusterLevel?: number | undefined;
-  /** Called when a node is open, before it votes or grants. Resolves to a verdict if it must not. */
+  /**
+   * Called after the node has opened its log, before it votes or grants locks. Resolves to a verdict if the node must
+   * not start.
+   */
   readonly beforeStart?: (() => Promise<Verdict | undefined>) | undefined;
   readonly node: Omit<ServiceEnvironment, 'storage' | 'onFatal'>;
 }
@@ -68,18 +77,18 @@ export interface MemberEnvironment {
 export interface Outage {
   readonly role: 'damaged' | 'quarantined';
   readonly reason: string;
-  /** When to open the node again. Infinite if that cannot help. */
+  /** When to try to start the node again. Infinite if a restart cannot help. */
   readonly retryAtMs: number;
 }
 
-/** The data directory and the node of one instance, while it has them. Changes run one after another. */
+/** Manages the data directory and the Raft node of one embedded instance. Changes to them run one after another. */
 export class Member {
   readonly #environment: MemberEnvironment;
   readonly #startedMs: number;
   #record: MemberRecord | undefined;
   #remembered: ClusterRecord | undefined;
   #service: NodeService | undefined;
-  /** The node, while `beforeStart` decides. */
+  /** The node while it is open but not started, until `beforeStart` has resolved. */
   #unstarted: NodeService | undefined;
   #freeBytes = Number.POSITIVE_INFINITY;
   #nextMeasurementMs = 0;
@@ -101,7 +110,7 @@ export class Member {
     return this.#record;
   }
 
-  /** The cluster that the instance belonged to when it last had no directory. */
+  /** The cluster that the instance belonged to when it last gave up its member directory. */
   get remembered(): ClusterRecord | undefined {
     return this.#remembered;
   }
@@ -130,22 +139,24 @@ export class Member {
     return `${Math.floor(this.#freeBytes / MIB)} MiB are left on the device, less than ${Math.floor(minFreeBytes / MIB)} MiB`;
   }
 
-  /** Measures the free space if that is due. A running node does that by itself. Never rejects. */
+  /**
+   * Measures the free disk space if that is due. Skipped while the node runs, which measures it itself. Never rejects.
+   */
   async measureDisk(): Promise<void> {
     const { store, node } = this.#environment;
     if (this.#service !== undefined || node.clock.nowMs() < this.#nextMeasurementMs) return;
     this.#nextMeasurementMs = Number.POSITIVE_INFINITY;
-    // If it cannot be measured, a full disk fails the first write.
+    // If the free space cannot be measured, assume enough. A full disk then fails the first write.
     this.#freeBytes = (await store.freeBytes?.().catch(() => undefined)) ?? Number.POSITIVE_INFINITY;
     this.#nextMeasurementMs = node.clock.nowMs() + DRIVER_DEFAULTS.freeSpaceIntervalMs;
   }
 
-  /** Undefined unless a node is open. */
+  /** Returns the state of the node's log, for split-brain detection. Undefined unless a node is open. */
   logReport(): LogReport | undefined {
     const service = this.#service ?? this.#unstarted;
     if (service === undefined) return undefined;
     const standing = service.driver.standing();
-    // A node with an empty log has no standing yet, but its directory may be a copy too.
+    // A joining node has no `standing()` yet, because its log is empty. Report it anyway: its directory may be a copy.
     if (standing === undefined && service.driver.condition() !== 'joining') return undefined;
     const { lastIndex: index, configuration } = service.driver.status();
     const { hasLeader } = this;
@@ -158,7 +169,7 @@ export class Member {
     return (this.#service ?? this.#unstarted)?.driver.status().term;
   }
 
-  /** Stops the node, and sets its directory aside, unless an earlier change has given the instance another member. */
+  /** Stops the node and moves its directory aside, unless the instance's member is no longer the one called `name`. */
   abandon(name: string, reason: string): Promise<void> {
     return this.#enqueue(async () => {
       if (this.#record?.name === name) await this.#abandon(this.#record, reason);
@@ -180,7 +191,7 @@ export class Member {
     this.#service?.onDiscovered(this.#addresses);
   }
 
-  /** Starts the node if it is due, and shuts down one that has ended. Never rejects. */
+  /** Starts the node if a start is due, or cleans up a node that has failed. Never rejects. */
   async maintain(): Promise<void> {
     const isDue = (): boolean =>
       this.#service === undefined
@@ -192,14 +203,14 @@ export class Member {
     });
   }
 
-  /** Creates an empty directory, and starts its node. */
+  /** Creates an empty member directory, and starts a node on it. */
   join(record: MemberRecord): Promise<void> {
     return this.#enqueue(() => this.#create(record));
   }
 
   /**
-   * Creates a cluster with this member as its only voter. A successor starts with what this member's log has, if any.
-   * `above` is the highest index that any instance has seen.
+   * Creates a cluster with this member as its only voter. A replacement cluster is recovered from this member's log, if
+   * there is one. The new log starts after `above`, the highest index that any instance has seen.
    */
   bootstrap(
     name: string,
@@ -229,8 +240,8 @@ export class Member {
   }
 
   /**
-   * Stops the node of a replaced cluster for good, unless an earlier change has moved the member to another cluster.
-   * Rejects if that could not be recorded in its directory.
+   * Permanently stops the node of a replaced cluster, unless the member has since moved to another cluster. Rejects if
+   * the quarantine could not be recorded in the data directory.
    */
   quarantine(clusterId: string, reason: string): Promise<void> {
     return this.#enqueue(async () => {
@@ -249,8 +260,8 @@ export class Member {
   }
 
   /**
-   * Stops the node, gives up its directory, and remembers `cluster`. The directory of a node that had ended is kept for
-   * an operator.
+   * Stops the node, deletes its directory, and stores `cluster` as the instance's last cluster. The directory of a node
+   * that had failed is moved aside for an operator instead.
    */
   vacate(cluster: ClusterRecord, reason: string): Promise<void> {
     return this.#enqueue(async () => {
@@ -267,7 +278,7 @@ export class Member {
 
   async #abandon({ cluster }: MemberRecord, reason: string): Promise<void> {
     this.#environment.node.log.error('setting the data directory aside', { reason });
-    // This ends the node at once, without a transfer of leadership, and for good even if the next step fails.
+    // Quarantine stops the node at once, without a leadership transfer, and permanently even if a later step fails.
     await this.#service?.driver.quarantine({ cause: 'fork', reason });
     await this.#stopNode(reason);
     await this.#giveUp(cluster, true);
@@ -280,8 +291,8 @@ export class Member {
       this.#remembered = cluster;
     };
     if (this.#record !== undefined) {
-      // Otherwise a restarted instance would report that no cluster exists, and allow a second one. On a full disk, only
-      // the second attempt may succeed.
+      // Store the cluster before the directory is removed. Otherwise, after a crash, the instance would report that no
+      // cluster exists, and allow a second one. On a full disk, only the second attempt below may succeed.
       await remember().catch(() => undefined);
       await (isKept ? store.setAside() : store.discard());
       this.#record = undefined;
@@ -327,7 +338,10 @@ export class Member {
     this.#service.start({ client, peer: peerAddressOf(client) });
   }
 
-  /** A sole voter clears `isInDoubt` at once, so the mark of a copied log is stored before the node starts. */
+  /**
+   * Opens the log, and records on disk if recovery detects a copied directory (`isInDoubt`). That must happen before
+   * the node starts, because a sole voter clears the flag at once.
+   */
   #openLog(): LogStorage {
     const { store } = this.#environment;
     const storage = store.openLog();
@@ -354,9 +368,9 @@ export class Member {
         historyStore: store.openHistory?.(),
         isEmbedded: true,
         hasSeats: true,
-        // The autopilot ranks members by this time.
+        // The autopilot prefers older members as voters, and uses this value as the member's start time.
         upgradedSince: async () => this.#startedMs,
-        // `maintain` handles this.
+        // `maintain` detects a failed node, so no callback is needed.
         onFatal: () => {},
       },
     );

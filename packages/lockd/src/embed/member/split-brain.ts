@@ -5,12 +5,18 @@
 import type { DiscoveryResult } from '../discovery/discovery-result.ts';
 import { addressOf, type ClusterRecord, isSuccessor, type LogReport, type Report } from '../discovery/protocol.ts';
 
-/** A deposed leader steps down within two election timeouts. One that lasts this long beside another has its own quorum. */
+/**
+ * Two leaders that coexist for this long each have their own quorum, because a deposed leader steps down within two
+ * election timeouts.
+ */
 const FORK_AFTER_MS = 5000;
-/** A longer time between two probes counts as this, because this process may have been frozen. */
+/** The time between two probes counts as at most this much, because this process may have been frozen in between. */
 const MAX_STEP_MS = 1500;
 
-/** Why a member must stop. It quarantines its directory, and sets that of a fork aside at once. */
+/**
+ * Why a member must stop: its cluster was `replaced`, or is a `fork` that runs from a copied directory. The member
+ * quarantines its directory, and for a fork also moves it aside at once.
+ */
 export interface Verdict {
   readonly cause: 'replaced' | 'fork';
   readonly reason: string;
@@ -18,14 +24,14 @@ export interface Verdict {
 
 /** Another leader of the cluster that this instance leads. */
 export interface SecondLeader {
-  /** Changes if either leader or its term does. */
+  /** Identifies the pair of leaders. It changes if either leader or its term changes. */
   readonly key: string;
   readonly id: string;
-  /** For how long every probe has found it. */
+  /** For how long every probe has found this second leader. */
   readonly forMs: number;
 }
 
-/** What the last probe has found. */
+/** What this instance has learned from its last probe of the other instances. */
 export interface Evidence {
   readonly result: DiscoveryResult;
   /** The reports of other instances. */
@@ -34,8 +40,9 @@ export interface Evidence {
 }
 
 /**
- * Returns undefined if the node may run. `own` must be more recent than the evidence: logs only grow, so two instances
- * then never both yield. `cluster` is that of its data directory, which may be newer than the evidence.
+ * Returns why the node must stop, or undefined if it may run. `own` must be more recent than the evidence: logs only
+ * grow, so two instances then never both stop. `cluster` is the cluster of the node's data directory, which may be
+ * newer than the evidence.
  */
 export function verdictOn(cluster: ClusterRecord, own: Report, evidence: Evidence): Verdict | undefined {
   const { result, reports, secondLeader } = evidence;
@@ -49,25 +56,28 @@ export function verdictOn(cluster: ClusterRecord, own: Report, evidence: Evidenc
   return { cause: 'fork', reason: `a data directory was copied: the instance at ${addressOf(winner.client)} ${role}` };
 }
 
-/** Whether two instances answer as the same member. */
+/** Whether two instances have the same member name in the same cluster, so that one runs a copied directory. */
 export function isTwin(own: Report, other: Report): boolean {
   return isPeer(own, other) && own.name !== null && other.name === own.name;
 }
 
-/** Whether the report that came with another instance's probe could lead to a verdict on this instance. */
+/** Whether the report that another instance sent with its request could require this instance to stop its node. */
 export function isEvidence(own: Report, caller: Report): boolean {
   const isReplaced = own.cluster !== null && caller.cluster !== null && isSuccessor(caller.cluster, own.cluster);
   return isReplaced || isTwin(own, caller) || leadBoth(own, caller);
 }
 
-/** Returns the client URLs that are worth probing again soon. */
+/** Returns the client URLs of other leaders and of copies of this member, which should be probed again soon. */
 export function suspectsAmong(own: Report, reports: readonly Report[]): string[] {
   const twins = reports.filter((other) => isTwin(own, other)).map(({ client }) => client);
   const leaders = reports.flatMap(({ leader }) => (leader === null || leader === own.leader ? [] : leader));
   return [...new Set([...twins, ...leaders])];
 }
 
-/** `passedMs` is the time since the probe that found `previous`. */
+/**
+ * Returns another leader of the cluster that `own` leads, and for how long it has been seen. `passedMs` is the time
+ * since the probe that found `previous`.
+ */
 export function secondLeaderAmong(
   own: Report,
   reports: readonly Report[],
@@ -104,29 +114,33 @@ function isLasting({ id }: Report, secondLeader: SecondLeader | undefined): bool
   return secondLeader?.id === id && secondLeader.forMs >= FORK_AFTER_MS;
 }
 
-/** Whether the reports prove that the two instances are not part of one Raft cluster. Two leaders alone do not. */
+/**
+ * Whether the reports prove that the two instances are not part of one Raft cluster. Two leaders at one moment do not
+ * prove that, because one may just have been deposed.
+ */
 function isFork(own: Report, other: Report, secondLeader: SecondLeader | undefined): boolean {
   const [ours, theirs] = [logOf(own), logOf(other)];
   if (ours === undefined || theirs === undefined || !isPeer(own, other)) return false;
-  // If each has a quorum, their leaders decide for all members.
+  // Two copies of one member prove a fork. But if each has its own quorum, the two leaders decide which side stops.
   if (isTwin(own, other) && !(isBacked(ours) && isBacked(theirs))) return true;
   if (ours.isServing && isLasting(other, secondLeader)) return true;
   if (!theirs.isServing || other.term <= own.term) return false;
-  // No leader can be elected without the sole voter. A copy that has not applied its log may not know yet that it is
-  // that voter.
+  // The other instance leads in a later term, which is impossible in one cluster if this member is the sole voter. A
+  // copy that has not applied its log may not know yet that it is the sole voter.
   const isUnlisted = other.members.length > 0 && !other.members.some(({ name }) => name === own.name);
   return ours.isSoleVoter || (ours.isCopy && !ours.hasLeader && isUnlisted);
 }
 
-/** Whether other voters accept the member. */
+/** Whether the member is in contact with a leader of a cluster that has other voters. */
 function isBacked({ hasLeader, isSoleVoter }: LogReport): boolean {
   return hasLeader && !isSoleVoter;
 }
 
 /**
- * If both sides can grant, a detected copy that is the only voter yields. Otherwise a member that other voters accept
- * prevails over one that cannot grant. Then the longer log prevails, so that fencing tokens keep rising. Terms are not
- * compared, because in a fork they count restarts.
+ * Whether `own` must stop in favor of `other`, when both run from copies of one cluster. If both can grant locks, a
+ * detected copy that is the only voter stops. Otherwise a member that other voters accept wins over one that cannot
+ * grant locks. Then the longer log wins, so that fencing tokens keep rising. Terms are not compared, because between
+ * copies they only count restarts.
  */
 function yieldsTo(own: Report, other: Report): boolean {
   const [ours, theirs] = [logOf(own), logOf(other)] as [LogReport, LogReport];
@@ -141,7 +155,7 @@ function yieldsTo(own: Report, other: Report): boolean {
   return difference === undefined ? own.id > other.id : difference < 0;
 }
 
-/** For version 0.3, the other fields of the report give an estimate. */
+/** Returns the state of an instance's log. Version 0.3 does not report it, so it is estimated from the other fields. */
 function logOf({ log, name, client, leader, index, members }: Report): LogReport | undefined {
   if (log !== undefined) return log ?? undefined;
   const voters = members.filter(({ role }) => role === 'voter');

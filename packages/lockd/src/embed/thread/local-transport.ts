@@ -20,9 +20,9 @@ export interface LocalNode {
 }
 
 /**
- * Makes the transport of an embedded node. It uses the client address that the cluster knows, so the SDK finds the node
- * again when it is elected. When the node has stopped, the transport dials this address by WebSocket like any other,
- * because another node may listen there.
+ * Creates the transport that reaches an embedded node without a socket. It identifies the node by its advertised client
+ * URL, so that a redirect to this node as the leader uses the local path too. After the node has stopped, the transport
+ * dials that URL by WebSocket, because another node may listen there.
  */
 export function localTransport(node: LocalNode, toOthers?: WebSocketTransportOptions): Transport {
   const { clientUrl, configuration } = node;

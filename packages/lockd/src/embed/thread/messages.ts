@@ -19,7 +19,7 @@ export type ServerDescription =
       readonly pod?: PodConfiguration | undefined;
     };
 
-/** The application can call every method of a server whose arguments and result can be copied between threads. */
+/** The methods of each kind of server thread. Their arguments and results must be copyable between threads. */
 export interface Servers {
   readonly node: {
     acceptLocal(socket: FrameSocket): void;
@@ -32,25 +32,25 @@ export interface Servers {
 
 export interface ThreadData {
   readonly server: ServerDescription;
-  /** Whether the application wants the log. */
+  /** Whether the thread should send its log messages to the application's thread. */
   readonly isLogged: boolean;
 }
 
 export type Discovered = Awaited<ReturnType<Discover>>;
 
 export type MessageToServer =
-  /** A client's connection. */
+  /** Passes a new client connection to the server. */
   | { readonly type: 'client'; readonly end: PortSocketEnd }
   | { readonly type: 'call'; readonly id: number; readonly method: string; readonly args: readonly unknown[] }
-  /** A call without arguments whose caller is blocked. The thread stores a `CHECKED` value in `result`. */
+  /** A synchronous call without arguments. The caller blocks until the thread stores a `CHECKED` value in `result`. */
   | { readonly type: 'check'; readonly method: string; readonly result: Int32Array }
-  /** The two answers to `discover`. */
+  /** The result or the failure of a `discover` request from the server's thread. */
   | { readonly type: 'discovered'; readonly discovered: Discovered }
   | { readonly type: 'discovery-failed'; readonly reason: string };
 
 export const CHECKED = { pending: 0, no: 1, yes: 2 } as const;
 
-/** The ID under which the thread reports that its server has started. */
+/** The call ID of the `returned` message with which the thread reports that its server has started. */
 export const START_ID = 0;
 
 export type MessageFromServer =

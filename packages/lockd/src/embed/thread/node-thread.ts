@@ -21,7 +21,8 @@ export async function startNodeThread(
     throw new NodeStartError('configuration', (error as Error).message, error);
   }
   const { name, dataDir, electionTimeoutMs = DEFAULTS.electionTimeoutMs } = configuration;
-  // Claim the directory in this thread, because two threads that open it at the same time know nothing of each other.
+  // Claim the directory in the application's thread. Two worker threads that open it at once would not detect each
+  // other.
   const onEnded = await claimDataDirectory(dataDir);
   const thread = await ServerThread.start({ type: 'node', configuration, mode }, { log, onFatal, onEnded });
   const { clientUrl, peerAddress } = await thread.call('addresses');

@@ -1,7 +1,7 @@
 import { NodeStartError } from '../../storage/node-error.ts';
 
 const DENIED_CODES = new Set<unknown>(['ERR_ACCESS_DENIED', 'ERR_DLOPEN_DISABLED']);
-/** An error loses its code when it is copied from another thread. */
+/** Matched against the message, because an error loses its `code` when it is copied from another thread. */
 const DENIED_MESSAGE = /Permission Model|has been restricted|addons is disabled/i;
 const MAX_CAUSES = 8;
 
@@ -16,7 +16,10 @@ export function isDeniedByPermissionModel(error: unknown): boolean {
   return false;
 }
 
-/** Replaces the error's own remedy, such as another directory, which would not help. */
+/**
+ * Returns an error that names the permission model as the cause. The original error may recommend another directory,
+ * which would not help.
+ */
 export function permissionModelError(cause: unknown): NodeStartError {
   const message =
     'lockd cannot run a node under the permission model of Node.js, because a node needs a worker thread, a native addon and fsync. Start this process without --permission or --experimental-permission, or run the nodes with the lockd command and use connect from lockd/client';

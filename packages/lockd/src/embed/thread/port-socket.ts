@@ -3,8 +3,8 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { type FrameSocket, SOCKET_OPEN } from '../../support/frame-socket.ts';
 
 /**
- * One end of a connection. The thread that uses it makes a {@link PortSocket} from it. `port` is transferred to that
- * thread.
+ * One end of a connection between two threads. `port` is transferred to the thread that uses this end, which wraps it
+ * in a {@link PortSocket}.
  */
 export interface PortSocketEnd {
   readonly port: MessagePort;
@@ -42,7 +42,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
   readonly #end: PortSocketEnd;
   #sentBytes = 0;
   #isPaused = false;
-  /** Messages in order, the close included: frames that were sent before it must still be read. */
+  /** Messages received while paused. A close is queued here too, so that earlier frames are delivered before it. */
   #waiting: PortMessage[] = [];
   #readyState = SOCKET_OPEN;
   #hasEnded = false;
@@ -51,7 +51,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
     super();
     this.#end = end;
     end.port.on('message', (message: PortMessage) => this.#onMessage(message));
-    // Also emitted if this side has closed the port, or the other thread has died.
+    // The port also emits `close` if this side has closed it, or if the other thread has died.
     end.port.on('close', () => this.#onMessage({ type: 'close', reason: '' }));
   }
 
@@ -66,7 +66,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
   }
 
   send(frame: Uint8Array | string): void {
-    // `invariant` would load all of Raft into the application's thread.
+    // Throw directly, because importing `invariant` would load all of Raft into the application's thread.
     if (typeof frame === 'string') throw new TypeError('frames between threads must be binary');
     if (this.#readyState !== SOCKET_OPEN) return;
     this.#sentBytes += frame.length;

@@ -18,7 +18,7 @@ import { type PortSocketEnd, portSocketEnds } from './port-socket.ts';
 /** A thread whose server has not stopped after this time is terminated. */
 export const STOP_MS = 10_000;
 
-/** A node derives the size limit of its lock table from these flags. */
+/** Matches the heap size flags of Node.js, from which a node derives the size limit of its lock table. */
 const HEAP_FLAGS = /--max[-_]old[-_]space[-_]size="?\d+/g;
 
 export interface ServerThreadOptions {
@@ -40,8 +40,9 @@ interface PendingCall {
 }
 
 /**
- * The application's handle of a node or an embedded instance in a worker thread. The thread keeps the process alive only
- * while a call is pending. An application that has finished can therefore exit, which is like a crash for the server.
+ * Controls a node or an embedded instance in a worker thread, from the application's thread. The worker keeps the
+ * process alive only while a call is pending. An application that has finished can therefore exit, which is like a
+ * crash for the server.
  */
 export class ServerThread<Type extends keyof Servers> {
   readonly #server: ServerDescription;
@@ -104,8 +105,8 @@ export class ServerThread<Type extends keyof Servers> {
   }
 
   /**
-   * Calls a method that returns a boolean, and blocks this thread until it has. For `exit` listeners, which cannot wait
-   * for a message. Returns undefined after `timeoutMs`.
+   * Calls a server method that returns a boolean, and blocks this thread until the result arrives. Meant for `exit`
+   * listeners, which cannot wait for a message. Returns undefined after `timeoutMs`.
    */
   checkSync(method: keyof Servers[Type] & string, timeoutMs: number): boolean | undefined {
     const result = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
@@ -168,7 +169,7 @@ export class ServerThread<Type extends keyof Servers> {
         void this.#discover();
         break;
       case 'log':
-        // `console` would print an undefined argument.
+        // Omit undefined fields, because a logger such as `console` would print "undefined".
         if (message.fields === undefined) this.#options.log?.[message.level](message.message);
         else this.#options.log?.[message.level](message.message, message.fields);
         break;
@@ -225,16 +226,17 @@ export class ServerThread<Type extends keyof Servers> {
   }
 }
 
-/** Throws a {@link NodeStartError}. */
+/** Starts the server's worker thread. Throws a {@link NodeStartError}. */
 function startWorker(workerData: ThreadData, env = withoutPreloads(process.env)): Worker {
-  // The application's preloads, loaders and conditions are for its own sources.
+  // The worker gets no `execArgv`, because the application's preloads, loaders and conditions are not meant for lockd.
   const options = { name: `lockd ${nameOf(workerData.server)}`, workerData, execArgv: [], env };
   try {
     // Bundlers find the worker's file only in an expression of this form.
     return new Worker(new URL('./server-worker.js', import.meta.url), options);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    // Node.js refuses flags of the whole process here, such as --use-openssl-ca. They apply to the thread anyway.
+    // A worker rejects process-wide flags in NODE_OPTIONS, such as --use-openssl-ca, which apply to it anyway. Retry
+    // with only the heap flags.
     const heapFlags = env['NODE_OPTIONS']?.match(HEAP_FLAGS)?.join(' ').replaceAll('"', '') ?? '';
     if (code === 'ERR_WORKER_INVALID_EXEC_ARGV' && env['NODE_OPTIONS'] !== heapFlags)
       return startWorker(workerData, { ...env, NODE_OPTIONS: heapFlags });

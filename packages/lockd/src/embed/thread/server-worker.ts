@@ -1,4 +1,7 @@
-/** The entry point of a server's thread. The application terminates the thread when the server is refused or has stopped. */
+/**
+ * The entry point of a server's worker thread. The application terminates the thread when the server has stopped, or
+ * has failed to start.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever, invariant } from '@lockd/raft';
 import { NodeStartError } from '../../storage/node-error.ts';
@@ -28,7 +31,7 @@ const log: Logger = data.isLogged
   ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
   : silentLogger;
 
-/** The latest call of discovery. The controller has abandoned any earlier one. */
+/** The pending discovery request to the application's thread. Any earlier request has timed out. */
 let discovery: { resolve(discovered: Discovered): void; reject(error: Error): void } | undefined;
 
 function discover(): Promise<Discovered> {
@@ -38,7 +41,9 @@ function discover(): Promise<Discovered> {
   });
 }
 
-/** Loads only the server that is needed, because a short script waits for this. */
+/**
+ * Starts the server. Imports only the modules that it needs, because they add to the startup time of a short script.
+ */
 async function open(server: ServerDescription): Promise<Server> {
   if (server.type === 'instance' && server.pod !== undefined) {
     const { startPodServer } = await import('../kubernetes/pod-server.ts');
