@@ -1,4 +1,4 @@
-/** `@lockd/raft`: the core, without input and output. The driver is in `./node`, tools for tests in `./testing`. */
+/** `@lockd/raft`: the Raft algorithm, without IO. The driver is in `./node`, and test tools are in `./testing`. */
 export type { Configuration, ConfigurationChange } from './core/configuration.ts';
 export { configurationEntry, decodeConfiguration, encodeConfiguration } from './core/configuration-codec.ts';
 export { ENTRY_KIND, type EntryKind, EntryRun, joinRuns, runOf } from './core/entry-run.ts';

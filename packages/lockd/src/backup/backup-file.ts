@@ -26,8 +26,8 @@ export class BackupFileError extends Error {
 }
 
 /**
- * A backup is one line, `lockd backup FORMAT HASH JSON`, and then a node's snapshot (see secrets.ts). JSON is a `BackupHeader`, and
- * HASH is the hash of that JSON.
+ * Matches the first line of a backup: `lockd backup FORMAT HASH JSON`. JSON is a `BackupHeader`, and HASH is the hash
+ * of that JSON. The rest of the file is a node's snapshot with its secrets removed.
  */
 const FIRST_LINE = /^lockd backup (\d+) ([0-9a-f]{40}) (\{.*\})$/;
 const FORMAT = 1;
@@ -40,7 +40,10 @@ function hashOf(text: string): string {
   return createHash('sha1').update(text).digest('hex');
 }
 
-/** Yields all of a backup. Throws a {@link BackupFileError} after the last chunk if the chunks do not match `header`. */
+/**
+ * Yields the bytes of a backup file: the header line, then `chunks`. Throws a {@link BackupFileError} after the last
+ * chunk if the chunks do not match `header`.
+ */
 export async function* backupOf(
   header: BackupHeader,
   chunks: AsyncIterable<Uint8Array>,
@@ -72,7 +75,7 @@ export async function* verified(
  */
 export async function writeBackup(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
   const target = await fileAt(path);
-  // Two commands may write the same backup at once.
+  // Use a unique temporary name, because two commands may write to the same path at once.
   const partial = `${target}.${randomUUID()}.partial`;
   const file = await open(partial, 'wx', PRIVATE_FILE);
   try {
@@ -91,8 +94,8 @@ export async function writeBackup(path: string, parts: AsyncIterable<Uint8Array>
 }
 
 /**
- * Follows symbolic links to the file that a backup may replace, or to where it is to be made. Rejects with a {@link BackupFileError} if
- * something else is there: the rename would replace a device such as `/dev/stdout` with a file.
+ * Resolves `path` through symbolic links to the file that the backup will replace or create. Rejects with a {@link
+ * BackupFileError} if that is not a regular file: the rename would replace a device such as `/dev/stdout`.
  */
 async function fileAt(path: string): Promise<string> {
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
@@ -102,7 +105,7 @@ async function fileAt(path: string): Promise<string> {
     throw new BackupFileError(
       `it is ${found.isDirectory() ? 'a directory' : 'a device or pipe'}. Give the name of a file`,
     );
-  // Links that go round in a circle have failed above.
+  // This loop ends, because `stat` above has already failed on a cycle of symbolic links.
   for (let target = path; ; ) {
     const link = await readlink(target).catch(() => undefined);
     const directory = await realpath(dirname(target)).catch(() => {

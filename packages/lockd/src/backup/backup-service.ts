@@ -7,7 +7,7 @@ import type { Clock } from '../support/clock.ts';
 const MAX_OPEN = 4;
 /** A backup is closed if it is not read for this long. */
 const IDLE_MS = 60_000;
-/** Time within which a request is answered. If the snapshot takes longer, the operator's command asks again. */
+/** How long a `backup-open` request waits for a snapshot. If the snapshot takes longer, the CLI retries the request. */
 const REQUEST_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 50;
 /** Bytes of the snapshot in one answer. As base64 they are a third longer. */
@@ -41,7 +41,7 @@ interface OpenBackup {
 export class BackupService {
   readonly #dependencies: BackupServiceDependencies;
   readonly #open = new Map<number, OpenBackup>();
-  /** Wall-clock time at which a backup was last read to its end, or 0 if none was. */
+  /** Wall-clock time at which a backup download last completed on this node, or 0 if none has. */
   lastBackupMs = 0;
   #lastId = 0;
   #isStopped = false;
@@ -138,7 +138,7 @@ export class BackupService {
   }
 }
 
-/** Returns `value` if it is a position, and otherwise 0. */
+/** Returns `value` if it is a positive safe integer, and otherwise 0. */
 function numberIn(value: unknown): number {
   return Number.isSafeInteger(value) && (value as number) > 0 ? (value as number) : 0;
 }

@@ -3,13 +3,14 @@ import { FIRST_INDEX_MIN } from '../lock-table/commands/levels.ts';
 /** The wall clock is trusted only between 1 January 2026 and 1 January 2076. */
 const CLOCK_MIN_MS = FIRST_INDEX_MIN / 1000;
 const CLOCK_MAX_MS = 3_345_062_400_000;
-/** The clocks of two machines may differ by this much. */
+/** Tolerated difference between this machine's clock and the clock of the machine that made the backup. */
 const CLOCK_TOLERANCE_MS = 60_000;
-/** Highest index at which a log may begin. It leaves room below 2^53, where exact integers end. */
+/** Highest index at which a log may begin. It leaves room to grow below 2^53, JavaScript's limit for exact integers. */
 const INDEX_MAX = 2 ** 52;
 /**
- * Added to `--above`, because the old log continues after its last fencing token, and clients refuse a cluster that begins
- * below an index that they have seen. It equals one second on the clock, so a later recovery still begins above it.
+ * Margin added to `--above`, the highest fencing token that the operator knows of. The old log may have continued past
+ * that token, and clients refuse a cluster that begins below an index that they have seen. First indexes are times in
+ * microseconds, so the margin is only one second, and a later recovery still begins above it.
  */
 const ABOVE_MARGIN = 1_000_000;
 const YEAR_MS = 31_556_952_000;
@@ -17,9 +18,9 @@ const YEAR_MS = 31_556_952_000;
 export interface KnownIndexes {
   /** This machine's clock, milliseconds since 1970. */
   readonly wallMs: number;
-  /** The last index that the source knows. */
+  /** The last log index in the backup or data directory that is being recovered. */
   readonly sourceIndex: number;
-  /** When the source was written, milliseconds since 1970. Undefined if that is not known. */
+  /** When the backup was made, in milliseconds since 1970. Undefined if that is not known. */
   readonly writtenMs: number | undefined;
   /** Highest fencing token that the operator knows of. Undefined if the operator gave none. */
   readonly above: number | undefined;

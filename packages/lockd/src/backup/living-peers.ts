@@ -21,7 +21,7 @@ interface Network {
   readonly clock: Clock;
 }
 
-/** A port that speaks TLS ends a plain connection in one of these ways. So does a proxy in front of a dead node. */
+/** Errors that a plaintext connection gets from a TLS port, but also from a proxy in front of a dead node. */
 const DROPPED = /socket hang up|ECONNRESET|EPIPE/;
 
 /**
@@ -31,7 +31,7 @@ const DROPPED = /socket hang up|ECONNRESET|EPIPE/;
 export async function livingPeers(members: readonly NamedAddress[], network: Network): Promise<LivingPeer[]> {
   const names = new Map(members.map(([name, address]) => [address, name]));
   const results = [...names].map(async ([address, name]): Promise<LivingPeer[]> => {
-    // Versions before 0.3.0 answer only to the name of another member.
+    // Send the probe under another member's name, because versions before 0.3.0 answer only known members.
     const [sender = 'recover'] = members.find(([other]) => other !== name) ?? [];
     const result = await new Promise<InquiryResult>((resolve) => {
       inquire(address, () => helloOf(sender), network, resolve);

@@ -12,7 +12,10 @@ import type { RecoverySource } from './recovery-source.ts';
 
 export interface NewCluster {
   readonly clusterId: string;
-  /** Id of the first cluster in the line of recoveries that this cluster continues. Undefined if it begins a line. */
+  /**
+   * Id of the original cluster in the chain of recoveries that this cluster continues. Undefined if this cluster is not
+   * a successor of another.
+   */
   readonly family: string | undefined;
   /** ID of the cluster whose data is recovered. Empty or absent if it is unknown. */
   readonly source?: string;
@@ -20,15 +23,15 @@ export interface NewCluster {
   readonly table: LockTable;
   readonly index: number;
   readonly term: number;
-  /** The member that gets the beginning of the log, and leads first. */
+  /** The member whose data directory is written. It is the first voter and leader. */
   readonly founder: string;
-  /** The other members. They receive the log from the founder, and have no vote until they are promoted. */
+  /** The other members. They start as learners, and receive the log from the first leader. */
   readonly others: readonly string[];
 }
 
-/** What is decided about a cluster that begins with what is left of another one. */
+/** The operator's choices for a cluster that is recovered from a lost cluster's backup or data directory. */
 export interface Recovery extends Pick<NewCluster, 'clusterId' | 'index' | 'founder' | 'others'> {
-  /** Whether clients of the lost cluster may go over to this one. */
+  /** Whether clients of the lost cluster may switch to the recovered cluster automatically. */
   readonly isSuccessor: boolean;
 }
 
@@ -42,8 +45,8 @@ export function recoveredCluster(
 }
 
 /**
- * Makes the data directory of the founder. It appears at once and whole, or not at all. Rejects with a `StorageError`; nothing is
- * left behind then. A directory that is new belongs to `owner`, if one is given.
+ * Atomically creates the data directory of a new cluster's first member. Rejects with a `StorageError`, and then leaves
+ * nothing behind. New directories are given to `owner`, if it is set.
  */
 export async function makeNewCluster(dataDir: string, cluster: NewCluster, clock: Clock, owner?: Owner): Promise<void> {
   const firstMade = await mkdir(dataDir, { recursive: true, mode: 0o700 }).catch((error: unknown) => {

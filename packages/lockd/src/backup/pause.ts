@@ -2,16 +2,19 @@ import { printable, withGrace } from '@lockd/client/protocol';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { durationText } from '../support/duration-text.ts';
 
-/** Sessions opened after the backup may have a longer TTL than any that the backup knows. */
+/** Minimum pause after a recovery. Sessions opened after the backup may have a longer TTL than any in the backup. */
 const PAUSE_MIN_MS = 60_000;
-/** Cap for keyed leases, and for TTLs of sessions that have ended. One session with a TTL of a day must not delay every later recovery by a day. */
+/**
+ * Upper bound on the recovery pause that keyed leases and already closed sessions can cause. Otherwise one session with
+ * a TTL of a day would delay every later recovery by a day.
+ */
 const PAUSE_CAP_MS = 600_000;
 
-/** Which leases of a lost cluster a pause outlasts. */
+/** Describes which of a lost cluster's leases expire during the pause before the recovered cluster grants locks. */
 export interface PauseCoverage {
-  /** The pause outlasts session TTLs and keyed leases up to this. */
+  /** Session TTLs and keyed leases of at most this length expire during the pause. */
   readonly coveredTtlMs: number;
-  /** Longest TTL that the source knows. Below cluster level 3, it knows only sessions that were open. */
+  /** Longest session TTL recorded in the recovered data. Below cluster level 3, only open sessions are recorded. */
   readonly longestTtlMs: number;
   /** Longest lease that a keyed lock ever had. Absent if there never was one. */
   readonly longestKeyedLeaseMs?: number;
@@ -34,12 +37,18 @@ export function pauseCoverage(table: LockTable, pauseMs: number): PauseCoverage 
   };
 }
 
-/** Returns the lines that tell an operator what the pause assumes, and how to extend it if the source knows a longer TTL or lease. */
+/**
+ * Returns the output lines that explain the assumptions behind the recovery pause, and how to extend the pause if the
+ * recovered data has a longer TTL or lease.
+ */
 export function pauseAssumptions(coverage: PauseCoverage): readonly string[] {
   return [...sessionAssumptions(coverage), ...keyedAssumptions(coverage)];
 }
 
-/** Returns the lines that tell an operator which keyed locks stay reserved. `withoutExpiry` has names as their owners wrote them. */
+/**
+ * Returns the output lines that explain which keyed locks stay reserved after a recovery. `withoutExpiry` lists the
+ * unescaped names of the locks that had no lease.
+ */
 export function keyedReservations(
   { longestKeyedLeaseMs }: PauseCoverage,
   withoutExpiry: readonly string[],

@@ -25,7 +25,7 @@ export function recoveredState(table: LockTable, index: number, term: number): L
 }
 
 function* recoveredRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
-  // The nonces of ended sessions are dropped, so their watermark is 0.
+  // A recovered table keeps no nonces of ended sessions, so the `watermark` that tracks them starts at 0.
   yield globalsRecord(state, { index, term, watermark: 0 });
   yield levelRecord(state.level);
   for (const completion of state.completions.values()) yield completionRecord(completion);
@@ -41,7 +41,7 @@ function* recoveredRecords(state: TableState, index: number, term: number): Gene
   }
 }
 
-/** Yields every grant and reservation once for each of its names. Re-entries are part of the hold that they share. */
+/** Yields every grant and reservation once per lock name. Skips reentrant acquires, which share the outer grant. */
 function* holdersOf(state: TableState): Generator<LockRequest, void, void> {
   for (const session of state.owners()) {
     for (const request of session.requests.values()) {
@@ -53,14 +53,14 @@ function* holdersOf(state: TableState): Generator<LockRequest, void, void> {
 }
 
 /**
- * Returns the reservation that remains of a grant or reservation, or undefined. An unconfirmed grant leaves one too, because its
- * owner may have confirmed it after the backup.
+ * Returns the reservation that replaces a grant or reservation in the recovered table, or undefined if none is needed.
+ * Unconfirmed grants are included, because the client may have confirmed them after the backup.
  */
 function reservationOf(state: TableState, holder: LockRequest): LockRequest | undefined {
   const { extra, flags } = holder;
   if (extra === undefined) return undefined;
   const hasDelayEnded = holder.isReservation && (flags & FLAG.delayPending) === 0;
-  // As in `endHold`, the `minHold` of a re-entry is served as a delay.
+  // As in `endHold`, the remaining `minHold` of a reentrant acquire is enforced as a lock delay.
   const innerMinHoldMs = restMs(state, extra.innerMinHoldMs, extra.innerStep) > 0 ? extra.innerMinHoldMs : 0;
   const isKeyed = holder.session instanceof KeyedLock;
   const leaseMs = !isKeyed ? 0 : extra.leaseMs === 0 ? NO_EXPIRY_MS : withGrace(extra.leaseMs);
@@ -90,8 +90,8 @@ function reservationOf(state: TableState, holder: LockRequest): LockRequest | un
 }
 
 /**
- * Recovers `table` in memory: builds the state of the new cluster, encodes it as `recover` does, and restores it as the first node
- * does. Returns the counters of the result. Throws if any of these steps would fail.
+ * Does a dry run of a recovery from `table` in memory: builds the new cluster's state, writes it as a snapshot, and
+ * restores that. Returns the restored table's counters. Throws if any of these steps fails.
  */
 export function rehearseRecovery(table: LockTable): TableCounters {
   const snapshot = recoveredState(table, table.index + 1, 1).beginSnapshot();

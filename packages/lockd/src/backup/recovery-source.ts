@@ -13,7 +13,7 @@ export interface RecoverySource {
   /** Header of the backup file. Undefined if the source is a data directory. */
   readonly header: BackupHeader | undefined;
   readonly clusterId: string | undefined;
-  /** Id of the first cluster in the line of recoveries to which this cluster belongs. */
+  /** Id of the original cluster in the chain of recoveries that led to this cluster, or else this cluster's own id. */
   readonly family: string | undefined;
   readonly index: number;
   readonly term: number;
@@ -24,7 +24,7 @@ export interface RecoverySource {
   readonly peerAddresses: ReadonlyMap<string, string>;
 }
 
-/** Thrown if a source cannot be used. The message is meant for the operator. */
+/** Thrown if a backup or data directory cannot be used for a recovery. The message is meant for the operator. */
 export class RecoverySourceError extends Error {
   override readonly name = 'RecoverySourceError';
 }
@@ -57,7 +57,7 @@ async function readDataDirectory(path: string): Promise<RecoverySource> {
   return source;
 }
 
-/** Like {@link readDisk}, for the directory of a log. */
+/** Like {@link readDisk}, but takes the path of a node's Raft log directory. */
 export async function readDirectory(directory: string): Promise<RecoverySource | undefined> {
   const { table, machine } = unusedTable();
   const log = await replayStoppedNode(directory, LATEST_LEVEL, machine);

@@ -3,7 +3,7 @@ import { BLOCK_HEADER_BYTES, decodeBlock, encodeBlock, MAX_BLOCK_BYTES } from '.
 import { FIELD, KIND, RECORD, type StateRecord } from '../lock-table/state/records.ts';
 import { BackupFileError, type BackupHeader, backupOf, verified } from './backup-file.ts';
 
-/** Positions of the secrets in each kind of record that has some. Recovery never uses these fields. */
+/** For each kind of snapshot record, the positions of its secret fields. Recovery never uses these fields. */
 const SECRET_FIELDS: ReadonlyMap<unknown, readonly number[]> = new Map<unknown, readonly number[]>([
   [RECORD.session, [FIELD.session.nonce]],
   [RECORD.nonce, [FIELD.nonce.nonce]],
@@ -11,7 +11,9 @@ const SECRET_FIELDS: ReadonlyMap<unknown, readonly number[]> = new Map<unknown, 
   [RECORD.endedKey, [FIELD.endedKey.key]],
 ]);
 
-/** A snapshot starts with Raft's registry, which is preceded by its length (little-endian). */
+/**
+ * A snapshot starts with the length of the member registry, in this many bytes (little-endian), and then the registry.
+ */
 const REGISTRY_LENGTH_BYTES = 4;
 
 /**

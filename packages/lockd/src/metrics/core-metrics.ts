@@ -1,4 +1,7 @@
-/** Metrics of the Raft driver, the heap and the lock table. These do not know the registry, so their values are read at each scrape. */
+/**
+ * Declares the metrics of the Raft driver. The driver does not depend on the metrics registry, so its values are read
+ * at each scrape. The same holds for the heap and lock table metrics below.
+ */
 import { getHeapStatistics } from 'node:v8';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { LockTable } from '../lock-table/lock-table.ts';

@@ -1,7 +1,7 @@
 import { CONDITION_EFFECTS, type Condition, type CredentialUsage } from '@lockd/client/protocol';
 import type { Collector, MetricsRegistry } from './registry.ts';
 
-/** Exports a node's conditions, and what each credential uses. */
+/** Declares the metrics for a node's health conditions, and for each credential's quota usage. */
 export function declareHealthMetrics(
   metrics: MetricsRegistry,
   conditions: () => readonly Condition[],

@@ -1,11 +1,11 @@
 import type { Histogram } from './registry.ts';
 
-/** Buckets for the disk and the network, in seconds. */
+/** Histogram buckets for disk and network latencies, in seconds. */
 export const LATENCY_BUCKETS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-/** A sample that follows the previous one after this time makes up half of the average. */
+/** Time constant of the moving average: a sample that comes this long after the previous one gets a weight of 50%. */
 const SMOOTHING_MS = 2000;
 
 /** A latency, as a histogram for `/metrics` and as a moving average for `lockd status`. */
@@ -18,14 +18,14 @@ export class Latency {
     this.histogram = histogram;
   }
 
-  /** The average of the last few seconds that had samples, rounded to microseconds. Null before the first sample. */
+  /** The moving average of the recent samples, rounded to microseconds. Null before the first sample. */
   get recentMs(): number | null {
     return Number.isFinite(this.#lastMs) ? Math.round(this.#averageMs * 1000) / 1000 : null;
   }
 
   record(durationMs: number, nowMs: number): void {
     this.histogram.observe(durationMs / 1000);
-    // Weighted by time, so that thousands of fast samples do not hide the few slow ones that follow.
+    // Weight samples by elapsed time, so that thousands of fast samples do not hide a few slow ones that follow.
     const kept = SMOOTHING_MS / (SMOOTHING_MS + nowMs - this.#lastMs);
     this.#averageMs = kept * this.#averageMs + (1 - kept) * durationMs;
     this.#lastMs = nowMs;

@@ -9,8 +9,8 @@ const BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60
 const LOSS_CAUSES: readonly EndReason[] = ['session-ended', 'lease-expired', 'max-hold', 'stolen', 'forced'];
 
 /**
- * Measures waits and holds. Every node notes when it applies entries, so that a new leader knows the age of a lock.
- * Only the leader records, so that a sum over all nodes counts each event once.
+ * Records how long locks are waited for and held. Every node tracks when it applies entries, so that a new leader knows
+ * the age of a lock. Only the leader records metrics, so that a sum over all nodes counts each event once.
  */
 export class LockTimings {
   isLeader = false;
@@ -57,7 +57,7 @@ export class LockTimings {
 
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
     if (!this.isLeader) return;
-    // A client that closes its session releases its locks.
+    // If a client closes its session cleanly, count its locks as released, not as lost.
     (reason === undefined || !isUnclean ? this.#released : this.#lost.get(reason))?.add();
     this.#observe(this.#holds, request.grantIndex);
   }

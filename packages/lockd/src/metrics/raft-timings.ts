@@ -4,7 +4,7 @@ import { type Clock, preciseMs } from '../support/clock.ts';
 import { LATENCY_BUCKETS, Latency } from './latency.ts';
 import type { Counter, Histogram, MetricsRegistry } from './registry.ts';
 
-/** Batches of uncommitted entries that are timed separately. Further entries join the last batch. */
+/** Maximum number of uncommitted batches whose commit latency is tracked. Further entries join the last batch. */
 const BATCHES_MAX = 1024;
 
 /** Measures log writes, commits, leader changes and the delay of the event loop. */
@@ -15,9 +15,12 @@ export class RaftTimings implements DriverObserver {
   readonly #leaderChanges: Counter;
   readonly #clock: Clock;
   #writeBeganMs = 0;
-  /** The last term that had a leader. 0 before the first. */
+  /** The last term in which this node knew a leader, or 0 if there was none. */
   #term = 0;
-  /** A ring of the leader's uncommitted batches, from `#head` to `#tail`: the last index of each, and when it was appended. */
+  /**
+   * A ring buffer of the leader's uncommitted batches, from `#head` to `#tail`. The two arrays have each batch's last
+   * index and the time at which it was appended.
+   */
   readonly #lastIndexes = new Float64Array(BATCHES_MAX);
   readonly #appendedMs = new Float64Array(BATCHES_MAX);
   #head = 0;
@@ -68,18 +71,21 @@ export class RaftTimings implements DriverObserver {
     if (leader === undefined || term === this.#term) return;
     if (this.#term > 0) this.#leaderChanges.add();
     this.#term = term;
-    // Entries of earlier terms may have been replaced.
+    // Stop timing the uncommitted entries of earlier terms, because the new leader may have replaced them.
     this.#head = this.#tail;
     this.#appended = lastIndex;
     this.#committed = lastIndex;
   }
 
-  /** Returns the time to pass to `endTurn`. Only the leader needs it. */
+  /** Returns the start time of a main loop iteration, for `endTurn`. Returns 0 unless this node is the leader. */
   beginTurn(): number {
     return this.#isLeader ? preciseMs(this.#clock) : 0;
   }
 
-  /** Call this after the driver's turn, and before `onStatus`. `beganMs` comes from before that turn, and so excludes the time to apply entries. */
+  /**
+   * Records commit latencies. Call it after each iteration of the driver's main loop, and before `onStatus`. `beganMs`
+   * is the start of the iteration, so the latencies exclude the time to apply entries.
+   */
   endTurn(driver: { status(): RaftStatus }, beganMs: number): void {
     if (!this.#isLeader) return;
     const { lastIndex, commitIndex, term } = driver.status();

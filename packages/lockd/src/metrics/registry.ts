@@ -11,12 +11,13 @@ import { invariant } from '@lockd/raft';
 
 export type Labels = Readonly<Record<string, string>>;
 
-/**
- * Whether the scraper may learn of a credential of the access file. Null means the names that belong to no credential.
- */
+/** Whether the scraper may see the metrics of a credential. Null stands for lock names that belong to no credential. */
 export type CredentialFilter = (credential: string | null) => boolean;
 
-/** Returns the current value at each scrape. An array gives one series per item, for label values that change, such as members. Undefined gives none. */
+/**
+ * Returns a metric's value at each scrape. An array yields one series per item, for label values that change, such as
+ * member names. Undefined yields no series.
+ */
 export type Collector = (
   mayKnow: CredentialFilter,
 ) => number | undefined | readonly { readonly labels: Labels; readonly value: number }[];
@@ -28,7 +29,7 @@ export interface MetricDescription {
 }
 
 interface Family extends MetricDescription {
-  /** Renders the lines of each series, by its labels. */
+  /** For each set of labels, a function that renders that series in the Prometheus text format. */
   readonly series: Map<string, (mayKnow: CredentialFilter) => string>;
 }
 
@@ -61,7 +62,7 @@ export class Histogram {
   }
 }
 
-/** Every method that declares a metric throws if the series exists, or if the name has another type or help text. */
+/** Holds a node's metrics. Declaring a series twice, or one name with two types or help texts, throws. */
 export class MetricsRegistry {
   readonly #families = new Map<string, Family>();
 

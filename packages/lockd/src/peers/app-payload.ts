@@ -1,29 +1,31 @@
 import { readJson } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 
-/** Messages between two nodes over the peer link that are not Raft's. */
+/** A message between two nodes that shares the peer connection with Raft, but is not a Raft message. */
 export type AppPayload = GatewayPayload | StatePayload | HistoryPayload;
 
-/** A request for a node's history of a lock, and its answer, as JSON text. Sent only to nodes that support level 3. */
+/**
+ * A request for a node's history of a lock, or its answer, as JSON. Sent only to nodes that support cluster level 3.
+ */
 export type HistoryPayload =
   | { readonly type: 'history'; readonly id: number; readonly json: string }
   | { readonly type: 'history-answer'; readonly id: number; readonly json: string };
 
-/** Messages to compare the states of nodes. Sent from level 2 on (../cluster/state-comparison.ts). */
+/** Messages that compare the nodes' state hashes, from cluster level 2 on. See ../cluster/state-comparison.ts. */
 export type StatePayload =
   /** Sent to the leader: the hash of this node's state at `index`. */
   | { readonly type: 'state-sum'; readonly index: number; readonly hash: string }
-  /** Sent by the leader: the majority has another state at `index`. */
+  /** Sent by the leader: the receiver's state hash at `index` differs from the majority's. */
   | { readonly type: 'state-differs'; readonly index: number };
 
 /**
- * Messages between the gateways of two nodes. A message may be lost with its link, and no node sends it again. A client
- * that misses an answer asks again.
+ * Messages with which a node passes its clients' requests to the leader, and their answers. Nodes never resend a
+ * message that is lost with a connection. The client retries instead.
  */
 export type GatewayPayload =
   /**
-   * Encoded commands of one turn (kind byte included), in order, for the leader to propose. The only possible answer is
-   * `forward-refused`.
+   * A batch of encoded commands, each with its kind byte, that the leader should propose in order. The leader answers
+   * only if it refuses them, with `forward-refused`.
    */
   | {
       readonly type: 'forward';
@@ -34,12 +36,15 @@ export type GatewayPayload =
     }
   /** Answer to `forward`: no command of this batch was proposed. */
   | { readonly type: 'forward-refused'; readonly batch: number; readonly reason: string }
-  /** Renewals for the leader, and their acknowledgements. `renewals` is a list of session, stamp, session, stamp, … */
+  /**
+   * Session renewals for the leader, and their acknowledgements. `renewals` is a flat array of pairs: a session id,
+   * then the stamp that identifies the renewal.
+   */
   | { readonly type: 'renew'; readonly renewals: readonly number[] }
   | { readonly type: 'renewed'; readonly renewals: readonly number[] }
-  /** Asks the leader for the index from which on a read that begins now may be answered. */
+  /** Asks the leader for a read index: the log index that must be applied before a read that begins now is answered. */
   | { readonly type: 'read-index'; readonly id: number }
-  /** Answer to `read-index`. `index` is undefined if the asked node does not lead. Then ask again. */
+  /** Answer to `read-index`. `index` is undefined if the node is not the leader, and the sender should retry. */
   | { readonly type: 'read-answer'; readonly id: number; readonly index: number | undefined }
   /** An operator's request for the leader, and its answer, as JSON text (../cluster). */
   | { readonly type: 'admin'; readonly id: number; readonly json: string }

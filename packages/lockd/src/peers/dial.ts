@@ -17,8 +17,8 @@ export const queuedLookup: LookupFunction = oneAtATime(systemLookup);
  * `host:port`.
  */
 export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
-  // The log may have invalid addresses from older nodes, which did not check them. `db?1:7201` would lead to port 80 of
-  // `db`.
+  // The log may have invalid addresses from older nodes, which did not validate them. As a URL, `db?1:7201` would
+  // connect to port 80 of `db`.
   const problem = hostPortProblem(address);
   if (problem !== undefined) throw new SyntaxError(problem);
   const socket = new WebSocket(`${pem === undefined ? 'ws' : 'wss'}://${address}/`, {
@@ -28,8 +28,8 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
     handshakeTimeout: PEER_LIMITS.handshakeTimeoutMs,
     followRedirects: false,
     lookup: queuedLookup,
-    // Masks protect proxies from data of web pages. Between nodes they would only cost a pass over every byte. So use
-    // zeros.
+    // Use a zero WebSocket mask. Masking protects proxies from scripts in web pages, and between nodes would only cost
+    // a pass over every byte.
     generateMask: (mask) => mask.fill(0),
   });
   socket.on('error', (error) => {
@@ -70,7 +70,7 @@ function explainTlsError(error: NodeJS.ErrnoException): void {
     error.message += ' (perhaps that node does not accept the certificate of this one)';
 }
 
-/** A port that speaks TLS closes the connection without an answer. */
+/** Adds a hint to "socket hang up", which is the error that a plaintext connection gets from a TLS port. */
 function explainMissingTls(error: NodeJS.ErrnoException): void {
   if (error.message === 'socket hang up')
     error.message += ' (perhaps that node uses TLS for peers: start all nodes with --peer-tls-cert, or none)';

@@ -1,13 +1,15 @@
-/** What a frame between nodes is made of. */
+/** The values that a binary frame between two nodes can contain. */
 export type FrameValue = number | string | boolean | null | Uint8Array | readonly FrameValue[];
 
-/** Log indexes are written as floats. `Buffer.writeDoubleBE` would make six calls for each. */
+/**
+ * Scratch space for encoding floats, such as log indexes. Faster than `Buffer.writeDoubleBE`, which makes six calls.
+ */
 const floatBytes = new Uint8Array(8);
 const float = new DataView(floatBytes.buffer);
 
 /**
- * Returns the value as MessagePack. For the frame of a single operation this takes half of msgpackr's time, which finds out in many
- * steps what a `Uint8Array` is.
+ * Encodes the value as MessagePack. For a small frame this takes half the time of msgpackr, which needs many type
+ * checks to recognize a `Uint8Array`.
  */
 export function writeFrame(value: FrameValue): Uint8Array {
   const target = Buffer.allocUnsafe(sizeOf(value));
@@ -51,7 +53,7 @@ function write(value: FrameValue, target: Buffer, at: number): number {
   return end;
 }
 
-/** Whole numbers of 32 bits are written as such, and all others as floating-point numbers. */
+/** Writes an unsigned 32-bit integer as a MessagePack integer, and any other number as a float64. */
 function writeNumber(value: number, target: Buffer, at: number): number {
   if (value >>> 0 === value) {
     if (value < 0x80) {
@@ -87,7 +89,10 @@ function writeListLength(length: number, target: Buffer, at: number): number {
   return target.writeUInt32BE(length, at + 1);
 }
 
-/** Writes a number in 1, 2 or 4 bytes. The byte before it is `lead`, `lead + 1` or `lead + 2`. */
+/**
+ * Writes a MessagePack type byte and then `value` in 1, 2 or 4 bytes. The type byte is `lead`, `lead + 1` or `lead + 2`
+ * respectively.
+ */
 function writeLength(value: number, lead: number, target: Buffer, at: number): number {
   if (value < 0x100) {
     target[at] = lead;

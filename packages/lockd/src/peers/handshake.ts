@@ -6,16 +6,16 @@ import { VERSION } from '../support/version.ts';
 import { type NodeVersion, nodeVersionIn } from './node-version.ts';
 
 export const PEER_PROTOCOL_VERSION = 1;
-/** Number of members in one hello. */
+/** Maximum number of members that are read from a peer's handshake message (hello). */
 const MEMBERS_MAX = 64;
-/** Longest address that a hello may give. Longer ones are ignored. The log has none either (OPERATION_LIMITS). */
+/** Longer addresses in a peer's handshake are ignored. Addresses in the log have this limit too (OPERATION_LIMITS). */
 const ADDRESS_LENGTH_MAX = 1024;
-/** Number of earlier starts of the data directory in one hello. */
+/** Maximum number of ids of a peer's earlier process starts that are read from its handshake. */
 const STARTS_MAX = 64;
 
 /**
- * The first frame of a link in each direction. It is JSON, so that nodes of any two versions can exchange their reasons
- * for refusing the link.
+ * The handshake message, which each side sends first on a peer connection. It is JSON, so that nodes of any two
+ * versions can read it and explain why they refuse the connection.
  */
 export interface PeerHello {
   readonly version: number;
@@ -27,18 +27,16 @@ export interface PeerHello {
   readonly client: string | undefined;
   /** Address at which the other nodes reach this node, `host:port`. */
   readonly peer?: string | undefined;
-  /** The members that this node knows, with their peer addresses. A new node may know only few of them. */
+  /** The members that the sender knows, with their peer addresses. A new node may know only a few of them. */
   readonly members?: Readonly<Record<string, string>> | undefined;
   /**
-   * Whether this node, if it leads, ends a lease only after one sixth more than its length. Undefined from nodes that
-   * do not.
+   * Whether the sender, as leader, expires a lease only after a grace period of one sixth of its length. Undefined from
+   * older versions, which do not.
    */
   readonly leaseGrace?: boolean | undefined;
-  /** Whether the sender only asks if anybody is there. It then closes the link at once. */
+  /** Whether the sender is only checking that the receiver is running. It closes the connection after the handshake. */
   readonly probe: boolean;
-  /**
-   * The node that the sender expects at this address. Undefined from the side that was dialled, and from older nodes.
-   */
+  /** Name of the node that the sender dialed. Undefined if the sender accepted the connection, and from older nodes. */
   readonly to?: string | undefined;
   /** Version of the program that the sender runs. */
   readonly software: NodeVersion;
@@ -47,13 +45,16 @@ export interface PeerHello {
    * the member at its address.
    */
   readonly isApart?: boolean | undefined;
-  /** Undefined from an empty node, and from versions before 0.3.0. */
+  /**
+   * The facts that decide which of two conflicting clusters stops. Undefined from a node without data, and before
+   * 0.3.0.
+   */
   readonly standing?: Standing | undefined;
   /** Names in the sender's `--initial-cluster`. Undefined from versions before 0.3.0. */
   readonly initialCluster?: readonly string[] | undefined;
 }
 
-/** The frames that are sent as JSON text. */
+/** The control frames of a peer connection, which are sent as JSON text. */
 export type LinkText =
   | { readonly type: 'hello'; readonly hello: PeerHello }
   | { readonly type: 'refused'; readonly code: string; readonly reason: string }
@@ -86,7 +87,7 @@ export function encodeText(frame: LinkText): string {
   });
 }
 
-/** Decodes a frame that was sent as JSON text. Returns undefined if the text is no such frame. */
+/** Decodes a JSON control frame of a peer connection. Returns undefined if the text is not a valid frame. */
 export function decodeText(json: string): LinkText | undefined {
   let value: unknown;
   try {
@@ -123,8 +124,8 @@ export function decodeText(json: string): LinkText | undefined {
   if (type === 'refused') return { type, code: shortText(code), reason: shortText(reason) };
   if (type !== 'hello' || typeof version !== 'number' || typeof name !== 'string' || name === '' || name.length > 255)
     return undefined;
-  // Another protocol version may have other fields. Such a hello needs only version and name, and is refused because of
-  // its version.
+  // Validate the other fields only for the known protocol version. A handshake of another version needs just a version
+  // and a name, so that it can be refused with a clear reason.
   const known = version === PEER_PROTOCOL_VERSION;
   if (
     known &&
@@ -170,7 +171,9 @@ function membersIn(value: unknown): Readonly<Record<string, string>> | undefined
   );
 }
 
-/** Older nodes send addresses unchecked. An invalid one is treated as absent. */
+/**
+ * Validates an address in a handshake. Older nodes do not validate their own, so invalid ones are treated as absent.
+ */
 function isAddress(value: unknown, problemOf: (text: string) => string | undefined): value is string {
   return typeof value === 'string' && value.length <= ADDRESS_LENGTH_MAX && problemOf(value) === undefined;
 }
@@ -182,7 +185,7 @@ function namesIn(value: unknown, max: number): readonly string[] | undefined {
   return names.every((name): name is string => typeof name === 'string' && name.length <= 255) ? names : undefined;
 }
 
-/** Invalid evidence counts as none. */
+/** Parses the `standing` field of a handshake. Returns undefined if it is missing or invalid. */
 function standingIn(value: unknown): Standing | undefined {
   const { voters, hasLeader, recovery } = (value ?? {}) as Record<string, unknown>;
   if (!Number.isSafeInteger(voters) || typeof hasLeader !== 'boolean') return undefined;
@@ -204,24 +207,27 @@ function shortText(value: unknown): string {
   return typeof value === 'string' ? value.slice(0, 1000) : '';
 }
 
-/** Whether the two identities are different starts of one data directory. Then one of them is a copy, or has ended. */
+/**
+ * Whether two identities are different process starts on the same data directory. If so, one process runs on a copy of
+ * the directory, or has exited.
+ */
 export function areRivals(one: PeerIdentity, other: PeerIdentity): boolean {
   const isKnown = one.start !== undefined && other.start !== undefined;
   return isKnown && one.instanceId === other.instanceId && one.start !== other.start;
 }
 
-/** Returns the cluster ID of `theirs` if both nodes know theirs, and the two differ. */
+/** Returns the peer's cluster ID if both nodes have a cluster ID and the two differ. Otherwise returns undefined. */
 export function otherClusterOf(own: PeerIdentity, { clusterId }: PeerIdentity): string | undefined {
   return own.clusterId === undefined || clusterId === own.clusterId ? undefined : clusterId;
 }
 
 /**
- * Returns why a peer's hello is refused, or undefined if it is not. The driver checks the identity itself (see
- * `TransportHandler.onPeerIdentity`).
+ * Returns why a peer's handshake is refused, or undefined if it is acceptable. The driver checks the peer's data
+ * directory separately (see `TransportHandler.onPeerIdentity`).
  */
 export function refusalOf(
   own: Pick<PeerHello, 'name' | 'bootstrapHash' | 'identity'> & {
-    /** The level of the cluster. Peers must understand it. */
+    /** The current cluster level (feature version). A peer that does not support it is refused. */
     readonly requiredLevel: number;
   },
   theirs: PeerHello,
@@ -246,7 +252,7 @@ export function refusalOf(
       reason: `the cluster is at level ${own.requiredLevel}, and lockd ${software} supports only level ${level}: ${remedy}`,
     };
   }
-  // The same start means that this is the same process. A copy of the directory on another machine has another start.
+  // An equal start id means that this process has connected to itself. A copy of the directory would have another id.
   if (theirs.name === own.name && theirs.identity.start !== undefined && theirs.identity.start === own.identity.start) {
     return {
       code: 'same-name',
@@ -282,7 +288,7 @@ export function refusalOf(
           }`,
         };
   }
-  // Compare the lists only while the cluster bootstraps. Later, the members are in the log.
+  // Compare `--initial-cluster` only while the cluster bootstraps. Afterwards, the log defines the members.
   const isFounding = own.identity.clusterId === undefined && theirs.identity.clusterId === undefined;
   if (
     isFounding &&

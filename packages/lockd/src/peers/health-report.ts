@@ -14,7 +14,7 @@ export interface HealthReport {
 const MAX_CONDITIONS = 64;
 const MAX_MESSAGE_LENGTH = 2000;
 
-/** Conditions that affect everybody come first in a node's list, so they are never cut off. */
+/** Encodes a health report as JSON of bounded size. Conditions that affect all clients come first, so they are kept. */
 export function encodeHealthReport(report: HealthReport): string {
   const conditions = report.conditions.slice(0, MAX_CONDITIONS).map((each) => ({
     ...each,
@@ -23,7 +23,10 @@ export function encodeHealthReport(report: HealthReport): string {
   return JSON.stringify({ ...report, conditions });
 }
 
-/** Returns undefined if the report is malformed. It is only displayed, so that is no reason to close the link. */
+/**
+ * Decodes a health report. Returns undefined if it is malformed, instead of throwing: reports are only displayed, so a
+ * bad one must not close the peer connection.
+ */
 export function decodeHealthReport(json: string): HealthReport | undefined {
   const { conditions, refusedCount, accessFileHash } = (payloadContent(json) ?? {}) as Record<string, unknown>;
   if (!Array.isArray(conditions) || !isCount(refusedCount)) return undefined;

@@ -4,20 +4,20 @@ import type { PeerHello } from './handshake.ts';
 import { PeerLink } from './peer-link.ts';
 
 /**
- * `PeerHello.to` of an inquiry. No node has this name, so the receiver answers with its hello and opens no link.
- * Versions before 0.3.0 answer only if the sender has the name of one of their peers.
+ * The `PeerHello.to` value that requests only the receiver's handshake. No node has this name, so the receiver answers
+ * and keeps no connection. Versions before 0.3.0 answer only if the sender has the name of one of their peers.
  */
 export const INQUIRY = '';
 
 export type InquiryResult =
   | { readonly type: 'hello'; readonly hello: PeerHello }
-  /** The WebSocket opened, but no hello came: the node refused the inquiry, is stopping, or is frozen. */
+  /** The WebSocket opened, but the node sent no handshake: it refused the request, is stopping, or is frozen. */
   | { readonly type: 'connected' }
   | { readonly type: 'failed'; readonly reason: string };
 
 /**
- * Asks the node at a peer address for its hello, on a connection of its own. Calls `done` once, after it has returned
- * and within `PEER_LIMITS.handshakeTimeoutMs`. After `cancel`, the result means nothing.
+ * Fetches the handshake of the node at a peer address, on a separate connection. Calls `done` once, asynchronously,
+ * within `PEER_LIMITS.handshakeTimeoutMs`. Ignore the result after calling `cancel`.
  */
 export function inquire(
   address: string,

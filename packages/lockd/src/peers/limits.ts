@@ -1,55 +1,58 @@
-/** Bounds of a link between two nodes. */
+/** Size limits and timeouts of the connections between nodes. */
 export const PEER_LIMITS = {
-  /** One WebSocket message. Larger than any single entry, snapshot chunk or append message. */
+  /** Maximum size of a WebSocket message. Larger than any single entry, snapshot chunk or append message. */
   maxFrameBytes: 16_777_216,
-  /** Bytes of entries, snapshots and forwarded commands that were given to a socket and not taken by the kernel. */
-  bulkWindowBytes: 1_048_576,
-  /** Bytes that wait for room in `bulkWindowBytes`. Further ones are dropped, and Raft sees an unreachable peer. */
-  maxQueuedBulkBytes: 16_777_216,
   /**
-   * Bytes that were given to a socket and not taken by the kernel, votes, heartbeats and answers included. Beyond this
-   * the link is cut.
+   * Bulk data (entries, snapshots, forwarded commands) is queued while it would grow the send buffer beyond this size.
    */
+  bulkWindowBytes: 1_048_576,
+  /**
+   * Maximum queued bulk data per peer. Further messages are dropped, and the peer is reported to Raft as unreachable.
+   */
+  maxQueuedBulkBytes: 16_777_216,
+  /** A peer connection is closed if its send buffer, including votes and heartbeats, exceeds this size. */
   maxBufferedBytes: 33_554_432,
   handshakeTimeoutMs: 2000,
   /**
-   * After a link has ended, dialling again at once must succeed within this time. Otherwise the peer is probably down.
+   * After a connection is lost, the immediate reconnect must succeed within this time, or the peer is presumed down.
    */
   evidenceTimeoutMs: 250,
   minRedialDelayMs: 20,
   maxRedialDelayMs: 500,
-  /** Delay after one side has refused the other. */
+  /** Delay before reconnecting after either node has refused the other's handshake. */
   refusedRedialDelayMs: 2000,
-  /** First delay after a peer has refused this node as unknown. It doubles up to `refusedRedialDelayMs`. */
+  /** First reconnect delay after a peer has refused this node as unknown. It doubles up to `refusedRedialDelayMs`. */
   unknownRedialDelayMs: 50,
-  /** If the peer has to dial and does not, this node asks it for the reason, once in this time. */
+  /** Interval at which this node probes a peer that is responsible for dialing but has not connected. */
   askAfterMs: 2000,
-  /** After this many answers without a link, the peer probably dials this node at a wrong address. */
+  /** If a peer answers this many probes and still does not connect, it probably has a wrong address for this node. */
   answersWithoutLink: 3,
   /**
-   * If a peer cannot be reached, the log gives the reason after this time. It gives a new reason too, but not more
-   * often than `warnEveryMs`.
+   * An unreachable peer is logged after `warnAfterMs`. A changed error is logged too, at most once per `warnEveryMs`.
    */
   warnAfterMs: 5000,
   warnEveryMs: 60_000,
   /**
-   * A ping is sent if nothing else was sent for `pingAfterMs`. The link is cut and dialled again if nothing arrives for
-   * `silentAfterMs`.
+   * A ping is sent if nothing else was sent for `pingAfterMs`. The connection is closed and dialed again if nothing
+   * arrives for `silentAfterMs`.
    */
   pingAfterMs: 1000,
   silentAfterMs: 5000,
   /**
-   * If another start of a connected peer's directory wants a link, the connected one has this long to answer. Quiet
-   * nodes ping within 1.5 s.
+   * If a second process connects with a connected peer's data directory, the connected peer has this long to show that
+   * it is alive. Idle nodes ping within 1.5 s.
    */
   rivalTimeoutMs: 2700,
-  /** An answer is a sign of life only if it comes this long after the question. An earlier one may be from a process that has died. */
+  /**
+   * A message proves that a peer is alive only if it arrives at least this long after the liveness check began. An
+   * earlier message may have been sent before the process died.
+   */
   rivalProofMs: 1000,
-  /** How long a node reports a copy of a member's data directory after it was last seen. */
+  /** How long a node keeps reporting a copy of a member's data directory after the last contact with that copy. */
   copyReportedMs: 30_000,
-  /** How long a node reports another cluster after the last contact with it. */
+  /** How long a node keeps its split-brain alarm raised after the last contact with another cluster. */
   alarmMs: 30_000,
-  /** These two bound the entries in one run and the items in one frame, against invalid input. */
+  /** Limits that reject malformed frames: the entries in one batch, and the messages in one frame. */
   maxEntriesPerRun: 1_048_576,
   maxItemsPerFrame: 65_536,
 } as const;

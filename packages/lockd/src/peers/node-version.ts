@@ -7,14 +7,14 @@ export interface NodeVersion {
   readonly software: string;
   /** The highest cluster level that the node understands, or that its operator allows. */
   readonly level: number;
-  /** Since when the node runs a program of this level. Wall clock, milliseconds since 1970. */
+  /** When the node began to run a version that supports `level`. Wall clock, milliseconds since 1970. */
   readonly sinceMs: number;
   /**
-   * Whether the node runs inside an application. The application may go back to an earlier release of its own, so the
-   * level rises only when an operator asks for it.
+   * Whether the node runs inside an application. The application may be rolled back to an earlier release, so the
+   * cluster level is then raised only when an operator asks for it.
    */
   readonly isEmbedded: boolean;
-  /** Bytes of its heap that the node has for the lock table. Absent before 0.3. */
+  /** Bytes of heap that the node allows the lock table to use. Absent before 0.3. */
   readonly tableBudgetBytes?: number | undefined;
   /** Set if the node runs with `--autopilot`. */
   readonly hasAutopilot?: true | undefined;
@@ -33,7 +33,7 @@ export const FIRST_RELEASE: NodeVersion = {
 const SOFTWARE_LENGTH_MAX = 64;
 const FAILURE_DOMAIN_LENGTH_MAX = 512;
 
-/** Reads the version in a hello. Returns FIRST_RELEASE if it is missing or invalid. */
+/** Parses the version information in a peer's handshake. Returns FIRST_RELEASE if it is missing or invalid. */
 export function nodeVersionIn(value: unknown): NodeVersion {
   if (typeof value !== 'object' || value === null) return FIRST_RELEASE;
   const { software, level, sinceMs, isEmbedded, tableBudgetBytes, hasAutopilot, failureDomain } = value as Partial<
@@ -52,7 +52,7 @@ export function nodeVersionIn(value: unknown): NodeVersion {
   };
 }
 
-/** Checks the failure domain in another instance's message. */
+/** Whether a failure domain received from another embedded instance is a non-empty string of acceptable length. */
 export function isFailureDomain(value: unknown): value is string {
   return typeof value === 'string' && value !== '' && value.length <= FAILURE_DOMAIN_LENGTH_MAX;
 }

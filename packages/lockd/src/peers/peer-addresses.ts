@@ -12,28 +12,31 @@ export interface PeerAddressesDependencies {
   readonly transport: Pick<PeerTransport, 'setPeers' | 'isConnected' | 'clientAddressOf' | 'peerAddressOf'>;
 }
 
-/** Number of members that are remembered because peers have named them, and because discovery has found them. */
+/** Maximum size of each address cache: members reported by peers, and members found by discovery. */
 const REPORTED_MAX = 64;
 
 /**
- * Where each node is reached, and to which nodes this one makes links: to the members, as far as their log is known here.
- * An address set by an operator has precedence, then the settings of this node, and then what the member advertises.
- * Embedded instances have no such settings, and use discovery instead.
+ * Decides which peers this node connects to (the members in its log), and at which addresses. An address set by an
+ * operator has precedence, then this node's settings, and then the address that the member advertises. Embedded
+ * instances have no such settings, and use discovery instead.
  */
 export class PeerAddresses {
   readonly #dependencies: PeerAddressesDependencies;
   /** Members and addresses that peers have reported, for a node that does not have the log yet. */
   readonly #reported = new Map<string, string>();
-  /** Addresses at which members were found. They need no leader, so they work after all members have moved. */
+  /**
+   * Member addresses found by discovery. Unlike those in the log, they are updated without a leader, so they work even
+   * after all members have moved.
+   */
   readonly #discovered = new Map<string, string>();
   /**
-   * Members that once gave the same address as this node's settings. So the settings lead to them directly, and not
-   * through a proxy or tunnel. If such a member gives another address later, it has moved.
+   * Members that once advertised the same address as this node's settings have, so no proxy or tunnel is in between. If
+   * such a member advertises another address later, it has moved.
    */
   readonly #direct = new Set<NodeId>();
   /** If this node leads: the address that was last proposed for each member, with the term. */
   readonly #proposed = new Map<NodeId, string>();
-  /** The peers and their addresses that the transport was given last, and the names alone. */
+  /** The peers last passed to `transport.setPeers`: as JSON with their addresses, and as a list of names. */
   #current = '';
   #lastNames: readonly NodeId[] = [];
   #own: MemberAddress | undefined;
@@ -42,7 +45,7 @@ export class PeerAddresses {
     this.#dependencies = dependencies;
   }
 
-  /** To be called once, when others can reach this node at `own`. */
+  /** Starts tracking peers. Call it once, when this node listens at the address `own`. */
   start(own: MemberAddress): void {
     this.#own = own;
     this.refresh();
@@ -53,12 +56,12 @@ export class PeerAddresses {
   }
 
   /**
-   * Returns the addresses to try, in order.
+   * Returns the addresses at which to dial a node, in order.
    *
-   * If all machines have moved, the address that an operator gave is wrong, and without a leader the operator cannot
-   * change it. So the settings are tried too. The address that a member gives itself is tried beside the settings only
-   * if the member has moved. Otherwise the settings may lead through a proxy, and must hold even while that refuses
-   * connections.
+   * An address set by an operator comes first, but the one in this node's settings is tried too: if all machines have
+   * moved, there is no leader through which the operator could correct it. An advertised address is tried besides the
+   * settings only if the member has moved. Otherwise the settings may point to a proxy, which must not be bypassed even
+   * while it refuses connections.
    */
   #addressesOf(node: NodeId): readonly string[] {
     const { self, settings, driver } = this.#dependencies;
@@ -80,14 +83,14 @@ export class PeerAddresses {
     return transport.clientAddressOf(node) ?? driver.addressOf(node)?.client;
   }
 
-  /** Returns the members and their addresses, for the hello to a peer. */
+  /** Returns the members and their peer addresses, which this node sends in its handshake. */
   members(): Record<string, string> {
     const known: [NodeId, string][] = [];
     for (const member of membersOf(this.#dependencies.driver.status().configuration)) {
       const address = this.peerAddressOf(member);
       if (address !== undefined) known.push([member, address]);
     }
-    // An assignment would lose a node named `__proto__`.
+    // `fromEntries` keeps a node named `__proto__`, which a property assignment would drop.
     return Object.fromEntries(known);
   }
 
@@ -96,13 +99,16 @@ export class PeerAddresses {
     this.refresh();
   }
 
-  /** Takes the peer addresses that members of this cluster have given for themselves, by name. */
+  /** Records the peer addresses that discovery has found for members of this cluster, by name. */
   onDiscovered(members: ReadonlyMap<string, string>): void {
     remember(this.#discovered, members);
     this.refresh();
   }
 
-  /** To be called when the configuration, the registry or the leader may have changed. Does nothing before `start`. */
+  /**
+   * Recomputes the peers and their addresses. Call it when the configuration, the member registry or the leader may
+   * have changed. Does nothing before `start`.
+   */
   refresh(): void {
     const own = this.#own;
     if (own === undefined) return;
@@ -110,8 +116,8 @@ export class PeerAddresses {
     const status = driver.status();
     const members = membersOf(status.configuration);
     const names = new Set<NodeId>(members);
-    // A node that was just added, or was away for long, may have to ask nodes that its log does not know. And until a
-    // change is confirmed, nodes that it removes may still be needed to decide it.
+    // A node that was just added, or was down for long, may need peers that are not in its log yet. Also keep removed
+    // peers until the configuration change is confirmed, because their votes may still be needed.
     const isBehind = !members.includes(self) || status.leader === undefined || !members.includes(status.leader);
     const heard = [this.#reported, this.#discovered];
     if (isBehind) for (const known of [settings, ...heard]) for (const name of known.keys()) names.add(name as NodeId);
@@ -136,14 +142,17 @@ export class PeerAddresses {
     this.#recordAddresses(status, members, own);
   }
 
-  /** Returns who is at which address now. A newcomer may have the address of a dead member, who is then not dialled. */
+  /**
+   * Maps each address to the node that currently uses it. A new member may reuse a dead member's address, and the dead
+   * member must then not be dialed there.
+   */
   #ownersAmong(names: Iterable<NodeId>, own: MemberAddress): Map<string | undefined, NodeId> {
     const { self, transport } = this.#dependencies;
     const connected = [...names].filter((name) => transport.isConnected(name));
     return new Map([...connected.map((name) => [transport.peerAddressOf(name), name] as const), [own.peer, self]]);
   }
 
-  /** If this node leads, proposes the addresses that members give for themselves. */
+  /** On the leader, proposes log entries that record the addresses that members advertise. */
   #recordAddresses(status: RaftStatus, members: readonly NodeId[], own: MemberAddress): void {
     const { self, driver, transport } = this.#dependencies;
     if (status.role !== 'leader' || !status.isReady) return;
@@ -161,7 +170,7 @@ export class PeerAddresses {
   }
 }
 
-/** At the limit, drops the member that was named longest ago. */
+/** Adds the members' addresses to `known`. Above `REPORTED_MAX`, evicts the least recently updated member. */
 function remember(known: Map<string, string>, members: Iterable<readonly [string, string]>): void {
   for (const [name, address] of members) {
     known.delete(name);

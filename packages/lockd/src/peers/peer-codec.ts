@@ -7,9 +7,9 @@ import { type FrameValue, writeFrame } from './frame-writer.ts';
 import { PEER_LIMITS } from './limits.ts';
 
 /**
- * The binary frames between nodes. A frame is a MessagePack list of items, and an item is a list that begins with its
- * number (ITEM). Items do not name sender and receiver, because the link has them. Bytes of entries are not copied:
- * when received they share the frame's buffer, and when sent the log's.
+ * Type numbers of the messages (items) in a binary frame between nodes. A frame is a MessagePack array of items, and an
+ * item is an array that begins with its type number. The connection implies sender and receiver. Entries are not
+ * copied: when received they share the frame's buffer, and when sent the log's.
  */
 export const ITEM = {
   voteRequest: 1,
@@ -38,10 +38,10 @@ export const ITEM = {
   historyAnswer: 37,
 } as const;
 
-/** An item of a frame, ready to be packed. */
+/** One message of a peer frame, as an array that is ready for MessagePack encoding. */
 export type Item = readonly FrameValue[];
 
-/** A decoded item of a frame. */
+/** One decoded message of a peer frame. */
 export type PeerItem =
   | { readonly kind: 'raft'; readonly message: Message }
   | { readonly kind: 'snapshot'; readonly transfer: SnapshotTransfer }
@@ -49,26 +49,26 @@ export type PeerItem =
   | { readonly kind: 'app'; readonly payload: AppPayload }
   | { readonly kind: 'ping'; readonly stamp?: Stamp; readonly isDiskFull?: true; readonly health?: string };
 
-/** Times in a ping, from which the round trip follows. Nodes before 0.3.0 ignore them. */
+/** Timestamps in a ping, used to measure the round-trip time. Nodes before 0.3.0 ignore them. */
 export interface Stamp {
   /** When the ping was sent, in microseconds on the sender's clock. */
   readonly sentUs: number;
-  /** `sentUs` of the receiver's last stamp, or 0 for none. */
+  /** `sentUs` of the last ping that the sender got from the receiver, or 0 if there is none. */
   readonly echoUs: number;
-  /** Time between the arrival of that stamp and `sentUs`. */
+  /** Microseconds between the arrival of the ping echoed in `echoUs` and the sending of this ping. */
   readonly heldUs: number;
 }
 
-/** Thrown if a frame of a peer cannot be read. Ends only that link. */
+/** Thrown if a frame from a peer cannot be decoded. Only the connection to that peer is closed. */
 export class MalformedFrame extends Error {
   override readonly name = 'MalformedFrame';
 }
 
 const FRAME_RULES: MsgpackRules = {
   maxDepth: 16,
-  // One frame may contain the renewals of very many sessions.
+  // No limit, because one frame may contain the renewals of very many sessions.
   maxValues: Number.POSITIVE_INFINITY,
-  // An item is a list with at most five lists inside, in a configuration.
+  // Each message is one array with at most five nested arrays (for a Raft configuration).
   maxLists: 8 * PEER_LIMITS.maxItemsPerFrame,
   maxKeys: PEER_LIMITS.maxItemsPerFrame,
   hasBinary: true,
@@ -177,7 +177,7 @@ export function encodeProbe(probe: JoinProbe): Item {
     probe.bootstrapHash ?? null,
     probe.verdict,
     start ?? null,
-    // The first versions ignore the fields from here on.
+    // Older versions ignore the remaining fields.
     probe.lastIndex ?? null,
     probe.isToldToFound === true,
     isInDoubt === true,
@@ -223,14 +223,15 @@ export function encodeApp(payload: AppPayload): Item {
 export const PING: Item = [ITEM.ping];
 
 /**
- * A ping with a stamp also reports whether the sender's disk is full, and its `HealthReport` as JSON text if that has changed. Nodes before 0.4.0 ignore both.
+ * Encodes a ping with timestamps. It also reports whether the sender's disk is full, and its `HealthReport` as JSON if
+ * that has changed. Nodes before 0.4.0 ignore these two fields.
  */
 export function encodeStamp({ sentUs, echoUs, heldUs }: Stamp, isDiskFull = false, health?: string): Item {
   if (health !== undefined) return [ITEM.ping, sentUs, echoUs, heldUs, isDiskFull, Buffer.from(health)];
   return isDiskFull ? [ITEM.ping, sentUs, echoUs, heldUs, true] : [ITEM.ping, sentUs, echoUs, heldUs];
 }
 
-/** Encodes the ends as little-endian 32-bit offsets from the first byte of the first entry. */
+/** Encodes the end offsets of log entries as little-endian 32-bit numbers, relative to the start of the first entry. */
 function packOffsets(ends: Uint32Array, start: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(ends.length * 4);
   for (let i = 0; i < ends.length; i++) {
@@ -457,8 +458,8 @@ function decodeRuns(fields: readonly unknown[], first: number, previousIndex: nu
 }
 
 /**
- * Decodes the ends of entries. They must rise, so that each entry has at least its kind byte, and the last one must be
- * at the end of the bytes.
+ * Decodes the end offsets of log entries. They must strictly increase, because every entry has a kind byte, and the
+ * last offset must equal `byteLength`.
  */
 function unpackOffsets(value: unknown, byteLength: number): Uint32Array {
   const packed = binary(value);

@@ -6,42 +6,42 @@ import type { PeerLink } from './peer-link.ts';
 import type { PeerLog } from './peer-log.ts';
 import type { PeerTransportOptions } from './transport-options.ts';
 
-/** The parts that all connections of a node share. */
+/** The dependencies that all of a node's peer connections share. */
 export interface ConnectionContext {
   readonly options: PeerTransportOptions;
   readonly log: PeerLog;
-  /** Makes a link, not open yet, over a socket that was dialled for this peer. */
+  /** Wraps a socket that was dialed for `peer` in a `PeerLink`, which still has to do its handshake. */
   readonly linkOver: (socket: FrameSocket, peer: NodeId) => PeerLink;
   /** Called when the link to this peer has closed, and an immediate reconnect got no response. */
   readonly onGone: (peer: NodeId) => void;
 }
 
 /**
- * The link to one peer. Dials, and dials again, from the moment the peer is known until `stop`.
+ * Maintains the connection (link) to one peer, and reconnects until `stop` is called.
  *
- * If a link ends without a goodbye, both sides try at once to connect again. The side that dials makes a new link. The
- * other one only asks whether anybody is there. If there is no answer in time, the peer is probably down, and
+ * If a link closes unexpectedly, both sides dial at once: the side responsible for dialing opens a new link, and the
+ * other side only probes whether the peer is running. If there is no answer in time, the peer is probably down, and
  * `onLinkClosed` reports that.
  */
 export class PeerConnection {
   readonly name: NodeId;
-  /** Whether this node dials. If not, the peer does, and this node only asks whether the peer is there. */
+  /** Whether this node is the side that opens the connection. If not, it only probes the peer. */
   readonly dials: boolean;
   readonly #context: ConnectionContext;
   #addresses: readonly string[];
-  /** Number of attempts without a response. After each, the next address is tried. */
+  /** Number of unanswered connection attempts. Selects which of the peer's addresses is tried next. */
   #turn = 0;
   #isAnswered = false;
   #link: PeerLink | undefined;
-  /** The peer's hello when the last link was opened. */
+  /** The handshake that the peer sent on the most recently opened connection. */
   #hello: PeerHello | undefined;
-  /** The attempt to make the link, or to ask whether anybody is there. */
+  /** The outgoing connection or probe that is in progress, if there is one. */
   #attempt: PeerLink | undefined;
-  /** Address of the last attempt. */
+  /** Address that the last connection attempt dialed. */
   #dialled = '';
   /** Time until which failed attempts are not logged. */
   #quietUntilMs: number;
-  /** Whether the current attempt decides if the peer is gone, after its link has ended. */
+  /** Whether the current attempt is the immediate reconnect after a lost connection. If it fails, the peer is down. */
   #isTrial = false;
   #cancelTrial: (() => void) | undefined;
   #cancelRedial: (() => void) | undefined;
@@ -52,9 +52,9 @@ export class PeerConnection {
   #refusal: string | undefined;
   #failure: string | undefined;
   #isStopped = false;
-  /** Number of times that the peer has answered since there is no link, and has still not dialled. */
+  /** Number of probes that the peer has answered without connecting to this node. */
   #answers = 0;
-  /** Time since when there is no link, or at which the peer was last asked for the reason. */
+  /** When the connection was lost, or when the disconnected peer was last probed. */
   #missedSinceMs: number;
 
   /** If `addresses` is empty, only the peer can dial. */
@@ -81,29 +81,28 @@ export class PeerConnection {
     return this.#isRefused;
   }
 
-  /** Why this node refuses the peer. Undefined if it does not, or if the peer has gone since. */
+  /** Why this node refuses the peer. Undefined if it does not, or if the peer has become unreachable since. */
   get refusal(): string | undefined {
     return this.#refusal;
   }
 
-  /** Why the last attempt failed. Undefined if there is a link. */
+  /** Why the last connection attempt failed. Undefined while the peer is connected. */
   get failure(): string | undefined {
     return this.#link === undefined ? this.#failure : undefined;
   }
 
-  /** Whether the peer answers, but does not reach this node. */
+  /** Whether the peer answers probes but never connects, which suggests that it has a wrong address for this node. */
   get dialsWrongAddress(): boolean {
     return this.#link === undefined && !this.#isRefused && this.#answers >= PEER_LIMITS.answersWithoutLink;
   }
 
-  /** Dials if this node has to, and has neither a link nor an attempt. */
+  /** Dials the peer if this node is the dialing side, unless it is connected or connecting already. */
   connect(): void {
     if (this.dials) this.#dial(false);
   }
 
   /**
-   * If the peer has to dial and has not for a while, asks it for the reason. The reason may be that this node was
-   * removed.
+   * Probes a peer that should have connected but has not for a while. Its refusal may show that this node was removed.
    */
   askIfMissed(): void {
     const nowMs = this.#context.options.clock.nowMs();
@@ -112,12 +111,14 @@ export class PeerConnection {
     this.#dial(false);
   }
 
-  /** The peer asks why this node does not dial, although it has to. If the peer has moved to `address`, dials there. */
+  /**
+   * Handles a probe from a peer that this node should have dialed. If the peer advertises a new `address`, dials it.
+   */
   isAskedFor(address: string | undefined): void {
     if (this.dials && address !== undefined && !this.#addresses.includes(address)) this.#dial(false, address);
   }
 
-  /** Sets the addresses to dial, and gives up an attempt at the old ones. Returns false if nothing has changed. */
+  /** Sets the addresses to dial, and cancels a connection attempt in progress. Returns false if they are unchanged. */
   moveTo(addresses: readonly string[]): boolean {
     if (this.#addresses.join() === addresses.join()) return false;
     this.#addresses = addresses;
@@ -127,9 +128,9 @@ export class PeerConnection {
     return true;
   }
 
-  /** Both sides have accepted each other, so this is the link from now on. */
+  /** Makes `link` the peer's active connection, after both sides have accepted the handshake. */
   open(link: PeerLink, hello: PeerHello): void {
-    // The peer makes a new link only if it has none. So the old one is dead, even if this side has not noticed.
+    // A peer reconnects only after losing its connection, so the old one is dead even if it still looks open here.
     this.#link?.goodbye('replaced by a newer link');
     if (this.#attempt === link) this.#attempt = undefined;
     link.markOpen();
@@ -140,20 +141,23 @@ export class PeerConnection {
     this.answered();
   }
 
-  /** A node has answered at the address of the current attempt. */
+  /** Records that a node has answered the current connection attempt. */
   answered(): void {
     this.#isAnswered = true;
     this.#concludeTrial(false);
   }
 
-  /** The peer has answered, and ought to dial this node at `ownAddress`. */
+  /** Records that the peer has answered a probe, but has not connected to this node's address `ownAddress`. */
   hasOnlyAnswered(ownAddress: string): void {
     this.#answers++;
     this.answered();
     if (this.dialsWrongAddress) this.#warnUnreachable(`it responds, but cannot reach this node at ${ownAddress}`);
   }
 
-  /** One side has refused the other. So the next attempt may take its time. `reason` is given if this node has refused the peer. */
+  /**
+   * Records that either side has refused the handshake, which delays the next attempt. `reason` is given if this node
+   * was the one to refuse.
+   */
   refused(reason?: string): void {
     this.#isRefused = true;
     this.#refusal = reason;
@@ -161,8 +165,8 @@ export class PeerConnection {
   }
 
   /**
-   * The peer does not know this node. If this node was just added, the peer receives that entry within moments, and may
-   * need the link for its next election. So the first attempts follow soon.
+   * Records that the peer has refused this node as unknown, and retries soon. If this node was just added, the peer
+   * learns that within moments, and may need the connection for its next election.
    */
   refusedAsUnknown(): void {
     this.refused();
@@ -170,7 +174,7 @@ export class PeerConnection {
     this.#unknownDelayMs = 2 * this.#redialDelayMs;
   }
 
-  /** The link is open, and neither side refuses it. */
+  /** Records that both sides have accepted the connection, and resets the backoff after refusals. */
   accepted(): void {
     this.#unknownDelayMs = PEER_LIMITS.unknownRedialDelayMs;
     this.#isRefused = false;
@@ -178,8 +182,8 @@ export class PeerConnection {
   }
 
   /**
-   * A link or an attempt has ended. Returns true if it was the open link. Then the caller notifies the other parts and
-   * calls `reconnect`.
+   * Handles a closed connection or a failed attempt. Returns true if `link` was the active connection. The caller must
+   * then report the peer as down and call `reconnect`.
    */
   ended(link: PeerLink): boolean {
     if (this.#attempt === link) {
@@ -209,14 +213,14 @@ export class PeerConnection {
     else this.#dial(true);
   }
 
-  /** Stops dialling. The caller ends an existing link or attempt. */
+  /** Stops dialing. The caller must close an existing connection or attempt. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelRedial?.();
     this.#cancelTrial?.();
   }
 
-  /** Like `stop`, but also gives up the current attempt. */
+  /** Like `stop`, but also cancels a connection attempt in progress. */
   abandon(): void {
     this.stop();
     this.#attempt?.cut();
@@ -224,7 +228,7 @@ export class PeerConnection {
 
   #dial(isTrial: boolean, address = this.#addresses[this.#turn % this.#addresses.length]): void {
     if (this.#isStopped || this.#link !== undefined || this.#attempt !== undefined) return;
-    // Without an address this node cannot ask whether the peer is there, so it learns nothing about the peer.
+    // Without an address, the peer cannot be probed, so do not report it as down.
     if (address === undefined) return;
     const { options, log, linkOver } = this.#context;
     this.#cancelRedial?.();
@@ -242,7 +246,7 @@ export class PeerConnection {
       log.logOnce(this.name, 'error', 'the address of a peer cannot be used', fields);
       this.#turn++;
       this.#concludeTrial(true);
-      // The address may come from the peer itself, and may be corrected later.
+      // Keep retrying, because the peer may advertise a corrected address later.
       this.#redialLater();
       return;
     }
@@ -250,8 +254,8 @@ export class PeerConnection {
   }
 
   /**
-   * Logs why a peer cannot be reached, because the operator may have given a wrong address. Stays quiet at first, in
-   * case the peer is only restarting.
+   * Logs why a peer cannot be reached, because the operator may have given a wrong address. Logs nothing for the first
+   * few seconds, in case the peer is only restarting.
    */
   #warnUnreachable(reason: string): void {
     const { options, log } = this.#context;
@@ -261,7 +265,10 @@ export class PeerConnection {
     log.logOnce(this.name, 'warn', 'cannot reach a peer', { address: this.#dialled, reason });
   }
 
-  /** Ends the trial, if there is one. `isGone` means that the peer did not respond. */
+  /**
+   * Ends the immediate reconnect after a lost connection, if one is in progress. If `isGone` (no response), reports the
+   * peer as down.
+   */
   #concludeTrial(isGone: boolean): void {
     this.#cancelTrial?.();
     this.#cancelTrial = undefined;

@@ -3,30 +3,30 @@ import { type FrameSocket, SOCKET_OPEN } from '../support/frame-socket.ts';
 import { decodeText, encodeText, type PeerHello } from './handshake.ts';
 import { PEER_LIMITS } from './limits.ts';
 
-/** How a link reports to its owner. After `onEnd` there are no more calls. */
+/** Callbacks from a peer connection to its owner. None is called after `onEnd`. */
 export interface LinkEvents {
-  /** The WebSocket that this node dialled is open. The owner must send its hello. */
+  /** The WebSocket that this node dialed is open. The callback must start the handshake with `sendHello`. */
   onConnected(link: PeerLink): void;
   onHello(link: PeerLink, hello: PeerHello): void;
   /** Called for each frame that arrives on an open link. */
   onFrame(link: PeerLink, bytes: Uint8Array): void;
   onRefused(link: PeerLink, code: string, reason: string): void;
-  /** The kernel has taken a frame that was sent with `needsOnSent`. */
+  /** A frame that was sent with `needsOnSent` has been written to the kernel's socket buffer. */
   onSent(link: PeerLink): void;
-  /** The link has ended. */
+  /** The connection has closed, for whatever reason. */
   onEnd(link: PeerLink): void;
 }
 
 /** One WebSocket between two nodes, from its opening to its end. */
 export class PeerLink {
   readonly isInbound: boolean;
-  /** The name that the link was dialled for, or the one in the peer's hello. */
+  /** The peer's name: the name that was dialed or, for an inbound connection, the name in the peer's handshake. */
   peer: string | undefined;
   /** `open` means that both sides have accepted each other. */
   state: 'handshake' | 'open' | 'ended' = 'handshake';
-  /** Whether this side ended the link, or the peer did so with a message. */
+  /** Whether the connection was closed deliberately: by this node, or by the peer with a goodbye or refusal. */
   endedOnPurpose = false;
-  /** Why the link was never opened: there was no answer, or the other end is not a node. */
+  /** Why the handshake never completed, for example because there was no answer or the other end is not a node. */
   failure: string | undefined;
   /** Whether the opening of the link was logged. If so, its end is logged too. */
   isAnnounced = false;
@@ -58,7 +58,7 @@ export class PeerLink {
       if (this.state === 'handshake') this.#events.onConnected(this);
     });
     socket.on('message', (data, isBinary) => this.#onMessage(data as Uint8Array, isBinary));
-    // 'close' always follows.
+    // Only record the error. The socket always emits 'close' afterwards, which ends the connection.
     socket.on('error', (error) => {
       this.failure = error.message;
     });
@@ -68,7 +68,7 @@ export class PeerLink {
     });
   }
 
-  /** Bytes that were given to the socket and not taken by the kernel. */
+  /** Bytes in the socket's send buffer that the kernel has not accepted yet. */
   get bufferedBytes(): number {
     return this.#socket.bufferedAmount;
   }
@@ -134,7 +134,7 @@ export class PeerLink {
     this.endedOnPurpose = true;
     if (this.#socket.readyState === SOCKET_OPEN) {
       this.#socket.send(text);
-      // The text has the reason already. A WebSocket throws if its own reason has more than 123 bytes.
+      // Pass no close reason: the text frame has it already, and `close` throws for a reason above 123 bytes.
       this.#socket.close(4000);
     } else {
       this.#socket.terminate();

@@ -10,34 +10,34 @@ import { type LinkEvents, PeerLink } from './peer-link.ts';
 import type { PeerLog } from './peer-log.ts';
 import type { PeerTransportOptions, TransportDependencies } from './transport-options.ts';
 
-/** The user of the links. */
+/** Callbacks from `PeerLinks` to the transport that sends and receives over the connections. */
 export interface LinkTraffic extends Pick<LinkEvents, 'onFrame' | 'onSent'> {
   /** The link to this peer is open. Called before any other listener. */
   onUp(peer: NodeId, link: PeerLink): void;
-  /** The link to this peer has ended, or will end with the next message. */
+  /** The connection to `peer` has closed, or is about to be closed with a goodbye or refusal. */
   onDown(peer: NodeId): void;
-  /** Nothing was sent to this peer for a while. The user must send a sign of life. */
+  /** The callback must ping `peer`, because its connection is idle or its liveness is being checked. */
   onQuiet(peer: NodeId): void;
 }
 
-/** A node that runs with a copy of a member's data directory, or with the directory itself at another place. */
+/** A node that runs on a copy of a member's data directory, or on the original directory after a move. */
 export interface SeenCopy {
   /** The member to which the directory belongs. */
   readonly name: NodeId;
-  /** Address for clients, as the copy gives it. */
+  /** The client address that the node with the copied directory advertises. */
   readonly client: string | undefined;
-  /** Whether the member itself is connected. */
+  /** Whether the original member is connected to this node too. */
   readonly isOriginalThere: boolean;
   readonly start: string | undefined;
   readonly seenMs: number;
 }
 
-/** Interval between two checks whether the connected peer has answered. Milliseconds. */
+/** Polling interval, in milliseconds, while checking which of two processes with the same data directory is alive. */
 const RIVAL_POLL_MS = 50;
 
 /**
- * The links to all peers. Each pair of nodes has one, which the node with the smaller name dials. Handles the hellos,
- * and decides which nodes are refused.
+ * Manages the connections (links) to all peers, including handshakes and refusals. Each pair of nodes has one
+ * connection, which the node whose name sorts first dials.
  */
 export class PeerLinks {
   readonly #options: PeerTransportOptions;
@@ -46,9 +46,9 @@ export class PeerLinks {
   readonly #context: ConnectionContext;
   readonly #events: LinkEvents;
   readonly #peers = new Map<string, PeerConnection>();
-  /** All links, also those in the handshake. */
+  /** All peer connections, including those whose handshake is not complete. */
   readonly #links = new Set<PeerLink>();
-  /** Inquiries in progress. */
+  /** The calls of `inquire` that are in progress, so that `stop` can cancel them. */
   readonly #inquiries = new Set<{ cancel(): void }>();
   #dependencies: TransportDependencies | undefined;
   #isStopped = false;
@@ -56,8 +56,8 @@ export class PeerLinks {
   /** The copies of members' data directories that were seen, by the name of the member. */
   readonly #copies = new Map<NodeId, SeenCopy>();
   /**
-   * When each peer was asked for a sign of life, by its link. Kept here because a handshake may end before the question
-   * is decided.
+   * For each connection, when its liveness check began. Stored by connection, because the competing handshake that
+   * caused the check may time out before the check ends.
    */
   readonly #askedMs = new WeakMap<PeerLink, number>();
 
@@ -82,20 +82,20 @@ export class PeerLinks {
     for (const [name, address] of options.peers) this.#add(name, [address]);
   }
 
-  /** Begins to dial and to accept links. */
+  /** Starts dialing peers and accepting their connections. */
   start(dependencies: TransportDependencies): void {
     this.#dependencies = dependencies;
     for (const peer of this.#peers.values()) peer.connect();
     this.#scheduleKeepAlive();
   }
 
-  /** Takes a WebSocket that has arrived on the peer listener. */
+  /** Handles an inbound WebSocket from the peer listener. */
   accept(socket: FrameSocket): void {
     const link = this.#newLink(socket, undefined);
     if (this.#isStopped || this.#dependencies === undefined) link.goodbye('not accepting peer connections');
   }
 
-  /** Sends a goodbye on every link, and makes no new ones. */
+  /** Closes every peer connection with a goodbye frame, and opens no new ones. */
   stop(reason: string): void {
     this.#isStopped = true;
     this.#cancelKeepAlive?.();
@@ -105,8 +105,9 @@ export class PeerLinks {
   }
 
   /**
-   * Exchanges hellos with the node at `address`, and reports it if it belongs to another cluster. Then calls `done`, without
-   * a hello if nobody answered, unless the links were stopped. This node must know its identity.
+   * Exchanges handshakes with the node at `address`, and reports it if it belongs to another cluster. Calls `done` with
+   * that node's handshake, or with undefined if there was no answer, but never after `stop`. This node must know its
+   * identity.
    */
   inquire(address: string, done: (hello: PeerHello | undefined) => void): void {
     const inquiry = inquire(
@@ -138,14 +139,16 @@ export class PeerLinks {
     return this.#peers.get(peer)?.link !== undefined;
   }
 
-  /** Returns a text for each peer that is not reached, with the reason. For display. */
+  /** Returns "name: error" for each unreachable peer, for display. */
   failures(): string[] {
     return [...this.#peers.values()].flatMap(({ name, failure }) =>
       failure === undefined ? [] : [`${name}: ${failure}`],
     );
   }
 
-  /** Returns the peers that answer, but do not reach this node. */
+  /**
+   * Returns the peers that answer probes but never connect, probably because they have a wrong address for this node.
+   */
   dialingWrongAddress(): NodeId[] {
     return [...this.#peers.values()].filter((peer) => peer.dialsWrongAddress).map(({ name }) => name);
   }
@@ -158,7 +161,7 @@ export class PeerLinks {
     return new Map(refused);
   }
 
-  /** The peer's hello when its last link was opened. */
+  /** Returns the handshake that the peer sent on its most recently opened connection. */
   helloOf(peer: NodeId): PeerHello | undefined {
     return this.#peers.get(peer)?.hello;
   }
@@ -170,8 +173,8 @@ export class PeerLinks {
   }
 
   /**
-   * Logs that a link is open. Only then is its end logged too. A link that is refused again and again is never
-   * announced.
+   * Logs that a peer has connected. Only such connections are logged when they close, so repeated refusals add no
+   * noise.
    */
   announce(link: PeerLink): void {
     const peer = this.#peers.get(link.peer as string);
@@ -216,7 +219,7 @@ export class PeerLinks {
     else link.sendHello(hello);
   }
 
-  /** Returns this node's hello, or undefined if this node does not know its identity. */
+  /** Returns this node's handshake message, or undefined if this node does not know its identity. */
   #ownHello(isProbe: boolean, to?: string): PeerHello | undefined {
     const dependencies = this.#dependencies;
     const identity = dependencies?.identity();
@@ -228,7 +231,7 @@ export class PeerLinks {
       identity,
       bootstrapHash: this.#options.bootstrapHash,
       client: dependencies.clientAddress,
-      // A node that is apart must not attract nodes that dial the member.
+      // A node whose data directory may be a copy advertises no addresses, so that peers keep dialing the real member.
       peer: isApart ? undefined : dependencies.peerAddress,
       members: isApart ? undefined : dependencies.members(),
       leaseGrace: true,
@@ -249,7 +252,7 @@ export class PeerLinks {
     return this.#dependencies?.requiredLevel() ?? FIRST_LEVEL;
   }
 
-  /** The cluster level has risen. Refuses all peers that do not understand it. */
+  /** Disconnects all peers that do not support the cluster level. Call it after the level has been raised. */
   refuseEarlierVersions(): void {
     for (const { name, link, hello } of this.#peers.values()) {
       if (link === undefined || hello === undefined || hello.software.level >= this.#requiredLevel) continue;
@@ -257,7 +260,10 @@ export class PeerLinks {
     }
   }
 
-  /** `isRivalSilent` means that another start of the same directory has a link here, but does not answer. */
+  /**
+   * Handles a peer's handshake. `isRivalSilent` means that an existing connection from another process with the same
+   * data directory has failed its liveness check.
+   */
   #onHello(link: PeerLink, hello: PeerHello, isRivalSilent = false): void {
     const dependencies = this.#dependencies;
     const identity = dependencies?.identity();
@@ -269,7 +275,8 @@ export class PeerLinks {
     const own = { name, bootstrapHash, identity, requiredLevel: this.#requiredLevel };
     const isForeign = otherClusterOf(identity, hello.identity) !== undefined;
     const isInquiry = link.isInbound && hello.to === INQUIRY;
-    // A recovered node needs this node's hello to decide which of the two clusters stops. A refusal has no evidence.
+    // Answer a recovered node of another cluster with a handshake too. It needs the handshake's `standing` to decide
+    // which of the two clusters stops, and a refusal has none.
     if (isInquiry || (link.isInbound && isForeign && hello.standing?.recovery !== undefined))
       link.sendHello(this.#ownHello(false) as PeerHello);
     this.#reportOtherCluster(hello);
@@ -280,8 +287,7 @@ export class PeerLinks {
       !this.#peers.has(hello.name) &&
       hello.members?.[own.name] !== undefined
     ) {
-      // A node that this one does not know takes this one for a member. It may be right, and this node may not know
-      // yet.
+      // An unknown node lists this node as a member. This node's log may be behind, so record the sender's members.
       const { members, peer: address } = hello;
       dependencies.app.onMembersReported(address === undefined ? members : { ...members, [hello.name]: address });
     }
@@ -295,14 +301,15 @@ export class PeerLinks {
     const peer = this.#peers.get(hello.name);
     if (refusal !== undefined || peer === undefined) {
       const { code, reason } = refusal ?? { code: 'unknown-node', reason: `unknown node ${hello.name}` };
-      // If the node at a peer's address gave another name, the refusal concerns the peer that was dialled. The node
-      // with that name has a link of its own. So has a member whose name a node of another cluster uses.
+      // Record the refusal for the peer that was dialed, even if the node at its address gave another name. Never
+      // record it for a connected member just because a node of another cluster has the same name.
       const named = isForeign && peer?.link !== undefined ? undefined : peer;
       this.#refuse(link, this.#peers.get(link.peer ?? '') ?? named, hello.name, code, reason);
       return;
     }
     if (link.isInbound && hello.to !== undefined && hello.to !== own.name) {
-      // The sender is dialling another node, and will refuse this link when it receives this node's name. An existing link to it stays.
+      // The sender meant to dial another node, and will close this connection when it sees this node's name. Keep any
+      // existing connection to the sender.
       link.sendHello(this.#ownHello(false) as PeerHello);
       return;
     }
@@ -319,7 +326,7 @@ export class PeerLinks {
       return;
     }
     if (!link.isInbound && (!peer.dials || this.#isApart)) {
-      // This node only wanted to know whether the peer is there. The peer dials, unless it is apart.
+      // This connection was only a probe, so close it. The peer opens the real one, unless either node may be a copy.
       if (this.#isApart || hello.isApart === true) peer.answered();
       else peer.hasOnlyAnswered(dependencies.peerAddress ?? 'its address');
       link.goodbye('only asking');
@@ -350,13 +357,14 @@ export class PeerLinks {
   }
 
   /**
-   * Decides between two starts of one data directory: one is connected (`rival`), the other asks for a link. The
-   * connected one may have ended without closing its link, so it is asked for a sign of life. If it answers, the other
-   * one is a copy.
+   * Decides between two processes with the same data directory: `rival` is connected, and `link` is connecting. The
+   * connected process may have died without closing its socket, so it is pinged. If it is alive, the new process is
+   * refused as a copy.
    */
   #contest(peer: PeerConnection, rival: PeerLink, link: PeerLink, hello: PeerHello): void {
     const { clock } = this.#options;
-    // The question may be an earlier one, of a link that ended too soon. If that was answered, the connected one may have ended since.
+    // Continue an unanswered liveness check from an earlier handshake that timed out. If the earlier check was
+    // answered, start a new one, because the connected process may have died since.
     const before = this.#askedMs.get(rival);
     const isOpen = before !== undefined && rival.lastReceivedMs < before + PEER_LIMITS.rivalProofMs;
     const askedMs = isOpen ? before : clock.nowMs();
@@ -365,18 +373,18 @@ export class PeerLinks {
     const poll = (): void => {
       if (this.#isStopped || link.state !== 'handshake') return;
       if (peer.link !== rival) this.#onHello(link, hello);
-      // Messages that the peer sent before it was asked may arrive later, so they do not count.
+      // Only late messages prove liveness. Earlier ones may have been in flight when the process died.
       else if (rival.lastReceivedMs >= askedMs + PEER_LIMITS.rivalProofMs) {
         this.#askedMs.delete(rival);
         this.#sawCopy(peer, hello);
         const address = peer.hello?.peer ?? 'another address';
         const reason = `${peer.name} already runs at ${address}, so the new node may use a copy of its data directory`;
-        // The existing link stays as it is.
+        // Pass no peer, so that the refusal does not affect the state of the existing connection.
         this.#refuse(link, undefined, peer.name, 'already-running', reason);
       } else if (clock.nowMs() - askedMs >= PEER_LIMITS.rivalTimeoutMs) this.#onHello(link, hello, true);
       else pollLater();
     };
-    // Timers run before the sockets are read, so check only at the end of the turn.
+    // Timers run before the sockets are read, so poll only at the end of the event loop iteration.
     const pollLater = (): void => {
       clock.after(RIVAL_POLL_MS, () => clock.endOfTurn(poll));
     };
@@ -388,21 +396,21 @@ export class PeerLinks {
     this.#copies.set(name, { name, client, isOriginalThere: link !== undefined, start, seenMs });
   }
 
-  /** `peer` is undefined if the name belongs to no peer. */
+  /** Logs a refusal, sends it and closes the connection. `peer` is undefined if no known peer is affected. */
   #refuse(link: PeerLink, peer: PeerConnection | undefined, name: string, code: string, reason: string): void {
     peer?.refused(reason);
     this.#log.logOnce(peer?.name ?? name, this.#levelOf(code), 'refused a peer', { code, reason });
     link.refuse(code, reason);
   }
 
-  /** Returns the log level of a refusal. */
+  /** Returns the log level of a refusal. Unknown and removed nodes are routine if the autopilot manages all members. */
   #levelOf(code: string): 'info' | 'error' {
     return this.#options.hasSeats === true && (code === 'unknown-node' || code === 'removed') ? 'info' : 'error';
   }
 
   #open(peer: PeerConnection, link: PeerLink, hello: PeerHello): void {
     peer.open(link, hello);
-    // The node that looked like a copy is the member.
+    // The process that was reported as a copy has now been accepted as the member, so stop reporting it.
     if (this.#copies.get(peer.name)?.start === hello.identity.start) this.#copies.delete(peer.name);
     this.#traffic.onUp(peer.name, link);
     // The other end may still refuse the link. After an earlier refusal, wait for its first frame before logging that
@@ -418,13 +426,13 @@ export class PeerLinks {
     if (peer === undefined) return;
     if (code === 'unknown-node') peer.refusedAsUnknown();
     else peer.refused();
-    // A removal is logged once, as the node's condition.
+    // Log a removal only as info, because the change of the node's condition is logged as well.
     this.#log.logOnce(peer.name, code === 'removed' ? 'info' : this.#levelOf(code), 'refused by a peer', {
       code,
       reason,
     });
     this.#dependencies?.handler.onRefused(peer.name, code, reason);
-    // The member itself must find its place free, so end all links.
+    // If this node may be a copy, close all its connections, so that they do not block the real member.
     if (this.#isApart) for (const { link: open } of this.#peers.values()) open?.goodbye('this node may be a copy');
   }
 
@@ -446,11 +454,10 @@ export class PeerLinks {
     peer.reconnect(endedOnPurpose);
   }
 
-  /** Keeps quiet links alive, cuts links that are dead but not closed, and asks peers that should have dialled. */
+  /** Periodically pings idle connections, closes unresponsive ones, and probes peers that should have connected. */
   #scheduleKeepAlive(): void {
     this.#cancelKeepAlive = this.#options.clock.after(PEER_LIMITS.pingAfterMs / 2, () => {
-      // Timers run before the sockets are read. If this process stood still for a while, all peers would seem to have
-      // been silent.
+      // Timers run before the sockets are read. Check afterwards, or all peers would seem silent after a process pause.
       this.#options.clock.endOfTurn(() => {
         if (this.#isStopped) return;
         this.#checkLinks();

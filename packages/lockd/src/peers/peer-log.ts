@@ -1,15 +1,12 @@
 import type { Logger } from '../support/log.ts';
 
 /**
- * Number of messages that are remembered for each peer, and for all other names together. Beyond this all are
- * forgotten, and may be logged once more.
+ * Number of log messages remembered for deduplication, per peer and for all unknown names together. At the limit, the
+ * set is cleared, so messages may be logged again.
  */
 const MESSAGES_MAX = 64;
 
-/**
- * Logs what happens with peers, but each change only once. Two nodes that refuse each other again and again would fill
- * the log.
- */
+/** Logs peer events without repeating them. Otherwise two nodes that keep refusing each other would flood the log. */
 export class PeerLog {
   readonly #log: Logger;
   /** Messages logged about each peer since its link was last opened or ended. */
@@ -21,12 +18,12 @@ export class PeerLog {
     this.#log = log;
   }
 
-  /** `peer` is a peer from now on, or its link was opened or ended. Whatever happens next is logged. */
+  /** Resets deduplication for `peer`. Call it when the peer is added, connects or disconnects. */
   begin(peer: string): void {
     this.#peers.set(peer, new Set());
   }
 
-  /** `peer` is no longer a peer. */
+  /** Drops the deduplication state of a peer that was removed. */
   forget(peer: string): void {
     this.#peers.delete(peer);
   }

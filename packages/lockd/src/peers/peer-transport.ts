@@ -27,7 +27,7 @@ import { PeerLog } from './peer-log.ts';
 import { RoundTripMeter } from './round-trip.ts';
 import type { PeerTransportOptions, TransportDependencies } from './transport-options.ts';
 
-/** A frame up to this size never delays bulk items by itself. */
+/** Frames up to this size are sent without a write callback, so they must never hold back queued bulk messages. */
 const SMALL_FRAME_BYTES = 2048;
 
 interface Queued {
@@ -35,14 +35,14 @@ interface Queued {
   readonly byteLength: number;
 }
 
-/** Items that wait to be sent over one link. */
+/** The send queues and state of one peer connection. */
 interface Outbox {
   readonly link: PeerLink;
   readonly meter: RoundTripMeter;
-  /** From the peer's last stamp. */
+  /** Whether the peer reported a full disk in its last ping with timestamps. */
   isPeerDiskFull: boolean;
   peerHealth: HealthReport | undefined;
-  /** This node's last report on this link. */
+  /** The last health report that was sent on this connection, so that only changes are sent. */
   sentHealth: string | undefined;
   control: Item[];
   bulk: Queued[];
@@ -51,10 +51,11 @@ interface Outbox {
 }
 
 /**
- * Sends and receives over the links between this node and the others. `PeerLinks` makes the links.
+ * Sends and receives messages over the peer connections, which `PeerLinks` opens.
  *
- * All that is queued in a turn leaves as one frame for each peer, at `flush` or at the end of the turn. Votes,
- * heartbeats and answers go ahead of entries and snapshots, which wait here until the socket has room (PEER_LIMITS).
+ * Queued messages are sent as one frame per peer, at `flush` or at the end of the main loop's iteration. Votes,
+ * heartbeats and responses overtake bulk messages (entries and snapshots), which stay queued until the socket has room
+ * (PEER_LIMITS).
  */
 export class PeerTransport implements Transport, AppSender {
   readonly #framesSent: Counter;
@@ -64,7 +65,7 @@ export class PeerTransport implements Transport, AppSender {
   readonly #links: PeerLinks;
   /** Outboxes of the open links, by the peer's name. */
   readonly #outboxes = new Map<string, Outbox>();
-  /** Round trips by the peer's name. They outlast a link, so that the histograms never count backwards. */
+  /** Round-trip histograms by peer name. They are kept across reconnects, so that their counts never decrease. */
   readonly #roundTrips = new Map<NodeId, Histogram>();
   #dependencies: TransportDependencies | undefined;
   #dirty: Outbox[] = [];
@@ -90,18 +91,18 @@ export class PeerTransport implements Transport, AppSender {
     });
   }
 
-  /** Begins to dial and to accept links. */
+  /** Starts dialing peers and accepting their connections. */
   start(dependencies: TransportDependencies): void {
     this.#dependencies = dependencies;
     this.#links.start(dependencies);
   }
 
-  /** Takes a WebSocket that has arrived on the peer listener. */
+  /** Handles an inbound WebSocket from the peer listener. */
   accept(socket: FrameSocket): void {
     this.#links.accept(socket);
   }
 
-  /** Sends what is queued, sends a goodbye on every link, and makes no new ones. */
+  /** Flushes queued messages, closes every peer connection with a goodbye frame, and opens no new ones. */
   stop(reason: string): void {
     this.flush();
     this.#links.stop(reason);
@@ -126,7 +127,7 @@ export class PeerTransport implements Transport, AppSender {
     return this.#outboxes.get(peer)?.meter.recentMs ?? null;
   }
 
-  /** The last report of a connected peer. Undefined for a version before 0.4.0. */
+  /** Returns the last health report of a connected peer. Undefined for a version before 0.4.0. */
   healthOf(peer: NodeId): HealthReport | undefined {
     return this.#outboxes.get(peer)?.peerHealth;
   }
@@ -136,12 +137,14 @@ export class PeerTransport implements Transport, AppSender {
     return this.#outboxes.get(peer)?.isPeerDiskFull === true;
   }
 
-  /** Returns a text for each peer that is not reached, with the reason. For display. */
+  /** Returns "name: error" for each unreachable peer, for display. */
   failures(): string[] {
     return this.#links.failures();
   }
 
-  /** Returns the peers that answer, but do not reach this node. */
+  /**
+   * Returns the peers that answer probes but never connect, probably because they have a wrong address for this node.
+   */
   dialingWrongAddress(): NodeId[] {
     return this.#links.dialingWrongAddress();
   }
@@ -156,51 +159,53 @@ export class PeerTransport implements Transport, AppSender {
     return this.#links.copies();
   }
 
-  /** The program that a connected peer runs. Undefined if there is no link. */
+  /** Returns the software version of a connected peer. Undefined if the peer is not connected. */
   versionOf(peer: NodeId): NodeVersion | undefined {
     return this.isConnected(peer) ? this.lastVersionOf(peer) : undefined;
   }
 
-  /** The program that the peer ran when its last link was opened. */
+  /** Returns the software version that the peer advertised when it last connected. */
   lastVersionOf(peer: NodeId): NodeVersion | undefined {
     return this.#links.helloOf(peer)?.software;
   }
 
-  /** To be called with the cluster level in every turn. If it has risen, refuses all peers that do not understand it. */
+  /**
+   * Disconnects all peers that do not support the cluster level, if it has changed. Call it in every loop iteration.
+   */
   requireLevel(level: number): void {
     if (level === this.#level) return;
     this.#level = level;
     this.#links.refuseEarlierVersions();
   }
 
-  /** The peer address that this peer gives for itself. Known after its first link. */
+  /** Returns the peer address that a peer advertises. Undefined until it has connected once. */
   peerAddressOf(peer: NodeId): string | undefined {
     return this.#links.helloOf(peer)?.peer;
   }
 
-  /** The address at which clients reach this peer. Known after its first link. */
+  /** Returns the address at which clients reach a peer. Undefined until it has connected once. */
   clientAddressOf(peer: NodeId): string | undefined {
     return this.#links.helloOf(peer)?.client;
   }
 
-  /** Names in the peer's `--initial-cluster`. Known after its first link, from version 0.3.0 on. */
+  /** Returns the names in a peer's `--initial-cluster`. Empty until it has connected, and for versions before 0.3.0. */
   initialClusterOf(peer: NodeId): readonly string[] {
     return this.#links.helloOf(peer)?.initialCluster ?? [];
   }
 
-  /** See `PeerLinks.inquire`. */
+  /** Exchanges handshakes with the node at `address`, on a separate connection. See `PeerLinks.inquire`. */
   inquire(address: string, done: (hello: PeerHello | undefined) => void): void {
     this.#links.inquire(address, done);
   }
 
-  /** Whether the peer, if it leads, ends a lease only after more than its length. Known after its first link. */
+  /** Whether the peer, as leader, adds a grace period before it expires a lease. False until it has connected once. */
   givesLeaseGrace(peer: NodeId): boolean {
     return this.#links.helloOf(peer)?.leaseGrace === true;
   }
 
   send(message: Message): void {
-    // Keep an append without entries behind the waiting ones. Ahead of them it would be refused as if they were lost,
-    // and they would be sent again and again.
+    // An empty append must not overtake queued appends. The follower would reject it because of the missing entries,
+    // and the leader would resend those endlessly.
     const isBulk =
       message.type === 'append-request' &&
       (message.runs.length > 0 || (this.#outboxes.get(message.to)?.bulk.length ?? 0) > 0);
@@ -236,7 +241,10 @@ export class PeerTransport implements Transport, AppSender {
     return this.#queueBulk(to, encodeApp(payload), byteLength);
   }
 
-  /** Sends what is queued: one frame to each peer. Called at the end of each turn, and by Raft before it writes. */
+  /**
+   * Sends the queued messages, as one frame per peer. Called at the end of each main loop iteration, and before each
+   * log write.
+   */
   flush(): void {
     if (this.#dirty.length === 0) return;
     const dirty = this.#dirty;
@@ -273,8 +281,8 @@ export class PeerTransport implements Transport, AppSender {
   }
 
   /**
-   * Notifies Raft if the item cannot be sent. Other bulk items must not do so: that would begin a turn, and its end
-   * would try to send them again.
+   * Queues a bulk Raft message, and reports the peer as unreachable if that fails. Forwarded commands must not report
+   * this: it would wake the main loop, which would retry them at once.
    */
   #queueRaftBulk(to: NodeId, item: Item, byteLength: number): void {
     if (!this.#queueBulk(to, item, byteLength)) this.#dependencies?.handler.onUnreachable(to);
@@ -312,7 +320,8 @@ export class PeerTransport implements Transport, AppSender {
     let taken = 0;
     while (taken < outbox.bulk.length) {
       const next = outbox.bulk[taken] as Queued;
-      // A small frame alone must not hold anything back, because no `onSent` may follow it. The factor allows for headers.
+      // Always send if the buffer holds only a small frame: no `onSent` callback may follow to flush the queue later.
+      // The factor 2 allows for headers.
       const mayWait = bufferedBytes > 2 * SMALL_FRAME_BYTES;
       if (mayWait && bufferedBytes + next.byteLength > PEER_LIMITS.bulkWindowBytes) break;
       bufferedBytes += next.byteLength;
@@ -323,7 +332,7 @@ export class PeerTransport implements Transport, AppSender {
     if (taken > 0) outbox.bulk = taken === outbox.bulk.length ? [] : outbox.bulk.slice(taken);
     if (items.length === 0) return;
     const stamp = outbox.meter.stamp(preciseMs(this.#options.clock));
-    // First in the frame, so that the work for the other items does not count as round trip.
+    // Put the timestamps first in the frame, so that processing the other messages does not inflate the round trip.
     if (stamp !== undefined) {
       const health = this.#dependencies?.health?.();
       const changed = health === outbox.sentHealth ? undefined : health;
@@ -333,12 +342,13 @@ export class PeerTransport implements Transport, AppSender {
     const frame = packFrame(items);
     this.#framesSent.add();
     this.#bytesSent.add(frame.length);
-    // A write callback costs an extra tick. Nearly all frames are small, find the buffer empty and leave nothing queued.
+    // Request a write callback only if messages may have to wait for it. It costs an extra tick, and nearly all frames
+    // are small and sent at once.
     const needsOnSent = frame.length > SMALL_FRAME_BYTES || link.bufferedBytes > 0 || outbox.bulk.length > 0;
     link.sendFrame(frame, needsOnSent);
   }
 
-  /** The kernel has taken some bytes, so there may be room for bulk. */
+  /** Sends more queued bulk messages, now that the socket's send buffer has drained a little. */
   #onSent(link: PeerLink): void {
     const outbox = this.#outboxes.get(link.peer as string);
     if (outbox?.link === link && outbox.bulk.length > 0) this.#flushOutbox(outbox);

@@ -5,13 +5,13 @@ import type { Stamp } from './peer-codec.ts';
 const STAMP_INTERVAL_MS = 250;
 
 /**
- * Measures the round trip over one link, without frames of its own. Each side adds a stamp to some of its frames. The
- * stamp returns the other side's last one, and states for how long it was held. The two clocks need not agree.
+ * Measures the round-trip time of one peer connection without extra frames. Each side adds a timestamp to some of its
+ * frames, and echoes the other side's last timestamp with the delay since it arrived. The two clocks need not agree.
  */
 export class RoundTripMeter {
   readonly #latency: Latency;
   #stampedMs = Number.NEGATIVE_INFINITY;
-  /** `sentUs` of the peer's last stamp, or 0 if it was returned already. */
+  /** The peer's last timestamp (`sentUs`), or 0 if it has been echoed already. */
   #echoUs = 0;
   #receivedMs = 0;
 
@@ -19,12 +19,14 @@ export class RoundTripMeter {
     this.#latency = new Latency(histogram);
   }
 
-  /** Null until the peer has returned a stamp. */
+  /** The recent round-trip time in milliseconds. Null until the peer has echoed a timestamp. */
   get recentMs(): number | null {
     return this.#latency.recentMs;
   }
 
-  /** Returns the stamp for a frame that leaves now, if one is due. */
+  /**
+   * Returns the timestamps to add to a frame that is sent now, or undefined if the last ones were sent too recently.
+   */
   stamp(nowMs: number): Stamp | undefined {
     if (nowMs - this.#stampedMs < STAMP_INTERVAL_MS) return undefined;
     this.#stampedMs = nowMs;
@@ -42,7 +44,7 @@ export class RoundTripMeter {
   }
 }
 
-/** Frames have only unsigned integers. */
+/** Converts milliseconds to whole, non-negative microseconds, because peer frames accept only unsigned integers. */
 function microseconds(ms: number): number {
   return Math.max(0, Math.round(ms * 1000));
 }

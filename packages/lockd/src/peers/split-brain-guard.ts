@@ -13,7 +13,9 @@ export interface SplitBrainGuardDependencies {
   readonly self: NodeId;
   /** Names in this node's `--initial-cluster`. */
   readonly initialCluster: readonly string[];
-  /** Set for the node of an embedded instance, whose controller decides when it must stop. */
+  /**
+   * If set, a split brain raises an alarm but never quarantines the node. Embedded instances decide that themselves.
+   */
   readonly onlyAlarms?: boolean;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly log: Logger;
@@ -24,7 +26,10 @@ export interface SplitBrainGuardDependencies {
 
 /** Number of other clusters that are remembered. The one that was seen longest ago is forgotten first. */
 const CLUSTERS_MAX = 8;
-/** A member of another cluster that has no leader may be in an election. It is probed again, at this interval and for this long. */
+/**
+ * A member that belongs to another cluster without a leader may be in an election. So it is probed again every
+ * `PROBE_INTERVAL_MS`, for up to `PROBING_MS`.
+ */
 const PROBE_INTERVAL_MS = 200;
 const PROBING_MS = 1800;
 
@@ -36,9 +41,9 @@ export class SplitBrainGuard {
   readonly #dependencies: SplitBrainGuardDependencies;
   /** The last contact with each other cluster, by its ID. */
   readonly #contacts = new Map<string, { readonly alarm: string; readonly atMs: number }>();
-  /** Members whose answer a pending node waits for. Undefined unless it is probing. */
+  /** Members that must still answer a probe before this recovered node may serve. Undefined unless it is probing. */
   #awaited: Set<string> | undefined;
-  /** Awaited members that last reported another cluster without a leader. */
+  /** Probed members whose last answer showed that they belong to another cluster, which has no leader. */
   readonly #leaderless = new Set<string>();
 
   constructor(dependencies: SplitBrainGuardDependencies) {
@@ -46,8 +51,9 @@ export class SplitBrainGuard {
   }
 
   /**
-   * Probes the members if this node is pending. The node must listen already: of two nodes that start together, the
-   * later one then reaches the earlier one, so a refused connection needs no retry.
+   * If this node was recovered and is not serving yet, probes its members for a competing cluster. The node must
+   * already be listening. Of two nodes that start together, the later one then reaches the earlier one, so a refused
+   * connection needs no retry.
    */
   probeIfPending(): void {
     const { self, clock, driver, addresses } = this.#dependencies;
@@ -77,7 +83,7 @@ export class SplitBrainGuard {
     });
   }
 
-  /** Handles the hello of an authenticated node of the other cluster `clusterId`. */
+  /** Handles the handshake of an authenticated node that belongs to another cluster, `clusterId`. */
   onContact(clusterId: string, hello: PeerHello): void {
     const { self, driver, onlyAlarms = false } = this.#dependencies;
     const ownId = driver.identity()?.clusterId;
@@ -98,12 +104,13 @@ export class SplitBrainGuard {
     }
     this.#raiseAlarm(clusterId, hello);
     if (this.#awaited?.has(name) !== true) return;
-    // A pending node that has not stopped this one stops itself.
+    // Stop probing a recovered node that is not serving yet either: it lost the tie-break, and quarantines itself. Also
+    // stop if the node sent no `standing`. Otherwise probe again, because its cluster may elect a leader.
     if (hello.standing === undefined || hello.standing.recovery?.state === 'pending') this.#answered(name);
     else this.#leaderless.add(name);
   }
 
-  /** Returns one text for each other cluster that this node had contact with in the last `alarmMs`. */
+  /** Returns an alarm message for each other cluster that this node had contact with in the last `alarmMs`. */
   alarms(): string[] {
     const sinceMs = this.#dependencies.clock.nowMs() - PEER_LIMITS.alarmMs;
     return [...this.#contacts.values()].filter(({ atMs }) => atMs >= sinceMs).map(({ alarm }) => alarm);

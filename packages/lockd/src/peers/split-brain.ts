@@ -1,12 +1,12 @@
 import { printable } from '@lockd/client/protocol';
 import type { Quarantine, RecoveryStanding, Standing } from '@lockd/raft/node';
 
-/** One of two nodes of different clusters that have exchanged a hello. */
+/** A node in a handshake between two different clusters, with the facts that decide which of the two must stop. */
 export interface Side {
   readonly name: string;
   readonly clusterId: string;
   readonly standing: Standing;
-  /** Whether the other side's name is a member of this side's cluster. */
+  /** Whether this node's cluster has a member with the other node's name. */
   readonly listsOther: boolean;
 }
 
@@ -46,19 +46,19 @@ function whyYield(own: Side, ours: RecoveryStanding, other: Side, isOutvoted: bo
   if (ours.state !== 'alone' || ours.source === '' || theirs?.source !== ours.source) return undefined;
   if (isOutvoted) return 'which was recovered from the same cluster and has more voters';
   if (theirs.state !== 'alone') return undefined;
-  // A drill is no successor, and must not stop one.
+  // Prefer the cluster recovered with `--successor`. A recovery drill lacks that flag, and must not stop the real one.
   if (ours.isSuccessor !== theirs.isSuccessor) return ours.isSuccessor ? undefined : 'which is the successor';
-  // Clients follow only to a higher first index, so the later cluster is the one that all of them can use.
+  // Prefer the later recovery. Clients switch only to a cluster with a higher first index, so all can use that one.
   const isLater = theirs.firstIndex === ours.firstIndex ? sortsFirst(other, own) : theirs.firstIndex > ours.firstIndex;
   return isLater ? 'which was recovered from the same cluster later' : undefined;
 }
 
-/** The same command on two machines gives both nodes one name. */
+/** Breaks a tie by node name, then by cluster ID. Names are equal if the same command was run on two machines. */
 function sortsFirst(one: Side, other: Side): boolean {
   return one.name === other.name ? one.clusterId < other.clusterId : one.name < other.name;
 }
 
-/** Returns what an operator does about a node that `quarantineAfter` has stopped. */
+/** Returns the instructions for the operator of a node that was quarantined to prevent a split brain. */
 export function quarantineRemedy(cause: string | undefined, name: string, dataDir: string): string {
   const clear = `stop this node, move ${dataDir} away`;
   return cause === 'bootstrapped-again'

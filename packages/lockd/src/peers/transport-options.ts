@@ -15,7 +15,10 @@ export interface PeerTransportOptions {
   readonly bootstrapHash: string | undefined;
   /** Names in `--initial-cluster`. Sent to every peer. */
   readonly initialCluster?: readonly string[];
-  /** Whether the autopilot admits all members. A node then often dials one that has not yet applied its admission. */
+  /**
+   * Whether the autopilot adds all members. Refusals as an unknown node are then routine, because a new member often
+   * dials a peer that has not applied its addition yet.
+   */
   readonly hasSeats?: boolean;
   /**
    * Begins to connect to `host:port`. Throws only if the address is invalid. The socket reports all other errors by
@@ -29,22 +32,22 @@ export interface PeerTransportOptions {
   readonly metrics: MetricsRegistry;
 }
 
-/** How the links report to the gateway. */
+/** Callbacks for peer events and non-Raft messages, implemented by the layer that serves clients. */
 export interface AppHandler {
   onPayload(from: NodeId, payload: AppPayload): void;
   /** Called before `onPeerUp`, with the members that a peer knows and their addresses. */
   onMembersReported(members: Readonly<Record<string, string>>): void;
   /** The link to this peer is open. `clientAddressOf(peer)` may have changed. */
   onPeerUp(peer: NodeId): void;
-  /** Messages that were sent to this peer and not answered may be lost. */
+  /** The connection to `peer` has closed. Unanswered messages to it may be lost. */
   onPeerDown(peer: NodeId): void;
 }
 
 export interface TransportDependencies {
   readonly handler: TransportHandler;
-  /** Returns the identity of the data directory, or undefined if it has none. Then no link is made. */
+  /** Returns the identity of this node's data directory. While it is undefined, no peer connection is opened. */
   readonly identity: () => PeerIdentity | undefined;
-  /** Whether this node must make no link that others could take for the member's (see `OpenDriver.isApart`). */
+  /** Whether this node's data directory may be a copy, so that it may only probe peers (see `OpenDriver.isApart`). */
   readonly isApart: () => boolean;
   /** Address at which clients reach this node. Sent to every peer. */
   readonly clientAddress: string | undefined;
@@ -52,7 +55,7 @@ export interface TransportDependencies {
   readonly peerAddress: string | undefined;
   /** The members and their peer addresses. Sent to every peer. */
   readonly members: () => Readonly<Record<string, string>>;
-  /** Whether this data directory belonged to a member that was removed. */
+  /** Whether the data directory with this id belonged to a member that was removed. */
   readonly hasRemoved: (instanceId: string) => boolean;
   /** Version of the program that this node runs. Sent to every peer. */
   readonly software: NodeVersion;
@@ -60,11 +63,11 @@ export interface TransportDependencies {
   readonly isDiskFull?: () => boolean;
   /** Returns this node's encoded `HealthReport`. It is called a few times a second for each peer, and sent if it has changed. */
   readonly health?: () => string;
-  /** The level of the cluster. Peers must understand it. */
+  /** Returns the current cluster level (feature version). A peer that does not support it is refused. */
   readonly requiredLevel: () => number;
-  /** Returns this node's evidence for the case that two clusters meet. Sent to every peer. */
+  /** Returns the facts that decide which of two conflicting clusters stops. Sent to every peer. */
   readonly standing?: () => Standing | undefined;
-  /** Called with each hello from a node of another cluster. No link to such a node is opened. */
+  /** Called with each handshake from a node of another cluster. The connection to such a node is never kept. */
   readonly onOtherCluster?: (clusterId: string, hello: PeerHello) => void;
   readonly app: AppHandler;
 }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import type { StorageError } from '@lockd/raft/node';
 import { NodeStartError } from './node-error.ts';
 
-/** Only the owner may read the directory. The log has the names of all locks, and the nonces that prove sessions. */
+/** Only the owner may read the data directory. The log has the names of all locks, and the secrets of sessions. */
 const PRIVATE = 0o700;
 const READ_BY_ALL = 0o004;
 /** Permission for all users to enter a directory. */
@@ -61,7 +61,7 @@ export function restrictUmask(): void {
   process.umask(0o077);
 }
 
-/** Whether every user of this machine can reach the log. */
+/** Whether the directory permissions let every user of this machine enter the log's directory. */
 export async function isOpenToAll(dataDir: string): Promise<boolean> {
   if (!hasPermissionBits()) return false;
   const directories = await Promise.all([dataDir, logDirectory(dataDir)].map((directory) => stat(directory)));
@@ -92,7 +92,7 @@ function isEnteredByAll(directory: string): boolean {
   return parent === directory || isEnteredByAll(parent);
 }
 
-/** On Windows, Node.js reports synthetic ones. */
+/** Whether file modes are meaningful on this platform. On Windows, Node.js reports made-up permission bits. */
 function hasPermissionBits(): boolean {
   return process.platform !== 'win32';
 }

@@ -1,4 +1,4 @@
-// Separate from data-directory.ts, which processes without a node import: this loads Raft and LevelDB.
+// This module loads Raft and LevelDB. It is separate from data-directory.ts, which processes without a node import.
 import { mkdir } from 'node:fs/promises';
 import { lockDirectory, StorageError } from '@lockd/raft/node';
 

@@ -7,7 +7,7 @@ export interface Owner {
   readonly gid: number;
 }
 
-/** Returns the owner of a directory, if this process is root and the owner is not. */
+/** Returns the owner of a directory if this process runs as root and the owner is another user. Otherwise undefined. */
 export async function ownerOf(directory: string): Promise<Owner | undefined> {
   if (process.geteuid?.() !== 0) return undefined;
   const found = await stat(directory).catch(() => undefined);
@@ -32,12 +32,12 @@ export async function asOwnerOf<Result>(directory: string, work: () => Promise<R
     setegid(owner.gid);
     seteuid(owner.uid);
   } catch {
-    // A container may deny this capability to root.
+    // A container may deny root the capability to change its user. Then run `work` as root.
     returnToRoot();
     return work();
   }
   try {
-    // The owner may lack access to a parent directory.
+    // The owner may lack access to a parent directory. Then run `work` as root.
     const isReached = await readdir(directory).then(
       () => true,
       () => false,

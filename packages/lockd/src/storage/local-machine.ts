@@ -8,24 +8,28 @@ const RECORD_FILE = 'serving';
 const LINUX_UPTIME = '/proc/uptime';
 const LINUX_BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
-/** The machine on which this process runs, with the serving record in `dataDir`. */
+/**
+ * Returns this machine's identity and uptime, and access to the `serving` file in `dataDir`, which records until when
+ * the node may serve.
+ */
 export function localMachine(dataDir: string, clusterId: string): Machine {
   const path = join(dataDir, RECORD_FILE);
-  // `os.uptime()` has only whole seconds on macOS, and in some runtimes on Linux too.
+  // Prefer /proc/uptime, because `os.uptime()` has only whole seconds on macOS, and in some runtimes on Linux too.
   let fineUptimeMs = process.platform === 'linux' ? readFineUptimeMs() : undefined;
   return {
     home: () => `${hostname()} ${clusterId} ${fileIdentity(join(logDirectory(dataDir), 'identity'))}`,
     bootId: readText(LINUX_BOOT_ID)?.trim() ?? '',
     uptimeMs() {
       if (fineUptimeMs === undefined) return Math.floor(uptime()) * 1000;
-      // If no file descriptor is free, keep the last value. No elapsed time is then credited, which is safe.
+      // If the read fails for lack of file descriptors, keep the last uptime. Undercounting elapsed time is safe.
       fineUptimeMs = readFineUptimeMs() ?? fineUptimeMs;
       return fineUptimeMs;
     },
     uptimeResolutionMs: fineUptimeMs === undefined ? 1000 : 10,
     readRecord: () => readText(path),
     writeRecord(text) {
-      // No truncation and no rename: a kill must not leave an empty file, and some file systems sync after either.
+      // Overwrite in place. After a truncation, a kill would leave an empty file, and some file systems do a slow sync
+      // after a truncation or rename.
       const file = openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {
         writeFileSync(file, text);
@@ -48,7 +52,7 @@ function readFineUptimeMs(): number | undefined {
   return Number.isFinite(seconds) ? Math.round(seconds * 1000) : undefined;
 }
 
-/** Differs for every copy of the file, also for one that is restored in place. A change of the file changes it too. */
+/** Returns the file's inode and change time, which differ after any modification or copy, even a restore in place. */
 function fileIdentity(path: string): string {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
   return `${stats?.ino} ${stats?.ctimeNs}`;

@@ -5,15 +5,15 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import type { TableSink } from '../lock-table/state/sink.ts';
 
 export interface StateMachineEvents {
-  /** Called before each run of entries is applied. */
+  /** Called before each batch of log entries is applied. */
   onApply(firstIndex: number, lastIndex: number): void;
-  /** Called when a snapshot has replaced the state. The sink gets no events for the skipped entries. */
+  /** Called when a snapshot or reset has replaced the lock table. No events are emitted for the skipped entries. */
   onReplaced(): void;
 }
 
 /**
- * Until the compiler has optimised the code, a record takes about 10 µs, so this many take 3 ms. The driver reads more
- * if it has time.
+ * Records per snapshot chunk. Before the JIT has optimized the code, a record takes about 10 µs, so a chunk takes 3 ms.
+ * The driver reads more chunks if it has time.
  */
 const SNAPSHOT_SLICE_RECORDS = 300;
 
@@ -41,7 +41,7 @@ export class LockStateMachine implements StateMachine {
     for (let index: number = firstIndex; index <= lastIndex; index++) {
       const end = ends[index - firstIndex] as number;
       const kind = bytes[start] as number;
-      // In a command this byte is the level that introduced it. In a format entry it is the level that begins there.
+      // The second byte is a cluster level: the level that a command requires, or that a format entry switches to.
       const level = kind === ENTRY_KIND.command || kind === ENTRY_KIND.format ? (bytes[start + 1] ?? 0) : 0;
       if (kind > ENTRY_KIND.format || level > LATEST_LEVEL) {
         this.#unreadable = new LaterLevel(level, `entry ${index} of the log`).message;

@@ -6,9 +6,10 @@ const VERSION = 1;
 const MAX_ID_LENGTH = 255;
 
 /**
- * Encodes a configuration for entries and snapshots. The layout is: version, `autoLeave`, then the four lists. A list
- * is a count and its ids. An id is its number of UTF-16 code units, and these. All numbers are unsigned LEB128, so an
- * ASCII id takes one byte for each letter. Each configuration has exactly one encoding, so nodes can compare bytes.
+ * Encodes a configuration for entries and snapshots. The layout is: version, `autoLeave`, then the four lists of
+ * members. A list is a count followed by the ids. An id is its length followed by its UTF-16 code units. All numbers
+ * are unsigned LEB128, so an ASCII id takes one byte for each letter. Each configuration has exactly one encoding, so
+ * nodes can compare bytes.
  */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const out: number[] = [VERSION, configuration.autoLeave ? 1 : 0];
@@ -40,7 +41,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | undefine
   return { voters, outgoing, learners, learnersNext, autoLeave: autoLeave === 1 };
 }
 
-/** Returns a whole entry, kind byte included. */
+/** Encodes a configuration as a complete log entry, including the leading kind byte. */
 export function configurationEntry(configuration: Configuration): Uint8Array {
   const body = encodeConfiguration(configuration);
   const entry = new Uint8Array(body.length + 1);

@@ -10,11 +10,11 @@ export interface Configuration {
   readonly outgoing: readonly NodeId[];
   readonly learners: readonly NodeId[];
   readonly learnersNext: readonly NodeId[];
-  /** When the joint configuration is applied, the leader proposes to leave it. */
+  /** Whether the leader automatically proposes to leave the joint configuration once it is applied. */
   readonly autoLeave: boolean;
 }
 
-/** One step of a change. A change that moves more than one voter goes through a joint configuration. */
+/** One step of a membership change. A change of more than one voter goes through a joint configuration. */
 export type ConfigurationChange =
   | { readonly type: 'add-voter'; readonly node: NodeId }
   | { readonly type: 'add-learner'; readonly node: NodeId }

@@ -3,15 +3,15 @@ import type { NodeId } from './ids.ts';
 import type { Random } from './options.ts';
 import { quorumVote, type VoteResult } from './quorum.ts';
 
-/** Bounds of the fast timeout. It applies after the leader's link has closed. */
+/** Bounds of the fast election timeout, which applies after the connection to the leader has closed. */
 const FAST_MIN_MS = 10;
 export const FAST_MAX_MS = 80;
-/** Number of fast attempts: the first one, and three more in case the votes split. */
+/** Number of campaigns that use the fast election timeout: the first, and three more in case of split votes. */
 const FAST_ATTEMPTS = 4;
 
 /**
- * Decides when this node stops waiting, either for a leader or for the votes of its own campaign. The timeout is drawn
- * from [T, 2T) (§5.2). While a closed link suggests that the leader is gone, it is 80 ms at most.
+ * The election timer. The timeout is drawn from [T, 2T) (§5.2). After the connection to the leader has closed, a fast
+ * timeout of at most 80 ms applies instead.
  */
 export class ElectionTimer {
   readonly #electionTimeoutMs: number;
@@ -19,7 +19,7 @@ export class ElectionTimer {
   #startedMs: number;
   #timeoutMs = 0;
   #isFast = false;
-  /** Fast attempts that are left. After the last one, timeouts are normal again. */
+  /** Remaining campaigns that use the fast election timeout. After them, the normal timeout applies again. */
   #fastAttempts = 0;
   /** When the pending pre-vote requests were first sent. Undefined if there are none. */
   #askedMs: number | undefined;
@@ -38,8 +38,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Restarts the timeout after a message from the leader. Keeps its length, unless it was a fast one: drawing a new
-   * one at each heartbeat would only cost time.
+   * Restarts the election timeout after a message from the leader. Reuses its length, unless it was a fast timeout,
+   * because drawing a random number at each heartbeat would only cost time.
    */
   heardFromLeader(nowMs: number): void {
     this.#fastAttempts = 0;
@@ -54,9 +54,9 @@ export class ElectionTimer {
   }
 
   /**
-   * Starts a fast timeout after the leader's link has closed. Two nodes that campaign at the same time split the votes.
-   * So the first of the `survivors` campaigns at once, and each other one draws from the first half of its own slot in
-   * the range, chosen by its `rank` (from 0). `backlogMs` is added to the wait.
+   * Starts a fast election timeout after the connection to the leader has closed. To avoid split votes, the `survivors`
+   * (the remaining voters) are staggered by `rank`: rank 0 campaigns at once, and each other rank draws from the first
+   * half of its own slot in the range. `backlogMs` is added to the wait.
    */
   hurry(nowMs: number, rank: number, survivors: number, backlogMs: number): void {
     this.#fastAttempts = FAST_ATTEMPTS;
@@ -68,8 +68,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Draws the timeout of a pre-vote that begins now. If the others did not answer the last one in time, their answers
-   * still count.
+   * Draws the timeout of a pre-vote that begins now. Late answers to an earlier pre-vote still count, so the time of
+   * the first request is kept.
    */
   startAttempt(nowMs: number): void {
     const askedMs = this.#askedMs ?? nowMs;
@@ -79,8 +79,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Draws the timeout of a vote that begins now. If the voters are far away, a fast timeout would be over before they
-   * can answer. So it is longer by twice the time that the pre-vote took.
+   * Draws the timeout of an election that begins now. A fast timeout is extended by twice the duration of the pre-vote,
+   * because it would otherwise expire before distant voters can answer.
    */
   startVote(nowMs: number): void {
     if (this.#askedMs !== undefined) this.#preVoteMs = nowMs - this.#askedMs;
@@ -88,7 +88,7 @@ export class ElectionTimer {
     if (this.#isFast) this.#timeoutMs += Math.min(2 * this.#preVoteMs, this.#electionTimeoutMs);
   }
 
-  /** Draws a new timeout that starts now. Uses up no fast attempt. */
+  /** Draws a new election timeout that starts now, without counting as one of the `FAST_ATTEMPTS`. */
   redraw(nowMs: number): void {
     this.#startedMs = nowMs;
     this.#askedMs = undefined;
@@ -98,7 +98,7 @@ export class ElectionTimer {
       : this.#electionTimeoutMs + this.#random(this.#electionTimeoutMs);
   }
 
-  /** For tests: sets the timeout until the next draw. */
+  /** For tests: overrides the election timeout until the next random one is drawn. */
   set(timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#isFast = false;

@@ -14,7 +14,7 @@ export const ENTRY_KIND = { termStart: 0, command: 1, configuration: 2, registra
 export type EntryKind = (typeof ENTRY_KIND)[keyof typeof ENTRY_KIND];
 
 /**
- * Consecutive entries of one term in one buffer. Memory, storage and network all use this unit.
+ * A run: consecutive log entries of one term, in one buffer. Entries are kept, stored and sent as runs.
  *
  * Entry `i` (0-based) is `bytes[ends[i - 1] ?? start, ends[i])`. A slice shares the buffer. Nobody may change the
  * buffer or the offsets after construction, not even the caller that passed them in.
@@ -71,7 +71,7 @@ export class EntryRun {
     return this.bytes[this.startOf(index)] as number;
   }
 
-  /** Entries `from` to `to`, both inside this run and included, sharing the buffer. */
+  /** Returns the entries `from` to `to`, inclusive, without copying. Both indexes must be within this `EntryRun`. */
   slice(from: LogIndex, to: LogIndex): EntryRun {
     invariant(
       from >= this.firstIndex && to <= this.lastIndex && from <= to,
@@ -89,7 +89,7 @@ export class EntryRun {
   }
 }
 
-/** Joins consecutive runs of one term into one run. If there are several, the result has a buffer of its own. */
+/** Merges consecutive batches of entries of one term into one `EntryRun`. Copies the bytes if there are several. */
 export function joinRuns(runs: readonly EntryRun[]): EntryRun {
   const first = runs[0];
   invariant(first !== undefined, 'nothing to join');
@@ -117,8 +117,8 @@ export function joinRuns(runs: readonly EntryRun[]): EntryRun {
 }
 
 /**
- * Joins consecutive runs if they share a term, up to `maxBytes` for each joined run. A log that grew entry by entry
- * would otherwise need many times its bytes for the objects of its runs.
+ * Merges consecutive batches of entries of one term into batches of up to `maxBytes`. Otherwise a log that grew entry
+ * by entry would use far more memory for `EntryRun` objects than for the entries.
  */
 export class RunJoiner {
   readonly #maxBytes: number;
@@ -138,7 +138,7 @@ export class RunJoiner {
     this.#groupBytes += run.byteLength;
   }
 
-  /** Returns everything that was added. */
+  /** Returns all added entries, as merged batches. */
   finish(): readonly EntryRun[] {
     this.#endGroup();
     return this.#joined;
@@ -151,7 +151,7 @@ export class RunJoiner {
   }
 }
 
-/** Makes a run from separate entries, each with its kind byte. */
+/** Builds an `EntryRun` from separate log entries, each of which starts with its kind byte. */
 export function runOf(firstIndex: number, runTerm: Term, entries: readonly Uint8Array[]): EntryRun {
   let byteLength = 0;
   for (const entry of entries) byteLength += entry.length;

@@ -19,8 +19,8 @@ export const ZERO_INDEX = 0 as LogIndex;
 export const ZERO_TERM = 0 as Term;
 
 /**
- * Largest term or index that a message may name: 2^53 - 2^20. No cluster reaches it by itself. Near 2^53, a number plus
- * one is the same number, so no later term could follow and no leader could be elected.
+ * Largest term or index that a message may contain: 2^53 - 2^20. No real cluster reaches it. At 2^53, adding one no
+ * longer changes a number, so no later term could follow and no leader could be elected.
  */
 export const COUNTER_MAX: number = 9_007_199_253_692_416;
 

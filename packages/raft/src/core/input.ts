@@ -8,11 +8,11 @@ import type { Message, SnapshotMetadata } from './message.ts';
 export type Input =
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: Message }
-  /** The write with this number is durable. If it changed the hard state, the marker is durable too. */
+  /** The log write with this number is durable, including any change of the hard state. */
   | { readonly type: 'persisted'; readonly write: number; readonly term: Term; readonly lastIndex: LogIndex }
   /** The write with this number is taking too long. The node does not campaign until it is durable. */
   | { readonly type: 'write-overdue'; readonly write: number }
-  /** Everything up to here has been applied to the state machine. */
+  /** All entries up to `lastIndex` have been applied to the state machine. */
   | { readonly type: 'applied'; readonly lastIndex: LogIndex }
   /** Messages to this peer may be lost. The leader goes back to probing. */
   | { readonly type: 'unreachable'; readonly peer: NodeId }
@@ -25,9 +25,9 @@ export type Input =
   | { readonly type: 'peer-doubted'; readonly peer: NodeId }
   /** The peer has received another part of a snapshot. */
   | { readonly type: 'snapshot-advanced'; readonly peer: NodeId }
-  /** The driver has sent the snapshot that a Ready asked for (`ok`), or has given up. */
+  /** The driver has sent the snapshot that `Ready.sendSnapshots` asked for (`ok`), or has given up. */
   | { readonly type: 'snapshot-sent'; readonly peer: NodeId; readonly index: LogIndex; readonly ok: boolean }
-  /** The snapshot that a Ready named in `install` is durable, and the state machine has been restored from it. */
+  /** The snapshot in `Ready.install` is durable, and the state machine has been restored from it. */
   | { readonly type: 'snapshot-installed'; readonly index: LogIndex }
   /** A snapshot that this node made of its own state machine is durable. Entries up to `compactTo` may be dropped. */
   | { readonly type: 'snapshot-created'; readonly metadata: SnapshotMetadata; readonly compactTo: LogIndex }

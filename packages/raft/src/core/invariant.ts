@@ -4,8 +4,8 @@ export class InvariantViolation extends Error {
 }
 
 /**
- * Throws {@link InvariantViolation} unless `condition` holds. Also active in production. A message with values in it is a function,
- * because putting the text together takes longer than most checks.
+ * Throws {@link InvariantViolation} unless `condition` holds. Also active in production. Pass a function for a message
+ * with interpolated values, because building the string takes longer than most checks.
  */
 export function invariant(condition: boolean, message: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantViolation(typeof message === 'string' ? message : message());

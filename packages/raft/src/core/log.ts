@@ -2,28 +2,28 @@ import { ENTRY_KIND, type EntryRun, RunJoiner } from './entry-run.ts';
 import { type LogIndex, type Term, ZERO_TERM } from './ids.ts';
 import { invariant } from './invariant.ts';
 
-/** A point in a log. Two logs that share one are equal up to it (§5.3, Log Matching). */
+/** The index and term of an entry. Two logs that have the same such point are equal up to it (§5.3, Log Matching). */
 export interface LogPoint {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
 /**
- * After this many appended runs, the log joins them into runs of up to `JOINED_RUN_BYTES`. If each turn brings one
- * entry, the objects of the runs take many times the bytes of the entries.
+ * After this many appended batches, the log merges them into batches of up to `JOINED_RUN_BYTES`. With one entry per
+ * batch, the `EntryRun` objects would use far more memory than the entries.
  */
 const LOOSE_RUNS_MAX = 256;
 const JOINED_RUN_BYTES = 16 * 1024;
 
 /**
- * The log in memory: the runs of entries after a base point. Everything up to the base point is compacted.
+ * The in-memory Raft log: the entries after `baseIndex`, in batches (runs). Earlier entries are compacted.
  *
  * The log also tracks how far its entries were handed to storage, and how far they are durable: `baseIndex <=
  * stableIndex <= lastIndex` and `stableIndex < unwrittenFrom <= lastIndex + 1`.
  */
 export class RaftLog {
   #runs: EntryRun[] = [];
-  /** Runs appended since runs were last joined. Some may have been truncated since. */
+  /** Number of batches appended since the last merge of small batches. Some may have been truncated since. */
   #looseRuns = 0;
   #baseIndex: LogIndex;
   #baseTerm: Term;
@@ -34,7 +34,7 @@ export class RaftLog {
   /** Indexes of the configuration entries, ascending. With this list, applying entries needs no search for them. */
   #configurationIndexes: LogIndex[] = [];
 
-  /** Takes a recovered log, all of which is durable. Leaves out entries at or before the base. */
+  /** Builds the log from recovered entries, all of which are durable. Skips entries at or before `base`. */
   constructor(base: LogPoint, runs: readonly EntryRun[]) {
     this.#baseIndex = base.index;
     this.#baseTerm = base.term;
@@ -50,7 +50,7 @@ export class RaftLog {
     this.#unwrittenFrom = (this.#lastIndex + 1) as LogIndex;
   }
 
-  /** Index of the base point, directly before the first entry that is kept. */
+  /** Index of the last compacted entry, directly before the first entry that is kept. */
   get baseIndex(): LogIndex {
     return this.#baseIndex;
   }
@@ -77,7 +77,7 @@ export class RaftLog {
     return this.#unwrittenFrom <= this.#lastIndex;
   }
 
-  /** Returns undefined if the log has no such entry, because it is compacted or beyond the end. */
+  /** Returns the term of the entry at `index`, or undefined if it is compacted or beyond the end of the log. */
   termAt(index: LogIndex): Term | undefined {
     if (index === this.#lastIndex) return this.#lastTerm;
     if (index === this.#baseIndex) return this.#baseTerm;
@@ -94,7 +94,7 @@ export class RaftLog {
     return term > this.#lastTerm || (term === this.#lastTerm && index >= this.#lastIndex);
   }
 
-  /** Adds a run at the end. */
+  /** Appends a batch of entries, which must directly follow the last entry. */
   append(run: EntryRun): void {
     invariant(
       run.firstIndex === this.#lastIndex + 1,
@@ -116,8 +116,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the first entry among `runs` that this log lacks or holds with another term. Returns undefined if this log
-   * has all of them. `runs` are in order, without gaps, and after the base.
+   * Returns the index of the first entry in `runs` that this log lacks or has with another term. Returns undefined if
+   * this log has all of them. `runs` must be in order, without gaps, and after `baseIndex`.
    */
   findConflict(runs: readonly EntryRun[]): LogIndex | undefined {
     for (const run of runs) {
@@ -205,15 +205,15 @@ export class RaftLog {
     return bytes;
   }
 
-  /** One entry, kind byte included. */
+  /** Returns the bytes of the entry at `index`, including its kind byte. */
   entryAt(index: LogIndex): Uint8Array {
     return this.#runAt(this.#position(index)).entry(index);
   }
 
   /**
-   * Returns the last point at or before `index` whose term is at most `term`. Another log that has `term` at `index`
-   * cannot match any later point up to `index`, so the search skips whole terms (§5.3). The returned term is 0 if the
-   * point is in the compacted part.
+   * Returns the last entry at or before `index` whose term is at most `term`. Another log that has `term` at `index`
+   * cannot match any entry in between, so the search skips whole terms (§5.3). The returned term is 0 if the entry is
+   * compacted.
    */
   lastPointWithin(index: LogIndex, term: Term): LogPoint {
     const from = index < this.#lastIndex ? index : this.#lastIndex;
@@ -233,8 +233,8 @@ export class RaftLog {
   }
 
   /**
-   * Records that a write is durable, and that the log on disk ended at this point after it. Does nothing if that entry
-   * has been replaced since, which its term shows. The write of the replacement reports its own end.
+   * Records that the log is durable up to the entry with this index and term. Does nothing if that entry has been
+   * overwritten since the write began. The write of the new entries is reported separately.
    */
   markStable(index: LogIndex, term: Term): void {
     if (index > this.#stableIndex && index < this.#unwrittenFrom && this.hasPoint(index, term))
@@ -256,8 +256,8 @@ export class RaftLog {
   }
 
   /**
-   * Replaces the whole log by a snapshot that ends at this point. Until the snapshot is installed, `stableIndex` is
-   * ahead of the disk.
+   * Discards the whole log in favor of a snapshot that ends at `point`. Until the snapshot is installed, `stableIndex`
+   * is ahead of the disk.
    */
   reset(point: LogPoint): void {
     this.#runs = [];
@@ -300,7 +300,7 @@ export class RaftLog {
     return this.#runs[position] as EntryRun;
   }
 
-  /** Returns the position of the run that contains `index`. The log must have this entry. */
+  /** Returns the position in `#runs` of the batch that contains the entry at `index`, which must exist. */
   #position(index: LogIndex): number {
     let low = 0;
     let high = this.#runs.length - 1;

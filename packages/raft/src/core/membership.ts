@@ -38,7 +38,7 @@ export function membersOf(configuration: Configuration): readonly NodeId[] {
   return union(votersOf(configuration), union(configuration.learners, configuration.learnersNext));
 }
 
-/** Whether the votes of the same nodes count in both configurations. */
+/** Whether both configurations have the same voters, in both halves if they are joint. */
 export function sameVoters(left: Configuration, right: Configuration): boolean {
   return sameList(left.voters, right.voters) && sameList(left.outgoing, right.outgoing);
 }
@@ -97,8 +97,8 @@ function incoming(from: Configuration, changes: readonly ConfigurationChange[]):
     learners = without(learners, node);
     learnersNext = without(learnersNext, node);
     if (type === 'add-voter') voters = union(voters, [node]);
-    // The node's old vote still counts, and a node is never a voter and a learner at once. So it becomes a learner
-    // later.
+    // A demoted voter still votes in the outgoing half, and cannot be a voter and a learner at once. So it becomes a
+    // learner only when the joint configuration ends.
     else if (type === 'add-learner' && from.outgoing.includes(node)) learnersNext = union(learnersNext, [node]);
     else if (type === 'add-learner') learners = union(learners, [node]);
   }

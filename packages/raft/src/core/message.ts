@@ -15,7 +15,10 @@ export interface VoteRequest extends Envelope {
   readonly preVote: boolean;
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** The leader asked for this campaign (thesis §3.10), so voters answer although they are still in contact with that leader. */
+  /**
+   * Whether the campaign is part of a leadership transfer (thesis §3.10). Voters then answer although they are still in
+   * contact with the leader.
+   */
   readonly transfer: boolean;
 }
 
@@ -38,8 +41,8 @@ export interface AppendResponse extends Envelope {
   readonly type: 'append-response';
   readonly success: boolean;
   /**
-   * If `success`: everything up to here is durable at the sender and equals the leader's log. Otherwise the refused
-   * `previousIndex`.
+   * If `success`: the index up to which the sender's log is durable and equals the leader's. Otherwise the
+   * `previousIndex` of the rejected append.
    */
   readonly matchIndex: LogIndex;
   /**
@@ -50,12 +53,12 @@ export interface AppendResponse extends Envelope {
 }
 
 /**
- * Shows followers that the leader is alive, and carries the number of the round that confirms reads. Never waits behind
- * entries.
+ * Shows followers that the leader is alive, and carries the number of the current ReadIndex round. The transport never
+ * queues it behind entries.
  */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat';
-  /** At most the index up to which this follower is known to match: min(commit, match). */
+  /** The leader's commit index, capped at this follower's match index. */
   readonly commitIndex: LogIndex;
   readonly round: ReadRound;
 }
@@ -70,9 +73,7 @@ export interface TimeoutNow extends Envelope {
   readonly type: 'timeout-now';
 }
 
-/**
- * The point in the log that a snapshot covers, and the configuration there. The content is sent separately, as a file.
- */
+/** The index, term and configuration at which a snapshot was taken. The content is sent separately, as a file. */
 export interface SnapshotMetadata {
   readonly index: LogIndex;
   readonly term: Term;

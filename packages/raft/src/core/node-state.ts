@@ -17,9 +17,9 @@ import { WriteLane } from './write-lane.ts';
 const NO_RUNS: readonly EntryRun[] = [];
 
 /**
- * The state that a node has in every role: the state of figure 2, the log, and the messages and writes to come. The
- * roles decide what to do. This class enforces the rules that hold for all roles: terms and commit indexes only grow,
- * and a node votes once in a term.
+ * The state that a node has in every role: the state in figure 2 of the Raft paper, the log, and the pending messages
+ * and writes. The roles decide what to do. This class enforces the rules that hold for all roles: terms and commit
+ * indexes only grow, and a node votes once in a term.
  */
 export class NodeState {
   readonly id: NodeId;
@@ -46,11 +46,11 @@ export class NodeState {
   /** Last entry that was given to the driver for applying. */
   #handedOutIndex: LogIndex;
   #configuration: Configuration;
-  /** The configuration in force at the log's base. Its entry may be compacted, or it came with a snapshot. */
+  /** The configuration as of the last compacted entry, which came from a compacted entry or from a snapshot. */
   #baseConfiguration: Configuration;
   /** Whether `#baseConfiguration` is known to be confirmed (see `isConfigurationConfirmed`). */
   #isBaseConfirmed: boolean;
-  /** While a snapshot is being installed: the index up to which the log on disk was durable before. */
+  /** While a snapshot is being installed: the durable index of the old log, which is still on disk. */
   #stableBeforeSnapshot: LogIndex = 0 as LogIndex;
   #messages: Message[] = [];
   #forgotten: ForgottenLog | undefined;
@@ -63,8 +63,8 @@ export class NodeState {
     this.lane = new WriteLane(initial.hardState);
     this.log = new RaftLog({ index: initial.snapshotIndex, term: initial.snapshotTerm }, initial.runs);
     this.timer = new ElectionTimer(options.electionTimeoutMs, options.random, nowMs);
-    // The hard state of a new node may be older than the bootstrap entry. No election may take place in that entry's
-    // term.
+    // Never start in a term below that of the last entry. A new node's hard state may have a lower term than its
+    // bootstrap entry, and no election may take place in that entry's term.
     this.#term = Math.max(initial.hardState.term, this.log.lastTerm) as Term;
     this.#votedFor = initial.hardState.term === this.#term ? initial.hardState.votedFor : undefined;
     invariant(
@@ -88,8 +88,8 @@ export class NodeState {
     this.#appliedIndex = initial.snapshotIndex;
     this.#configuration = initial.configuration;
     this.#baseConfiguration = initial.configuration;
-    // A snapshot does not record whether its configuration is confirmed. But no leader has a term below 2, so before a snapshot of term 1 there was no other
-    // configuration.
+    // A snapshot does not record whether its configuration is confirmed. But leaders have terms of 2 or more, so a
+    // snapshot of term 1 has the bootstrap configuration, which needs no confirmation.
     this.#isBaseConfirmed = initial.snapshotTerm <= 1;
     this.trace({ type: 'start' });
     this.#takeEffect(initial.appliedIndex);
@@ -124,10 +124,10 @@ export class NodeState {
   }
 
   /**
-   * Whether this node may try to become leader. It may not if its log has a committed configuration that is not applied
-   * yet: it would count votes by a configuration that others may have left already. Nor may it if `isReplaced` is true
-   * for itself, because the voter in the configuration is then its predecessor. Nor may it while a write is
-   * overdue: it could not store its own vote, and its new term would only depose a working leader.
+   * Whether this node may try to become leader. It may not, among other cases:
+   * - if a committed configuration is not applied yet, because it would count votes by an obsolete configuration;
+   * - if `isReplaced` is true for itself, because the voter in the configuration is then its predecessor;
+   * - while a write is overdue, because it could not store its own vote, and would only depose a working leader.
    */
   get canCampaign(): boolean {
     return (
@@ -179,7 +179,7 @@ export class NodeState {
     }
   }
 
-  /** Whether `node` is a later node that took over the name of the member in the configuration in force. */
+  /** Whether `node` has reused the name of a member, and so is not the node that the active configuration refers to. */
   isReplaced(node: NodeId): boolean {
     return this.options.isReplaced?.(node) ?? false;
   }
@@ -257,7 +257,7 @@ export class NodeState {
     return this.#takeEffect(index);
   }
 
-  /** Drops the log up to `index`, but no entry that is not applied or not durable. */
+  /** Compacts the log up to `index`, but keeps entries that are not yet applied or not yet durable. */
   compactTo(index: LogIndex): void {
     const upTo = Math.min(index, this.log.stableIndex, this.#appliedIndex) as LogIndex;
     const last = this.log.lastConfigurationIndex(this.log.baseIndex, upTo);
@@ -301,7 +301,7 @@ export class NodeState {
     if (this.options.trace !== undefined) this.trace({ type: 'send', message });
   }
 
-  /** Sends a message as soon as everything decided so far is durable. */
+  /** Sends a message once all state changes made so far (term, vote and entries) are durable. */
   sendWhenDurable(message: Message): void {
     const write = this.lane.coveringWrite(this.log);
     if (this.lane.isDurable(write)) this.send(message);
@@ -334,7 +334,7 @@ export class NodeState {
     this.#forgotten = forgotten;
   }
 
-  /** Returns what is wrong with this node's log, or undefined. Reports it only once. */
+  /** Returns the details if this node's log has lost or conflicting entries. Returns them only once, then undefined. */
   takeForgotten(): ForgottenLog | undefined {
     if (this.#isForgottenReported) return undefined;
     this.#isForgottenReported = this.#forgotten !== undefined;
@@ -380,7 +380,10 @@ export class NodeState {
     return true;
   }
 
-  /** Whether the configuration entry at `index` repeats the voters of the one before. True for entry 1. */
+  /**
+   * Whether the configuration entry at `index` has the same voters as the previous configuration, which proves that
+   * those voters are committed. True for the bootstrap entry at index 1.
+   */
   #isConfirmedAt(index: LogIndex): boolean {
     const { log } = this;
     if (index === 1) return true;

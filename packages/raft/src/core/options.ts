@@ -29,16 +29,16 @@ export interface RaftOptions {
    */
   readonly maxUncommittedBytes: number;
   /**
-   * Returns the content of the entry with which this node opens a term, without the kind byte. Called once for each
-   * term that the node wins.
+   * Returns the payload of the entry that a new leader appends at the start of its term (Raft's no-op entry), without
+   * the kind byte. Called once for each term that the node wins.
    */
   readonly termStartPayload: (lastIndex: LogIndex) => Uint8Array;
   /**
-   * Whether `node` is not the node that the configuration in force means, but a later one that took over its name. The
-   * vote of the new node is not the vote of the old one. Default: always false.
+   * Whether `node` has reused the name of a member, and so is not the node that the active configuration refers to. Its
+   * vote then does not count. Default: always false.
    */
   readonly isReplaced?: ((node: NodeId) => boolean) | undefined;
-  /** Called synchronously with every transition. It may read the node, but must not change it. Default: none. */
+  /** Called synchronously with every state transition, for tracing. It may read the node, but must not change it. */
   readonly trace?: ((event: TraceEvent) => void) | undefined;
 }
 
@@ -86,15 +86,15 @@ export interface MemberProgress {
   /** Everything up to this index is known to be durable at the member. */
   readonly matchIndex: LogIndex;
   readonly state: 'probe' | 'replicate' | 'snapshot';
-  /** Time of the member's last answer, on the clock of the inputs. */
+  /** Time of the member's last response, on the clock that is passed to `step` as `nowMs`. */
   readonly lastHeardMs: number;
   /** Bytes of entries that were sent to the member and are not acknowledged yet. */
   readonly inflightBytes: number;
   /**
    * For how long the member has answered heartbeats without storing the entries that it lacks, in milliseconds. It
-   * grows while the member's disk hangs, and while the member installs a snapshot. Silence does not count.
+   * grows while the member's disk hangs or it installs a snapshot, but not while the member does not respond at all.
    */
   readonly stalledMs: number;
-  /** Index directly before the leader's first entry. A member that matches less needs a snapshot. */
+  /** Index of the leader's last compacted entry. A member with a lower `matchIndex` needs a snapshot. */
   readonly baseIndex: LogIndex;
 }

@@ -35,7 +35,7 @@ export class Progress {
   awaitedIndex: LogIndex = 0 as LogIndex;
   /** In state `snapshot`: index of the snapshot. Afterwards the member needs only the entries that follow it. */
   pendingSnapshot: LogIndex = 0 as LogIndex;
-  /** The newest round that this member has confirmed. */
+  /** The newest ReadIndex round that this member has confirmed with a heartbeat response. */
   confirmedRound: ReadRound = 0 as ReadRound;
   lastHeardMs: number;
   /** Time at which the member last had the whole log, or made progress towards it. */
@@ -43,7 +43,8 @@ export class Progress {
   /** When the member last responded while it lacked no entries, or responded for the first time after a silence. */
   lastIdleMs: number;
   /**
-   * In state `replicate`: time at which the member last acknowledged entries, or was last asked whether any were lost.
+   * In state `replicate`: when the member last acknowledged entries, or was last sent an empty append to detect lost
+   * ones.
    */
   lastAskedMs: number;
   readonly window: InflightWindow;
@@ -57,7 +58,9 @@ export class Progress {
     this.window = new InflightWindow(maxMessages, maxBytes);
   }
 
-  /** See `MemberProgress.stalledMs`. */
+  /**
+   * For how long the member has responded without storing the entries that it lacks. See `MemberProgress.stalledMs`.
+   */
   get stalledMs(): number {
     return Math.max(0, this.lastHeardMs - Math.max(this.lastGainMs, this.lastIdleMs));
   }
@@ -88,15 +91,15 @@ export class Progress {
   }
 
   /**
-   * Records that the member refused the append after `refused`, and suggests to continue after `hint`. Does nothing if
-   * this is an old answer.
+   * Handles a rejection of the append with previous index `refused`: goes back to probing, after the follower's `hint`.
+   * Ignores stale rejections.
    */
   refuse(refused: LogIndex, hint: LogIndex): void {
     if (this.state === 'snapshot') return;
     if (this.state === 'replicate' ? refused <= this.match : refused !== this.next - 1) return;
     this.#enter('probe');
-    // The hint can skip many steps back. But everything up to `match` is certain, so never go back before that (known
-    // bug 21).
+    // Jump back to the follower's hint, but never below `match`, up to which the logs are known to be equal (known bug
+    // 21).
     this.next = Math.max(this.match + 1, Math.min(refused, hint + 1)) as LogIndex;
   }
 
@@ -117,7 +120,7 @@ export class Progress {
   }
 }
 
-/** The appends that were sent and are not acknowledged yet, in a ring. Bounded by number and by bytes. */
+/** A ring buffer of the unacknowledged appends to one follower, bounded by count and by bytes. */
 export class InflightWindow {
   readonly #maxMessages: number;
   readonly #maxBytes: number;

@@ -1,13 +1,12 @@
 import type { Configuration } from './configuration.ts';
 import type { NodeId } from './ids.ts';
 
-/** `pending`: the missing votes can still decide either way. */
+/** The outcome of an election. `pending` means that the missing votes can still decide it either way. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /**
- * Returns the largest number that a majority of `voters` has reached. An undefined number counts as 0. Returns
- * `Infinity` if there are no voters, so that the minimum over both halves of a configuration is right when it is not
- * joint.
+ * Returns the largest index that a majority of `voters` has reached. An undefined index counts as 0. Returns `Infinity`
+ * if there are no voters, so that the empty half of a non-joint configuration does not lower the minimum.
  */
 export function majorityIndex(voters: readonly NodeId[], indexOf: (node: NodeId) => number | undefined): number {
   const count = voters.length;
@@ -28,7 +27,8 @@ export function majorityIndex(voters: readonly NodeId[], indexOf: (node: NodeId)
 }
 
 /**
- * Counts the votes (§5.2). Without voters the result is `won`, for the empty half of a configuration that is not joint.
+ * Counts the votes (§5.2). Returns `won` if there are no voters, so that the empty half of a non-joint configuration
+ * never blocks an election.
  */
 export function majorityVote(voters: readonly NodeId[], voteOf: (node: NodeId) => boolean | undefined): VoteResult {
   const needed = Math.floor(voters.length / 2) + 1;

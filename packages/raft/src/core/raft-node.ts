@@ -17,13 +17,13 @@ import type { RoleBehaviour, Transitions } from './roles/role.ts';
 const NO_SNAPSHOTS: Ready['sendSnapshots'] = [];
 
 /**
- * One member of a Raft group, without IO. The driver passes in what happens, and gets its duties from `takeReady`. The
- * same inputs with the same options always give the same outputs.
+ * One member of a Raft group, without IO. The driver passes in events, and gets the resulting work from `takeReady`.
+ * The same inputs with the same options always give the same outputs.
  *
- * In each turn the driver calls `step`, `propose` and `requestRead` as often as needed, and then `takeReady` until it
- * returns undefined. Times are monotonic, in whole milliseconds. Timeouts take effect only in a `tick`, and
- * `nextDeadlineMs` returns when the next one is due. Messages from peers never make this class throw. After an
- * `InvariantViolation` the process must stop.
+ * In each iteration of its loop, the driver calls `step`, `propose` and `requestRead` as often as needed, and then
+ * `takeReady` until it returns undefined. Times are monotonic, in whole milliseconds. Timeouts take effect only in a
+ * `tick`, and `nextDeadlineMs` returns when the next one is due. Messages from peers never make this class throw. After
+ * an `InvariantViolation` the process must stop.
  */
 export class RaftNode {
   readonly #state: NodeState;
@@ -32,7 +32,7 @@ export class RaftNode {
   #leader: Leader | undefined;
   /** The last pre-vote request that this node ignored because it had a live leader. */
   #unsupported: { readonly request: VoteRequest; readonly atMs: number } | undefined;
-  /** The result of `status`, until the next call that can change the state. The driver reads it several times a turn. */
+  /** Caches the result of `status`, which the driver calls often, until the next call that can change the state. */
   #status: RaftStatus | undefined;
 
   constructor(options: RaftOptions, initial: InitialState, nowMs: number) {
@@ -94,8 +94,7 @@ export class RaftNode {
         return;
       }
       case 'snapshot-created':
-        // `compactTo` also keeps applied entries that are not durable here yet: the write in flight may still contain
-        // them.
+        // `state.compactTo` keeps entries that are applied but not yet durable, because a write in flight may use them.
         invariant(input.compactTo <= input.metadata.index, 'compaction stays within the snapshot');
         state.compactTo(input.compactTo);
         return;
@@ -136,15 +135,15 @@ export class RaftNode {
   }
 
   /**
-   * Requests a round that starts after this call. Once a Ready confirms the round, and its index is applied, reads are
-   * linearizable.
+   * Requests a ReadIndex round that starts after this call. A read is linearizable once `Ready.reads` confirms the
+   * round and its index is applied.
    */
   requestRead(nowMs: number): { readonly type: 'round'; readonly round: ReadRound } | Refusal {
     this.#beginInput(nowMs);
     return this.#leader?.requestRead() ?? this.#notLeader();
   }
 
-  /** Returns the driver's duties after this turn, or undefined if there are none. */
+  /** Returns the pending work for the driver (messages, writes, entries to apply), or undefined if there is none. */
   takeReady(): Ready | undefined {
     const state = this.#state;
     this.#status = undefined;
@@ -186,7 +185,9 @@ export class RaftNode {
     return this.#role.deadlineMs();
   }
 
-  /** The callbacks in `RaftOptions` must not call this, because they run in the middle of a change. */
+  /**
+   * Returns the node's status. The callbacks in `RaftOptions` must not call this: they run in the middle of a change.
+   */
   status(): RaftStatus {
     this.#status ??= this.#readStatus();
     return this.#status;
@@ -195,7 +196,7 @@ export class RaftNode {
   #readStatus(): RaftStatus {
     const state = this.#state;
     const leader = this.#leader;
-    // Copying the facts with `...` would take ten times as long.
+    // List the fields explicitly, because an object spread would take ten times as long.
     const { role, term, votedFor, commitIndex, appliedIndex, lastIndex, stableIndex, configuration } = state.facts();
     return {
       id: state.id,
@@ -244,7 +245,7 @@ export class RaftNode {
     return this.#state.lane.isInstalling;
   }
 
-  /** Returns the term of an entry that the log has, or of its base point. */
+  /** Returns the term of the entry at `index`, or undefined if `index` is below `baseIndex` or beyond the log's end. */
   termAt(index: LogIndex): Term | undefined {
     return this.#state.log.termAt(index);
   }
@@ -273,7 +274,7 @@ export class RaftNode {
     return this.#state.log.baseIndex;
   }
 
-  /** For tests: sets the election timeout until the next draw. */
+  /** For tests: overrides the election timeout until the next random one is drawn. */
   setElectionTimeout(timeoutMs: number): void {
     this.#state.timer.set(timeoutMs);
   }
@@ -312,7 +313,7 @@ export class RaftNode {
         if (message.preVote) this.#unsupported = { request: message, atMs: state.nowMs };
         return;
       }
-      // A pre-vote is about a term that no node has entered yet.
+      // Do not adopt the term of a pre-vote request or grant, because no node has entered that term yet.
       const isHypothetical =
         (message.type === 'vote-request' && message.preVote) ||
         (message.type === 'vote-response' && message.preVote && message.granted);
@@ -380,8 +381,8 @@ export class RaftNode {
     } else if (preVote) {
       // Respond with the request's term, so that the sender does not discard the response as stale.
       state.send({ type: 'vote-response', from: id, to, term: request.term, preVote, granted: true });
-      // Two nodes that campaign at the same time split the votes. If they are far from each other, neither receives the
-      // other's request in time. So the one with the later name lets the other one win.
+      // Two distant nodes that campaign at the same time would keep splitting the votes. To break the tie, the
+      // pre-candidate whose name sorts later withdraws.
       if (state.role === 'pre-candidate' && to < id) {
         this.#becomeFollower(term, undefined);
         state.timer.granted(state.nowMs);
@@ -440,8 +441,7 @@ export class RaftNode {
 
   #enter(name: NodeState['role'], role: RoleBehaviour): void {
     this.#state.role = name;
-    // `isMissed` allows one campaign for each vote request. Otherwise a node that left the cluster could campaign
-    // forever, and lead again.
+    // `isMissed` lets a removed voter campaign once. Reset it, or that node could campaign forever, and lead again.
     this.#state.isMissed = false;
     this.#role = role;
     this.#leader = undefined;

@@ -1,6 +1,6 @@
 import type { LogIndex, ReadRound } from './ids.ts';
 
-/** The newest round that a quorum has confirmed. Its reads must wait until `index` is applied. */
+/** The newest ReadIndex round that a quorum has confirmed. Its reads must wait until `index` is applied. */
 export interface ConfirmedReads {
   readonly round: ReadRound;
   readonly index: LogIndex;
@@ -19,7 +19,7 @@ export class ReadRounds {
   #index = 0 as LogIndex;
   #confirmed: ConfirmedReads | undefined;
 
-  /** Number of the newest round. */
+  /** Number of the most recently started ReadIndex round. */
   get newest(): ReadRound {
     return this.#started;
   }
@@ -28,7 +28,7 @@ export class ReadRounds {
     return this.#isUnderWay;
   }
 
-  /** Requests a round that starts after this call, and returns its number. */
+  /** Requests a ReadIndex round that starts after this call, and returns its number. */
   request(): ReadRound {
     this.#isWanted = true;
     return (this.#started + 1) as ReadRound;
@@ -55,17 +55,16 @@ export class ReadRounds {
     this.#confirmed = { round: this.#started, index: this.#index };
   }
 
-  /** Returns the round confirmed since the last call. It includes all earlier rounds. */
+  /**
+   * Returns the newest ReadIndex round confirmed since the last call, which implies all earlier rounds, or undefined.
+   */
   take(): ConfirmedReads | undefined {
     const confirmed = this.#confirmed;
     this.#confirmed = undefined;
     return confirmed;
   }
 
-  /**
-   * Gives up the round in progress and the one that was requested, because leadership ended. Their numbers are never
-   * used again.
-   */
+  /** Cancels the running and the requested ReadIndex round when leadership ends. Their numbers are never used again. */
   abandon(): void {
     this.#started = (this.#started + 1) as ReadRound;
     this.#isUnderWay = false;

@@ -12,11 +12,11 @@ export interface HardState {
   readonly commitIndex: LogIndex;
 }
 
-/** One write. Either all of it becomes durable, or the node stops. */
+/** One write of hard state and entries to stable storage. Either all of it becomes durable, or the node stops. */
 export interface PersistDuty {
-  /** Rises by one with each write. The driver answers with `persisted` and the same number. */
+  /** Sequence number of the write. The driver passes it back in the `persisted` input. */
   readonly write: number;
-  /** Present if the hard state changed. Its marker must be durable before the driver answers. */
+  /** Present if the hard state changed. It must be durable before the driver reports `persisted`. */
   readonly hardState: HardState | undefined;
   /** Entries in order. They replace everything that the disk has from the first one's index on. May be empty. */
   readonly runs: readonly EntryRun[];
@@ -26,18 +26,18 @@ export interface PersistDuty {
 }
 
 /**
- * The duties of the driver after a turn. They do not depend on each other, so several may be in progress at once. The
- * driver answers each with an input. `messages` may be sent at once: the node itself holds back every message that
- * promises something durable until that write is `persisted`.
+ * The work that the driver must do for a node. The items are independent, so several may be in progress at once. The
+ * driver reports each completion with an input. `messages` may be sent at once: the node itself holds back every
+ * message that depends on a write until that write is `persisted`.
  */
 export interface Ready {
   /** Send these now, in order, each to `message.to`. */
   readonly messages: readonly Message[];
-  /** At most one write is in flight at a time. Whatever arrives in the meantime goes into the next one. */
+  /** The next write to storage. At most one is in flight, and changes made meanwhile go into the following write. */
   readonly persist: PersistDuty | undefined;
   /** Apply these in order, then answer with `applied`. They are committed, but may not be durable on this node yet. */
   readonly committed: readonly EntryRun[];
-  /** All rounds up to `round` are confirmed. Serve their reads and renewals once `index` is applied. */
+  /** All ReadIndex rounds up to `round` are confirmed. Serve their reads and lease renewals once `index` is applied. */
   readonly reads: { readonly round: ReadRound; readonly index: LogIndex } | undefined;
   /** Send the newest snapshot to these peers. */
   readonly sendSnapshots: readonly { readonly to: NodeId; readonly atLeast: LogIndex }[];

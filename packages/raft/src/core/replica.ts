@@ -8,7 +8,7 @@ import type { ForgottenLog } from './ready.ts';
 /** How a follower handles the messages of its leader (§5.3, §7). All of them are of the current term. */
 
 /**
- * Handles AppendEntries. If the logs share the point before the entries, takes the entries. Otherwise refuses, with a
+ * Handles AppendEntries. Appends the entries if this log matches at `previousIndex`. Otherwise rejects them, with a
  * hint where the logs may match.
  */
 export function receiveAppend(state: NodeState, message: AppendRequest): void {
@@ -20,8 +20,8 @@ export function receiveAppend(state: NodeState, message: AppendRequest): void {
     state.forgot({ leader: message.from, acknowledgedIndex, lastIndex: log.lastIndex, conflict: contradiction });
     return;
   }
-  // The leader has every committed entry (§5.4), so the logs match up to the commit index. This also holds if this log
-  // has compacted that point: neither a late append nor a compacted point is a conflict (known bugs 16, 19).
+  // The leader has every committed entry (§5.4), so the logs match up to the commit index, even where this log is
+  // compacted. So do not reject a delayed append, or one that starts at a compacted entry (known bugs 16, 19).
   const isShared =
     message.previousIndex <= state.commitIndex || log.hasPoint(message.previousIndex, message.previousTerm);
   if (!isShared) {
@@ -59,18 +59,18 @@ function findContradiction(state: NodeState, message: AppendRequest): ForgottenL
   let conflict = compare(message.previousIndex, message.previousTerm);
   for (const { firstIndex, lastIndex, term } of message.runs) {
     if (conflict !== undefined || firstIndex > commitIndex) break;
-    // Terms never fall along a log. So all entries between two points of one term have that term.
+    // Terms never decrease along a log, so it is enough to compare the first and last committed entry of each batch.
     conflict = compare(firstIndex, term) ?? compare(Math.min(lastIndex, commitIndex), term);
   }
   return conflict;
 }
 
-/** Answers a heartbeat. The answer confirms the round: this node is still in the leader's term. */
+/** Handles a heartbeat. The response confirms the leader's ReadIndex round: this node is still in the leader's term. */
 export function receiveHeartbeat(state: NodeState, message: Heartbeat): void {
   const { lastIndex } = state.log;
   if (message.commitIndex > lastIndex) {
-    // The leader has a record of this node acknowledging more entries. Within a term only this leader changes this log,
-    // and it never removes entries. So the disk has lost them (known bug 24).
+    // A heartbeat's commit index never exceeds what this node has acknowledged. Within a term, acknowledged entries are
+    // never truncated, so the disk must have lost them (known bug 24).
     state.forgot({ leader: message.from, acknowledgedIndex: message.commitIndex, lastIndex });
     return;
   }
@@ -88,8 +88,8 @@ export function receiveSnapshot(state: NodeState, message: SnapshotRequest): voi
   // Install one snapshot at a time. The leader tries again.
   if (state.lane.isInstalling) return;
   if (metadata.index > state.commitIndex) {
-    // The logs match at this point. So everything up to it is equal, and committed, because a snapshot has only
-    // committed entries.
+    // If the log has the snapshot's last entry, it has all earlier ones too. So just commit them instead of installing
+    // the snapshot.
     if (state.log.hasPoint(metadata.index, metadata.term)) state.commitTo(metadata.index);
     else state.acceptSnapshot(metadata);
   }
@@ -111,8 +111,8 @@ function acknowledge(state: NodeState, leader: NodeId, matchIndex: LogIndex): vo
 }
 
 /**
- * Refuses an append, with a hint where the logs may match: the last point that is at or before the refused one and not
- * of a later term, but never before the commit index.
+ * Rejects an append, with a hint where the logs may match: the last entry at or before `previousIndex` whose term is at
+ * most `previousTerm`, but never before the commit index.
  */
 function refuse(state: NodeState, message: AppendRequest): void {
   const { log, commitIndex } = state;
@@ -156,7 +156,9 @@ function isWellFormed(message: AppendRequest): boolean {
   return term <= message.term;
 }
 
-/** Whether all configurations in the run can be decoded. One that cannot would stop every node that applies it. */
+/**
+ * Whether all configuration entries in the batch can be decoded. An invalid one would stop every node that applies it.
+ */
 function hasReadableConfigurations({ bytes, start, ends }: EntryRun): boolean {
   let from = start;
   for (let position = 0; position < ends.length; position += 1) {

@@ -14,7 +14,7 @@ const NO_RUNS: readonly EntryRun[] = [];
  */
 const STALL_TIMEOUTS = 10;
 
-/** Replicates the leader's log to the other members. Keeps one `Progress` for each, and sends once a turn. */
+/** Replicates the leader's log to the other members, and tracks a `Progress` for each. */
 export class Replication {
   readonly #state: NodeState;
   /** All other members that receive the log, in the order of their ids. */
@@ -30,7 +30,9 @@ export class Replication {
     return this.#peers.get(peer);
   }
 
-  /** Follows a change of the members. New members are probed from the end of the log backwards. */
+  /**
+   * Updates the tracked members to match the configuration. New members are probed from the end of the log backwards.
+   */
   followConfiguration(): void {
     const { id, configuration, log, nowMs, options } = this.#state;
     const peers = new Map<NodeId, Progress>();
@@ -54,7 +56,7 @@ export class Replication {
     return quorumIndex(this.#state.configuration, this.#matchOf) as LogIndex;
   }
 
-  /** Returns the newest round that a quorum has confirmed. */
+  /** Returns the newest ReadIndex round that a quorum has confirmed. */
   quorumRound(): number {
     return quorumIndex(this.#state.configuration, this.#roundOf);
   }
@@ -93,14 +95,14 @@ export class Replication {
       progress.refuse(message.matchIndex, hint.index);
       return false;
     }
-    // This leader never sent entries beyond the end of its log.
+    // Ignore an acknowledgement beyond the end of the log: this leader never sent such entries.
     if (message.matchIndex > log.lastIndex) return false;
     const isNew = progress.acknowledge(message.matchIndex);
     progress.lastAskedMs = nowMs;
     if (isNew) progress.lastGainMs = nowMs;
     if (progress.state === 'replicate') progress.window.freeUpTo(message.matchIndex);
     else if (progress.state === 'probe') {
-      // An old acknowledgement does not answer the append in flight.
+      // Stop probing, unless this is a stale acknowledgement that does not answer the append in flight.
       if (isNew || message.matchIndex === progress.next - 1) progress.replicate();
     } else if (progress.match >= log.baseIndex) progress.replicate();
     return isNew;
@@ -163,8 +165,8 @@ export class Replication {
     for (const progress of this.#peers.values()) {
       if (progress.state !== 'replicate' || progress.sentCommit >= commitIndex) continue;
       progress.wantsEmptyAppend = true;
-      // Set this even if the append cannot be sent because its entries are compacted. Otherwise it would be due again
-      // at once.
+      // Record the commit index as sent now. If compaction prevents the append, it would otherwise be retried
+      // endlessly.
       progress.sentCommit = commitIndex;
     }
   }
@@ -205,7 +207,7 @@ export class Replication {
     return false;
   }
 
-  /** Sends each member what is due, as far as its window allows. */
+  /** Sends each member its pending appends, as far as the limit on in-flight messages allows. */
   send(): void {
     for (const [to, progress] of this.#peers) this.#sendTo(to, progress);
   }

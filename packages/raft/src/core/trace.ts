@@ -19,13 +19,13 @@ export type Transition =
   /** The node became follower, pre-candidate, candidate or leader, or entered another term in the same role. */
   | { readonly type: 'role' }
   | { readonly type: 'receive'; readonly message: Message }
-  /** A message was given to the driver. A message that waits for a write is given to it when that write is durable. */
+  /** A message was handed to the driver for sending. For a message that depends on a write, this follows the write. */
   | { readonly type: 'send'; readonly message: Message }
   /** The entries of `run`, `from` to `state.lastIndex`, were added. They replace everything from `from` on. */
   | { readonly type: 'append'; readonly from: LogIndex; readonly entryTerm: Term; readonly run: EntryRun }
   /**
-   * The write or installation with this number is done. The disk has the log up to `state.stableIndex`, and it has
-   * `hardState`, which may be older than the term and vote in `state`.
+   * The log write or snapshot installation with this number is durable. The disk has the log up to `state.stableIndex`,
+   * and it has `hardState`, which may be older than the term and vote in `state`.
    */
   | { readonly type: 'durable'; readonly write: number; readonly hardState: HardState }
   | { readonly type: 'commit' }

@@ -13,8 +13,8 @@ interface HeldMessage {
 const NO_RUNS: readonly EntryRun[] = [];
 
 /**
- * The order of the node's writes to stable storage. At most one write is in flight. Whatever is decided in the meantime
- * goes into the next one. Installing a snapshot counts as a write, so the two never overtake each other.
+ * Serializes the node's writes to stable storage. At most one write is in flight, and changes made meanwhile go into
+ * the next one. Installing a snapshot counts as a write, so the two never overtake each other.
  *
  * Votes, acknowledgements and vote requests are promises about stable state (§5, figure 2: "updated on stable storage
  * before responding"). They are held here until the write that makes them true is durable.
@@ -33,12 +33,12 @@ export class WriteLane {
   /** Messages that wait for a write to become durable, in the order of those writes. */
   #held: HeldMessage[] = [];
 
-  /** `hardState` is what the disk has. */
+  /** `hardState` is the hard state that was recovered from disk. */
   constructor(hardState: HardState) {
     this.#durableHardState = hardState;
   }
 
-  /** Number of the last write or installation that is done. */
+  /** Sequence number of the last completed log write or snapshot installation. */
   get durableWrite(): number {
     return this.#durableWrite;
   }
@@ -68,9 +68,8 @@ export class WriteLane {
   /** Installs a snapshot as soon as the write in flight is done. */
   install(metadata: SnapshotMetadata): void {
     invariant(this.#install === undefined, 'a snapshot is being installed');
-    // The installation takes the number of the next write, but stores neither term nor vote. So messages that wait for
-    // these must wait for the write after it. Messages that wait only for entries may go once the snapshot is
-    // installed.
+    // The snapshot installation takes the next write number, but stores neither term nor vote. So if those are
+    // unwritten, held messages must wait for the write after the installation.
     if (this.#isHardStateDirty) {
       this.#held = this.#held.map(({ write, message }) => ({
         write: write > this.#lastWrite ? write + 1 : write,
@@ -81,8 +80,8 @@ export class WriteLane {
   }
 
   /**
-   * Returns the number of the write that makes everything decided so far durable. An installation that is due takes the
-   * next number. Hard state and entries follow it in one write, whatever else is decided until then.
+   * Returns the number of the write that will make all current state durable. A pending snapshot installation takes the
+   * next number, and unwritten hard state and entries follow it in a single write.
    */
   coveringWrite(log: RaftLog): number {
     const isInstallDue = this.#install !== undefined && !this.#isInstallOut;
@@ -98,7 +97,7 @@ export class WriteLane {
     this.#held.push({ write, message });
   }
 
-  /** Whether a write or an installation is due and none is in flight. */
+  /** Whether a log write or snapshot installation is waiting to start, and none is in flight. */
   isDue(log: RaftLog): boolean {
     return !this.#isInFlight && (this.#install !== undefined || this.#isHardStateDirty || log.hasUnwritten);
   }
@@ -127,7 +126,7 @@ export class WriteLane {
     return this.#install;
   }
 
-  /** Records that a write is durable. Returns false if no write with this number is out. */
+  /** Records that a write is durable. Returns false if no write with this number is in flight. */
   written(write: number): boolean {
     if (!this.#isInFlight || this.#isInstallOut || write !== this.#lastWrite) return false;
     this.#finish();

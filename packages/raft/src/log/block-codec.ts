@@ -36,7 +36,7 @@ export interface EncodedBlock {
   readonly digest: Buffer;
 }
 
-/** Encodes consecutive runs of one term as one record. Entries on their way to the disk are copied only here. */
+/** Encodes consecutive entries of one term as one database record. This is the only copy on their way to the disk. */
 export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previousDigest: Uint8Array): EncodedBlock {
   const first = runs[0];
   invariant(first !== undefined, 'a log block must have at least one entry');
@@ -51,7 +51,7 @@ export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previ
     payloadBytes += run.byteLength;
   }
   const record = Buffer.allocUnsafe(blockOverheadBytes(count) + payloadBytes);
-  // Each of Buffer's own write methods makes several calls to validate its arguments.
+  // Use a DataView, because Buffer's own write methods are slowed down by argument validation.
   const view = new DataView(record.buffer, record.byteOffset, record.length);
   view.setUint16(0, MAGIC, true);
   view.setUint16(2, FORMAT, true);
@@ -78,7 +78,7 @@ export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previ
   return { record, digest: record.subarray(record.length - DIGEST_BYTES) };
 }
 
-/** Returns the block, or a string that describes what is wrong with the record. The run shares the record's memory. */
+/** Decodes a record of log entries without copying them. Returns a description of the problem if it is corrupt. */
 export function decodeBlock(record: Uint8Array, expectedFirst: number): Block | string {
   const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
   if (bytes.length < HEADER_BYTES + 4 + DIGEST_BYTES) return 'is too short';
@@ -113,8 +113,8 @@ export function decodeBlock(record: Uint8Array, expectedFirst: number): Block | 
 }
 
 /**
- * Cuts a write into blocks: one term each, and at most `maxBytes` of record unless a single entry is larger.
- * Each element of the result is the list of runs of one block.
+ * Splits entries into blocks (database records). Each block has one term, and at most `maxBytes` unless a single entry
+ * is larger. Returns the entries of each block.
  */
 export function cutIntoBlocks(runs: readonly EntryRun[], maxBytes: number): EntryRun[][] {
   const blocks: EntryRun[][] = [];

@@ -6,19 +6,20 @@ import { DIGEST_BYTES, equalBytes, NO_DIGEST } from './digest.ts';
 import type { DatabaseOperation } from './disk.ts';
 import { blockKey, firstIndexOfKey } from './log-records.ts';
 
-/** Recovery merges runs up to this size. */
+/** Recovery merges consecutive batches of entries up to this size, to save memory. */
 const JOINED_RUN_BYTES = 256 * 1024;
 
 /**
- * The blocks in the database, in order. A block ends where the next one begins. A write at index `i` deletes every
- * block above `i` in the same batch. Stored as parallel arrays, about 40 bytes per block.
+ * An in-memory index of the log's blocks (database records of consecutive entries), in order. A block ends where the
+ * next one begins. A write at index `i` deletes every block above `i` in the same batch. Stored as parallel arrays,
+ * about 40 bytes per block.
  */
 export class BlockList {
   #firsts: number[] = [];
   #terms: number[] = [];
   #digestsHigh: number[] = [];
   #digestsLow: number[] = [];
-  /** Bytes of the records. */
+  /** Size of each block's database record, in bytes. */
   #sizes: number[] = [];
   #byteLength = 0;
   /**
@@ -47,12 +48,12 @@ export class BlockList {
     return this.#firsts.length - this.#dropped;
   }
 
-  /** Bytes of all records together. */
+  /** Total size of the log's database records, in bytes. */
   get byteLength(): number {
     return this.#byteLength;
   }
 
-  /** The term of the entry at `index`, or undefined where no block holds it. */
+  /** Returns the term of the entry at `index`, or undefined if that entry is not stored. */
   termAt(index: LogIndex): Term | undefined {
     if (index > this.#lastIndex) return undefined;
     const position = this.#positionOf(index);
@@ -69,7 +70,7 @@ export class BlockList {
     const operations: DatabaseOperation[] = [];
     while (this.count > 0 && (this.#firsts[this.#firsts.length - 1] as number) >= first.firstIndex) {
       const dropped = this.#firsts[this.#firsts.length - 1] as number;
-      // The key at the index itself is overwritten.
+      // A block that begins exactly at the first new index needs no delete, because the put below overwrites it.
       if (dropped > first.firstIndex) operations.push({ type: 'del', key: blockKey(dropped) });
       this.#pop();
     }
@@ -79,8 +80,7 @@ export class BlockList {
       const head = block[0] as EntryRun;
       const { record, digest } = encodeBlock(block, previousTerm, previousDigest);
       const key = blockKey(head.firstIndex);
-      // If there are two operations for one key, the later one wins. This happens if a new block begins where a deleted
-      // one did.
+      // This put may reuse a key that was deleted above. That is safe, because the later operation in a batch wins.
       operations.push({ type: 'put', key, value: record });
       this.#push(head.firstIndex, head.term, digest, record.byteLength);
       previousTerm = head.term;
@@ -92,7 +92,10 @@ export class BlockList {
     return operations;
   }
 
-  /** Forgets up to `limit` blocks that end at or before `index`, oldest first. Returns their deletions, in order. */
+  /**
+   * Removes up to `limit` blocks that end at or before `index`, oldest first. Returns the database operations that
+   * delete them.
+   */
   dropBefore(index: LogIndex, limit: number): DatabaseOperation[] {
     const from = this.#dropped;
     let to = from;
@@ -105,7 +108,10 @@ export class BlockList {
     return [...deletions(firsts)];
   }
 
-  /** Forgets all blocks, as a snapshot that ends here replaces the log. Returns their deletions, which may be many. */
+  /**
+   * Removes all blocks, because a snapshot that ends at `lastIndex` replaces the log. Returns the database operations
+   * that delete them, which may be many.
+   */
   clear(lastIndex: LogIndex, lastTerm: Term): Iterable<DatabaseOperation> {
     const firsts = this.#firsts.slice(this.#dropped);
     this.#firsts = [];
@@ -133,7 +139,7 @@ export class BlockList {
     return next === undefined ? this.#lastIndex : next - 1;
   }
 
-  /** Position of the block that holds `index`, or -1. */
+  /** Returns the array position of the block that contains the entry at `index`, or -1. */
   #positionOf(index: number): number {
     let low = this.#dropped;
     let high = this.#firsts.length;
@@ -182,13 +188,13 @@ export interface RecoveredBlocks {
   readonly list: BlockList;
   /** The entries after the snapshot. */
   readonly runs: readonly EntryRun[];
-  /** Deletions of blocks that are still in the database, but no longer part of the log. */
+  /** Database operations that delete the blocks that are still stored, but no longer part of the log. */
   readonly leftovers: readonly DatabaseOperation[];
 }
 
 /**
- * Checks the blocks one after the other, in the order of their keys: each by itself, and against the one before. Keeps
- * only the entries, because a log may have very many small blocks.
+ * Reads the log's blocks (database records) in key order, and verifies each block's checksum and its link to the
+ * previous block. Keeps only the entries, because a log may have very many small blocks.
  */
 export class BlockReader {
   readonly #snapshotIndex: LogIndex;
@@ -212,9 +218,9 @@ export class BlockReader {
     const block = decodeBlock(record, first);
     if (typeof block === 'string') return `the block at index ${first} ${block}`;
     if (first <= this.#snapshotIndex + 1 && this.#last !== undefined && !follows(block, this.#last)) {
-      // Deletions of a compaction are not synced. LevelDB sometimes begins a new file. A power failure can lose the end
-      // of the old file but not the beginning of the new one. Then some of the deleted blocks are back, with a gap
-      // after them.
+      // Tolerate a gap among blocks that the snapshot covers. Compaction's deletions are not synced, so a power failure
+      // can lose those in one LevelDB file but keep those in the next. Some deleted blocks then reappear, followed by a
+      // gap.
       this.#forget();
     }
     const previous = this.#last;
@@ -243,7 +249,8 @@ export class BlockReader {
     const list = this.#list;
     const last = this.#last?.run;
     if (last !== undefined && list.lastIndex < this.#snapshotIndex) {
-      // These blocks were deleted, and the snapshot covers them. The marker check detects whether more is missing.
+      // The snapshot covers all blocks, so they are leftovers of a deletion. Missing newer entries are detected later,
+      // by comparison with the marker file that records the last synced write.
       this.#forget();
     } else if (last !== undefined) {
       this.#keep(last, last.lastIndex);

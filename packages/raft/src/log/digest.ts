@@ -3,7 +3,7 @@ import { createHash, hash } from 'node:crypto';
 /** Length of a digest in bytes. */
 export const DIGEST_BYTES = 8;
 
-/** The digest before the first block. */
+/** The value that the log's first block stores in place of its predecessor's digest: all zeros. */
 export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
 
 /**
@@ -21,7 +21,10 @@ export function sealInPlace(sealed: Buffer): void {
   sealed.write(hashOf(sealed.subarray(0, length)), length, DIGEST_BYTES, 'latin1');
 }
 
-/** Returns SHA-1 as text with one character a byte. As a `Buffer` it would take twice as long, because Node allocates each by itself. */
+/**
+ * Returns the SHA-1 hash as a string with one character per byte. A `Buffer` result would take twice as long, because
+ * Node allocates each one separately.
+ */
 function hashOf(bytes: Uint8Array): string {
   return hash('sha1', bytes, 'binary');
 }

@@ -3,13 +3,13 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { StorageError } from './storage-error.ts';
 
-/** Where LevelDB's files are, below a node's directory. */
+/** Name of the subdirectory of a node's directory that has LevelDB's files. */
 export const DATABASE_DIRECTORY = 'log';
 
 /** Directory that lists the open files of this process. Linux and macOS have it. */
 const OPEN_FILES = '/dev/fd';
 
-/** Directories in use, by device and inode. Every copy of this package in this thread finds the same set. */
+/** Returns the set of data directories in use, by device and inode. All copies of this package in a thread share it. */
 function claimed(): Set<string> {
   const name = Symbol.for('lockd.claimed-directories');
   const shared = globalThis as unknown as Record<symbol, Set<string> | undefined>;
@@ -18,11 +18,11 @@ function claimed(): Set<string> {
 }
 
 /**
- * Claims a directory within this process, before LevelDB opens it. Call the function it resolves to when the directory is closed.
- * Rejects with `STORAGE_LOCKED` if this process uses the directory already, under whatever path.
+ * Claims a directory within this process, before LevelDB opens it. Resolves to a function that releases the claim.
+ * Rejects with `STORAGE_LOCKED` if this process already uses the directory, under any path.
  *
- * LevelDB would refuse it too, but closes its `LOCK` file then. With that the system drops the lock of the whole process, and
- * another process gets into the directory.
+ * LevelDB would refuse a second open too, but would then close its `LOCK` file. That drops the POSIX lock of the whole
+ * process, so another process could open the directory.
  */
 export async function claimDirectory(directory: string): Promise<() => void> {
   const found = await statOf(directory);
@@ -73,7 +73,7 @@ function openFile(descriptor: number): BigIntStats | undefined {
   try {
     return fstatSync(descriptor, { bigint: true });
   } catch {
-    // The file was closed in the meantime. One of the listed descriptors is that of the listing itself.
+    // The descriptor was closed after it was listed. That always happens to the one that `readdir` itself used.
     return undefined;
   }
 }
@@ -82,7 +82,9 @@ async function statOf(file: string): Promise<BigIntStats | undefined> {
   return stat(file, { bigint: true }).catch(() => undefined);
 }
 
-/** The file numbers of Windows have 64 bits, so those of two directories may round to the same `number`. */
+/**
+ * Identifies a file by device and inode. Uses bigints, because Windows' 64-bit inodes may round to the same `number`.
+ */
 function identityOf({ dev, ino }: BigIntStats): string {
   return `${dev} ${ino}`;
 }

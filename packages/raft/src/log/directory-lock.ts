@@ -22,7 +22,8 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
   try {
     const database = await open().catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'STORAGE_DAMAGED') throw error;
-      // A power failure can corrupt it. The lock file stays, because another process may have locked it by now.
+      // A power failure can corrupt the empty database, so recreate it. Keep `LOCK`: another process may hold it by
+      // now.
       for (const name of await readdir(location)) if (name !== 'LOCK') await rm(path.join(location, name));
       return open();
     });

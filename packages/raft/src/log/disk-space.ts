@@ -30,12 +30,12 @@ export class DiskSpace {
     readonly storage: LogStorage;
     readonly clock: Clock;
     readonly epoch: Epoch;
-    /** Least free space that is enough, in bytes. If it is 0, nothing is measured. */
+    /** Free space below which the disk counts as full, in bytes. If it is 0, nothing is measured. */
     readonly minFreeBytes: number;
     readonly intervalMs: number;
     /** Called after a measurement. `lack` describes the shortage, or is undefined if there is enough space. */
     readonly onMeasured: (lack: string | undefined) => void;
-    /** Called if the database whose space is measured is no longer in its directory. */
+    /** Called if a measurement finds that the data directory was removed or replaced. */
     readonly onDamaged: (error: StorageError) => void;
   }) {
     this.#storage = options.storage;
@@ -49,7 +49,7 @@ export class DiskSpace {
     this.#onDamaged = options.onDamaged;
   }
 
-  /** Undefined before the first measurement. */
+  /** Free disk space in bytes at the last measurement. Undefined before the first. */
   get freeBytes(): number | undefined {
     return Number.isFinite(this.#freeBytes) ? this.#freeBytes : undefined;
   }
@@ -59,7 +59,7 @@ export class DiskSpace {
     return this.#freeBytes < this.#wantedBytes;
   }
 
-  /** Whether the space is so low that only entries of other nodes and the node's own records may be written. */
+  /** Whether free space is so low that proposals are refused. The rest is kept for replicated and internal writes. */
   get isReserveOnly(): boolean {
     return this.#freeBytes < this.#reserveBytes;
   }
@@ -67,7 +67,7 @@ export class DiskSpace {
   /** Whether a snapshot of this many bytes can be written without using the space that is reserved for the log. */
   async hasRoomFor(bytes: number): Promise<boolean> {
     if (this.#minFreeBytes === 0) return true;
-    // If that cannot be measured, a full disk fails the write.
+    // If free space cannot be measured, allow the snapshot. Its write then fails if the disk is full.
     const freeBytes = await this.#storage.freeBytes().catch(() => Number.POSITIVE_INFINITY);
     return freeBytes >= this.#reserveBytes + bytes;
   }
@@ -87,15 +87,17 @@ export class DiskSpace {
         this.#onMeasured(isEnough ? undefined : lack);
       },
       (error: unknown) => {
-        // A failed measurement is no reason to stop, because a write will show the problem. But if the files were
-        // removed, writes continue without an error.
+        // Ignore a failed measurement, because a write will show the problem. The exception is a deleted data
+        // directory, to which writes would continue without an error.
         if (begun === this.#epoch.current && error instanceof StorageError && error.code === 'STORAGE_DAMAGED')
           this.#onDamaged(error);
       },
     );
   }
 
-  /** Calls `onRoom` once when there is room again, but never after the end of this epoch. */
+  /**
+   * Polls the free disk space, and calls `onRoom` once there is enough. Gives up if the node is stopped or restarted.
+   */
   waitForRoom(onRoom: () => Promise<void>, onError: (error: unknown) => void): void {
     const begun = this.#epoch.current;
     this.#clock.after(this.#intervalMs, () => {

@@ -13,14 +13,16 @@ export interface Disk {
   openDatabase(options: { readonly create: boolean }): Promise<LogDatabase>;
   hasDatabase(): Promise<boolean>;
   /**
-   * Lines of the database's own log that report dropped data or corruption. Only the latest openings are covered, so
-   * the caller must persist any finding.
+   * Returns the lines of LevelDB's diagnostic log that report dropped data or corruption. That log covers only the last
+   * two times the database was opened, so the caller must persist what it finds.
    */
   databaseComplaints(): Promise<readonly string[]>;
 
   /** Returns the whole content, at most 1 MiB. Returns undefined if the file does not exist. */
   readFile(name: string): Promise<Uint8Array | undefined>;
-  /** Creates or replaces the file. A crash leaves either the old content or the new. Durable with its name. */
+  /**
+   * Atomically creates or replaces the file. Both content and directory entry are durable when the promise resolves.
+   */
   writeFile(name: string, bytes: Uint8Array): Promise<void>;
   /** Removes the file if it exists. The removal is durable at some later time. */
   removeFile(name: string): Promise<void>;
@@ -28,15 +30,15 @@ export interface Disk {
   listFiles(): Promise<readonly string[]>;
 
   /**
-   * Returns a text of at most 60 characters that differs between this file and any copy of it, for as long as the file
-   * exists. Cannot detect a copy of the whole device. Returns undefined if the system does not know.
+   * Returns an id of at most 60 characters that differs between this file and any copy of it, for as long as the file
+   * exists. Cannot detect a copy of the whole device. Returns undefined if the file system provides no such id.
    */
   identify?(name: string): Promise<string | undefined>;
   /** Opens a file made by `writeFile`, to write in place. */
   openSlots(name: string): Promise<SlotFile>;
   /** Creates a file that is not visible under its name before `commit`. */
   createStream(name: string): Promise<FileSink>;
-  /** Opens a file for reading, even if it is removed meanwhile. Returns undefined if it does not exist. */
+  /** Opens a file for reading. It stays readable if it is deleted later. Returns undefined if it does not exist. */
   openStream(name: string): Promise<FileSource | undefined>;
 
   /**
@@ -52,9 +54,14 @@ export type DatabaseOperation =
 
 /** An ordered database. Its keys are short ASCII strings. */
 export interface LogDatabase {
-  /** Does all operations or none. Durable when resolved with `sync`, else with the next synced batch. Values may be reused after the call. */
+  /**
+   * Applies the operations atomically. With `sync`, they are durable when the promise resolves, and otherwise after the
+   * next synced batch. The caller may reuse the value buffers after the call.
+   */
   batch(operations: readonly DatabaseOperation[], options: { readonly sync: boolean }): Promise<void>;
-  /** A synced batch of any number of operations, collected in short pieces; `pause` is awaited between two of them. */
+  /**
+   * Like a synced `batch`, for any number of operations. Awaits `pause` regularly, so as not to block the event loop.
+   */
   largeBatch(operations: Iterable<DatabaseOperation>, pause: () => Promise<void>): Promise<void>;
   /** Visits every record in the order of keys, beginning at `from` if it is given. `visit` may keep the values. */
   scan(visit: (key: string, value: Uint8Array) => void, from?: string): Promise<void>;
@@ -65,8 +72,8 @@ export interface LogDatabase {
 
 export interface SlotFile {
   /**
-   * Resolves when the bytes are durable. A crash before that may leave any part of them old and any part new. The caller may use the
-   * buffer again when it has settled.
+   * Overwrites bytes in place, and resolves when they are durable. A crash before that may leave any mix of old and new
+   * bytes. The caller may reuse the buffer once the promise has settled.
    */
   write(offset: number, bytes: Uint8Array): Promise<void>;
   close(): Promise<void>;
@@ -74,7 +81,7 @@ export interface SlotFile {
 
 export interface FileSink {
   write(bytes: Uint8Array): Promise<void>;
-  /** Content and name are durable when resolved. */
+  /** Publishes the file under its name. Both content and directory entry are durable when the promise resolves. */
   commit(): Promise<void>;
   abort(): Promise<void>;
 }

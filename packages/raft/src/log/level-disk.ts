@@ -27,24 +27,30 @@ const PRIVATE_DIRECTORY = { recursive: true, mode: 0o700 } as const;
 const PRIVATE_FILE = 0o600;
 const TEMPORARY_SUFFIX = '.tmp';
 /**
- * Must not divide the 64 MiB of log after which a snapshot is made. The snapshot is followed by `reclaim`, for which
- * LevelDB begins another buffer. If the buffer before is still being written to the disk then, all writes wait.
+ * Size of LevelDB's memtable. It must not divide the 64 MiB of log after which a snapshot is made. `reclaim` follows
+ * each snapshot and forces a memtable flush, which blocks all writes if the previous flush is still running.
  */
 const WRITE_BUFFER_BYTES = 40 * 1024 * 1024;
 const SCAN_CHUNK_RECORDS = 1000;
 const SCAN_CHUNK_BYTES = 1024 * 1024;
-/** Number of operations of a large batch that are collected at once, in some 2 ms. */
+/** Operations that are added to a large batch before yielding to the event loop. This many take about 2 ms. */
 const PIECE_OPERATIONS = 1000;
 const SMALL_FILE_BYTES_MAX = 1024 * 1024;
 /** Number of bytes of LevelDB's own `LOG` that are read at a time. */
 const LOG_PIECE_BYTES = 1024 * 1024;
-/** This file is in the directory from before LevelDB opens it until the database has been read once. */
+/**
+ * This file exists from before LevelDB is opened until the database has been read once. If it is found at startup, the
+ * previous attempt crashed or was killed.
+ */
 const OPENING_FILE = 'opening';
 /** Signals that indicate a crash. Any other signal comes from outside, such as a shutdown or the OOM killer. */
 const CRASH_SIGNALS: ReadonlySet<string> = new Set(['SIGABRT', 'SIGSEGV', 'SIGBUS', 'SIGILL', 'SIGFPE', 'SIGTRAP']);
-/** The same as exit codes of Windows: `abort`, access violation, illegal instruction, division by zero and fail-fast. */
+/**
+ * Exit codes that indicate a crash on Windows: `abort`, access violation, illegal instruction, division by zero and
+ * fail-fast.
+ */
 const CRASH_EXIT_CODES: ReadonlySet<unknown> = new Set([3, 0xc0000005, 0xc000001d, 0xc0000094, 0xc0000409]);
-/** Time for another process to read the whole log, which a snapshot keeps short. */
+/** Timeout for the child process that checks whether the database can be opened and read without a crash. */
 const TRIAL_OPENING_MS = 120_000;
 const REASON_LENGTH_MAX = 500;
 const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'view' } as const;
@@ -61,16 +67,16 @@ const UNSYNCED_PUT = { ...ENCODINGS, sync: false } as const;
  */
 const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
-/** The method that LevelDB has, but `Level` does not declare, because the browsers' databases lack it. */
+/** The LevelDB method that the `Level` type does not declare, because its browser implementation lacks it. */
 interface Compactable {
   compactRange(start: string, end: string): Promise<void>;
 }
 
-/** Real files below one directory, which is made when it is first used; the database is LevelDB in its `log`. */
+/** A `Disk` of real files in one directory, which is created on first use. The database is LevelDB, in `log/`. */
 export class LevelDisk implements Disk {
   readonly #directory: string;
   readonly #databasePath: string;
-  /** Identity of the lock file of the database that is open. */
+  /** Device and inode of the open database's `LOCK` file. Used to detect that the directory was removed or replaced. */
   #lockFile: string | undefined;
 
   constructor(directory: string) {
@@ -121,9 +127,9 @@ export class LevelDisk implements Disk {
   }
 
   /**
-   * Truncates the remains of an unacknowledged write that a crash interrupted. The marker and block checks detect later
-   * whether more is missing. The files are listed before `#refuseIfInUse` and read again after it. A process that opens
-   * the database in between does no harm: LevelDB never appends to the files of an earlier opening.
+   * Truncates a torn, unacknowledged write at the end of LevelDB's files. Recovery detects later whether acknowledged
+   * data is missing too. The files are listed before `#refuseIfInUse` and read again after it. A process that opens the
+   * database in between does no harm: LevelDB never appends to the files of an earlier opening.
    */
   async #dropUnfinished(isCreation: boolean): Promise<void> {
     const files = (await this.#namesIn(this.#databasePath))
@@ -134,7 +140,8 @@ export class LevelDisk implements Disk {
         try {
           return await unfinishedFrom(file);
         } catch (error) {
-          // Another process uses the database, and has just removed the file. Opening refuses it with a clear error.
+          // Another process uses the database, and has just deleted the file. Opening the database reports that
+          // clearly.
           if (isMissing(error)) return undefined;
           throw error;
         }
@@ -146,7 +153,8 @@ export class LevelDisk implements Disk {
     for (const file of files) {
       const end = await unfinishedIn(file);
       await attempt(`trimming ${file}`, async () => {
-        // LevelDB never syncs its first MANIFEST, and replaces it before it stores anything.
+        // A crash during creation may have torn LevelDB's first MANIFEST, which is never synced. Rewriting it is safe,
+        // because LevelDB replaces it before it stores any data.
         if (isCreation && path.basename(file) === FIRST_MANIFEST) await writeFile(file, EMPTY_MANIFEST);
         else if (end !== undefined) await truncate(file, end);
       });
@@ -166,8 +174,8 @@ export class LevelDisk implements Disk {
   }
 
   /**
-   * Returns the identity of LevelDB's lock file, or undefined if there is none. LevelDB keeps the file open, so no
-   * other file gets its number. Never open this file: closing it again would give up the lock.
+   * Returns the device and inode of LevelDB's lock file, or undefined if there is none. LevelDB keeps the file open, so
+   * its inode is not reused. Never open this file: closing it would release the process's lock.
    */
   async #identifyLockFile(): Promise<string | undefined> {
     try {
@@ -333,8 +341,7 @@ class LevelDatabase implements LogDatabase {
     const isPut = operations.length === 1 && only?.type === 'put';
     try {
       await this.#room.write(isPut ? only.value.byteLength : 0, () =>
-        // A group commit is a single record. `put` writes the same bytes as a batch, in two thirds of the time on this
-        // thread.
+        // Use `put` for a single record, as in most group commits. It takes a third less CPU time than a batch.
         isPut
           ? this.#level.put(only.key, only.value, options.sync ? SYNCED_PUT : UNSYNCED_PUT)
           : this.#level.batch(operations as DatabaseOperation[], options),
@@ -573,7 +580,7 @@ function isMissing(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT';
 }
 
-/** Longest line that LevelDB writes. A line may begin in one piece and end in the next. */
+/** Upper bound on the length of a line in LevelDB's `LOG`. Limits how much is carried over between two chunks. */
 const LINE_LENGTH_MAX = 65_536;
 
 /**

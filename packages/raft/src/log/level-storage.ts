@@ -6,11 +6,11 @@ import type { LogStorage } from './storage.ts';
 
 /**
  * On macOS, a write that LevelDB has synced may still be in the drive's cache. Node.js flushes that cache when it syncs
- * the marker, so on macOS the marker is written after every write instead of every 10 ms.
+ * the marker file (see marker.ts), so on macOS that file is written after every write instead of every 10 ms.
  */
 const PLATFORM_OPTIONS: Partial<LogStoreOptions> = process.platform === 'darwin' ? { markerLagMs: 0 } : {};
 
-/** The storage of one node in a directory of its own, which is made when it is first used. */
+/** Returns the LevelDB storage of one node in `directory`, which is created on first use. */
 export function levelStorage(directory: string, clock: Clock, options: Partial<LogStoreOptions> = {}): LogStorage {
   return new LogStore(new LevelDisk(directory), clock, { newInstanceId: randomUUID, ...PLATFORM_OPTIONS, ...options });
 }

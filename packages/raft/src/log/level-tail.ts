@@ -2,8 +2,8 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { unseal } from './digest.ts';
 
 /*
- * LevelDB writes its write-ahead files and its MANIFEST in one format: blocks of 32 KiB with records in them, each with
- * checksum, length and type; a record that does not fit into the rest of a block continues in the next one.
+ * Block size of LevelDB's write-ahead files and MANIFEST. Each block contains records with a checksum, length and type.
+ * A record that does not fit into the rest of a block continues in the next one.
  */
 const BLOCK_BYTES = 32_768;
 const HEADER_BYTES = 7;
@@ -11,7 +11,7 @@ const FULL = 1;
 const FIRST = 2;
 const MIDDLE = 3;
 const LAST = 4;
-/** A record of a write-ahead file begins with the number of its first operation. Six of its eight bytes are enough. */
+/** A record in LevelDB's write-ahead file begins with an 8-byte sequence number. Reading six bytes of it is enough. */
 const SEQUENCE_BYTES = 6;
 /** The units in which disks and file systems write atomically. Larger units are multiples of these. */
 const SECTOR_BYTES = 512;
@@ -25,18 +25,17 @@ const CRC_TABLE: Int32Array = Int32Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-/** What LevelDB writes when it makes a database. `EMPTY_MANIFEST` is its whole content: no tables, and file numbers from 2 on. */
+/** Name and content of the MANIFEST that LevelDB writes for a new database: no tables, and file numbers from 2 on. */
 export const FIRST_MANIFEST = 'MANIFEST-000001';
 export const EMPTY_MANIFEST: Buffer = recordOf('\x01\x1aleveldb.BytewiseComparator\x02\x00\x03\x02\x04\x00');
 
 /**
- * Returns the offset at which a write begins that a crash has interrupted. Returns undefined if the file ends with a
- * complete record and zeros (see log-room.ts), or with a record that a crash does not explain. The latter is damage, and
- * LevelDB reports it.
+ * Returns the offset of a torn write at the end of a LevelDB file. Returns undefined if the file ends with a complete
+ * record and preallocated zeros (see log-room.ts), or with corruption that a crash cannot cause, which LevelDB reports.
  *
  * After a power failure a file may have its new length but not its new content. Each page that was not synced may have
- * the new data, zeros, or old data from the disk. LevelDB would take such a record for damage, or an old record for a
- * new one.
+ * the new data, zeros, or old data from the disk. LevelDB would treat such a record as corruption, or an old record as
+ * a new one.
  */
 export async function unfinishedFrom(file: string): Promise<number | undefined> {
   const scan = new RecordScan(file.endsWith('.log'));
@@ -56,7 +55,9 @@ export async function unfinishedFrom(file: string): Promise<number | undefined> 
   }
 }
 
-/** Reads on from where the last call ended. Returns the number of bytes, which fill the buffer except at the file's end. */
+/**
+ * Fills the buffer from the file's current position. Returns the bytes read, which are fewer only at the file's end.
+ */
 async function fill(handle: FileHandle, buffer: Buffer): Promise<number> {
   for (let filled = 0; ; ) {
     const { bytesRead } = await handle.read(buffer, filled, buffer.length - filled);
@@ -71,9 +72,9 @@ class RecordScan {
   /** Whether the file is a write-ahead file. Otherwise it is a MANIFEST. */
   readonly #isWriteAhead: boolean;
   #lastSequence = -1;
-  /** Pieces of a record that continues in the next block. */
+  /** The fragments read so far of a record that spans several of LevelDB's blocks. */
   #pieces: Buffer[] = [];
-  /** Whether the last complete record was followed by zeros. */
+  /** Whether the scan has reached the preallocated zeros after the last complete record. */
   #isInRoom = false;
   #blockStart = 0;
 
@@ -88,7 +89,7 @@ class RecordScan {
       this.#isInRoom ||= this.#pieces.length === 0 && isZero(block, at, at + HEADER_BYTES);
       if (this.#isInRoom) return isZero(block, at, block.length) ? 'whole' : 'unfinished';
       const end = at + HEADER_BYTES + block.readUInt16LE(at + 4);
-      // LevelDB expects a record that is cut off like this after a crash.
+      // The record is cut off by the end of the file. LevelDB itself tolerates that after a crash.
       if (end > block.length && block.length < BLOCK_BYTES) return 'whole';
       if (end > block.length || !this.#isRecord(block, at, end))
         return isTorn(block, at, Math.min(end, block.length)) ? 'unfinished' : 'damaged';
@@ -124,7 +125,10 @@ function isZero(block: Buffer, from: number, to: number): boolean {
   return block.compare(ZEROS, 0, to - from, from, to) === 0;
 }
 
-/** Whether a crash can leave this behind: a page that was never written, with any content, or a sector that is zero to its end. */
+/**
+ * Whether a corrupt record can be a torn write: it includes the start of a page, which may never have been written, or
+ * its part of a sector ends in a zero.
+ */
 function isTorn(block: Buffer, from: number, to: number): boolean {
   for (let at = from; at < to; ) {
     if (at % PAGE_BYTES === 0) return true;
@@ -151,7 +155,7 @@ function recordOf(content: string): Buffer {
   return record;
 }
 
-/** A batch begins with the number of its first operation, 8 bytes, and how many there are, 4 bytes. */
+/** A LevelDB write batch begins with a sequence number (8 bytes) and a count of operations (4 bytes). */
 const BATCH_HEADER_BYTES = 12;
 const PUT = 1;
 const DELETE = 0;
@@ -164,7 +168,7 @@ const DELETE = 0;
 function isWholeBatch(record: Buffer): boolean {
   if (record.length < BATCH_HEADER_BYTES) return false;
   let at = BATCH_HEADER_BYTES;
-  /** Returns the next field, which has its length before it. Returns undefined beyond the end. */
+  /** Reads the batch's next length-prefixed field. Returns undefined if it extends beyond the record. */
   const next = (): Buffer | undefined => {
     let length = 0;
     for (let shift = 0; ; shift += 7) {

@@ -7,14 +7,14 @@ import type { SnapshotReader } from '../node/state-machine.ts';
 import type { LogStorage } from './storage.ts';
 import { StorageError } from './storage-error.ts';
 
-/** The start of a log that does not begin at entry 1: a snapshot, as if everything up to `index` had been applied. */
+/** The initial snapshot of a log that does not begin at entry 1, as if all entries up to `index` had been applied. */
 export interface LogBeginning {
   readonly clusterId: string;
-  /** ID of the first cluster of the family that this cluster succeeds. Undefined if it starts a new family. */
+  /** ID of the original cluster in the chain of recoveries that this cluster continues. Undefined if there is none. */
   readonly family: string | undefined;
   /**
-   * Set if the state was recovered from another cluster: its ID, or empty if that is unknown. The configuration then has
-   * one voter. The directory is registered as that voter's, which starts as pending (see `OpenDriver.activate`).
+   * If the state was recovered from another cluster: that cluster's ID, or empty if it is unknown. The configuration
+   * must then have one voter, which owns this directory and does not serve before `OpenDriver.activate`.
    */
   readonly source?: string | undefined;
   readonly index: LogIndex;
@@ -42,7 +42,7 @@ export async function beginLog(storage: LogStorage, beginning: LogBeginning): Pr
   }
 }
 
-/** Writes the beginning of a log into an open storage that is empty. Durable when resolved. */
+/** Durably writes a log's initial snapshot into a storage that is open and empty. */
 export async function writeBeginning(
   storage: LogStorage,
   beginning: LogBeginning,

@@ -5,7 +5,7 @@ import type { SnapshotMetadata } from '../core/message.ts';
 import type { HardState } from '../core/ready.ts';
 import { seal, unseal } from './digest.ts';
 
-/** Keys in the database. All blocks lie between `BLOCK_PREFIX` and the first other key. */
+/** Database keys of the metadata records. They sort after the keys of the log entries, which have `BLOCK_PREFIX`. */
 export const KEYS = {
   clusterId: 'm/cluster-id',
   hardState: 'm/hard-state',
@@ -13,18 +13,18 @@ export const KEYS = {
   snapshot: 'm/snapshot',
 } as const;
 
-/** First key after those of the blocks. All other records have this key or a later one. */
+/** Prefix of the metadata records' keys. All keys of log entries sort before it. */
 export const RECORDS_FROM = 'm/';
 
 const BLOCK_PREFIX = 'b/';
-/** 2^53 has 16 digits. */
+/** Indexes in keys are padded to the 16 digits of 2^53, so that the keys sort in numeric order. */
 const INDEX_DIGITS = 16;
 
 export function blockKey(firstIndex: number): string {
   return BLOCK_PREFIX + String(firstIndex).padStart(INDEX_DIGITS, '0');
 }
 
-/** Returns the index of a block's first entry. Returns undefined if the key is no block's. */
+/** Parses the database key of a block of entries, and returns its first index. Returns undefined for other keys. */
 export function firstIndexOfKey(key: string): number | undefined {
   return /^b\/\d{16}$/.test(key) ? Number(key.slice(BLOCK_PREFIX.length)) : undefined;
 }
@@ -33,7 +33,7 @@ export function encodeText(text: string): Uint8Array {
   return seal(Buffer.from(text));
 }
 
-/** Returns the text in a record, or undefined if the record has changed since it was written. */
+/** Returns the text in a database record, or undefined if its checksum does not match. */
 export function decodeText(record: Uint8Array): string | undefined {
   const bytes = unseal(record);
   return bytes === undefined ? undefined : Buffer.from(bytes).toString();
@@ -92,8 +92,8 @@ export function decodeNamedSnapshot(record: Uint8Array): NamedSnapshot | undefin
 }
 
 /**
- * The identity file: readable by people, and its first line by every version. `format` is the highest data format
- * that the directory may contain.
+ * Encodes a data directory's `identity` file. It is plain text, and every version can parse its first line. `format` is
+ * the highest data format that the directory may contain.
  */
 export function encodeIdentity(instanceId: string, format: number): Uint8Array {
   const body = `lockd raft data, format ${format}\ninstance ${instanceId}\n`;
@@ -106,13 +106,13 @@ export type Identity =
   | { readonly type: 'newer'; readonly format: number }
   | { readonly type: 'bad' };
 
-/** `latestFormat`: the newest data format that this program reads. */
+/** Parses a data directory's `identity` file. `latestFormat` is the newest data format that this program reads. */
 export function decodeIdentity(bytes: Uint8Array, latestFormat: number): Identity {
   const text = Buffer.from(bytes).toString();
   const format = Number(/^lockd raft data, format (\d+)\n/.exec(text)?.[1]);
   if (format > latestFormat) {
-    // The format number itself may be corrupt. Later versions may change everything after the first line, so if the
-    // checksum matches a known format, this is a corrupt file of that format.
+    // The format number itself may be corrupt. If the checksum matches after substituting a known format, report a
+    // corrupt file instead of a newer format.
     const known = Array.from({ length: latestFormat }, (_, position) => position + 1);
     const isOurs = known.some((other) => sealedBody(text.replace(/\d+/, String(other))) !== undefined);
     return isOurs ? { type: 'bad' } : { type: 'newer', format };
@@ -121,7 +121,7 @@ export function decodeIdentity(bytes: Uint8Array, latestFormat: number): Identit
   return instanceId === undefined ? { type: 'bad' } : { type: 'known', instanceId, format };
 }
 
-/** Returns the text before the checksum, or undefined if the checksum does not fit. */
+/** Returns the identity file's text before its checksum line, or undefined if the checksum does not match. */
 function sealedBody(text: string): string | undefined {
   const [, body = '', checksum = ''] = /^([\s\S]*?)checksum ([0-9a-f]+)\n$/.exec(text) ?? [];
   return unseal(Buffer.concat([Buffer.from(body), Buffer.from(checksum, 'hex')])) === undefined ? undefined : body;

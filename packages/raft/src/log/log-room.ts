@@ -1,9 +1,9 @@
 import { stat, truncate } from 'node:fs/promises';
 import path from 'node:path';
 
-/** The file grows by this much at a time. */
+/** Bytes that are preallocated at a time at the end of LevelDB's write-ahead file. */
 const STEP_BYTES = 1024 * 1024;
-/** Approximate overhead of a record in the file. */
+/** Approximate overhead of one record in LevelDB's write-ahead file. */
 const RECORD_OVERHEAD_BYTES = 40;
 
 /**
@@ -43,7 +43,7 @@ export class LogRoom {
 
   async #extend(): Promise<void> {
     this.#leftBytes = STEP_BYTES;
-    // LevelDB has other code for files on Windows, which may not tolerate this.
+    // Skip preallocation on Windows, where LevelDB has a different file implementation that may not tolerate it.
     if (process.platform === 'win32') return;
     const numbers = (await this.#namesIn(this.#directory)).map((name) => /^(\d+)\.log$/.exec(name)?.[1]);
     const newest = numbers.filter((number) => number !== undefined).sort((a, b) => Number(b) - Number(a))[0];

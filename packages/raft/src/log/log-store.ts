@@ -34,11 +34,14 @@ import type { Damage, LogStorage, Quarantine, Recovered, SnapshotSink, SnapshotS
 import { StorageError, toStorageError } from './storage-error.ts';
 
 export interface LogStoreOptions {
-  /** A random text without spaces, of at most 40 characters; called when a directory is first used, and for each start. */
+  /** Returns a random id of at most 40 characters, without spaces. Called for a new directory, and at each start. */
   readonly newInstanceId: () => string;
-  /** Record size at which a write is cut into several. Default 1 MiB. */
+  /** Maximum size of a database record of log entries. Larger writes are split. Default 1 MiB. */
   readonly maxBlockBytes?: number;
-  /** How long the marker may lag behind acknowledged entries; 0: it is durable before they are acknowledged. Default 10 ms. */
+  /**
+   * How long the marker file, which records the last synced write, may lag behind acknowledged entries. With 0, it is
+   * synced before they are acknowledged. Default 10 ms.
+   */
   readonly markerLagMs?: number;
   /** The newest data format that this program reads. Default 1, which every version reads. */
   readonly latestFormat?: number;
@@ -46,7 +49,7 @@ export interface LogStoreOptions {
 
 const DEFAULT_MAX_BLOCK_BYTES = 1024 * 1024;
 const DEFAULT_MARKER_LAG_MS = 10;
-/** Blocks dropped in one batch by compaction: about 2 ms of work. */
+/** Database records that log compaction deletes in one batch. This many take about 2 ms. */
 const COMPACTION_STEP_BLOCKS = 256;
 
 /** The state that exists only while the directory is open. */
@@ -58,7 +61,7 @@ interface OpenStore {
   readonly instanceId: string;
   /** The highest data format that the directory may contain, according to its identity file. */
   format: number;
-  /** Identity of the marker file, which no copy of the file shares. Undefined if the system does not know it. */
+  /** File system id of the marker file, used to detect a copied directory. Undefined if the system provides none. */
   readonly place: string | undefined;
   snapshot: NamedSnapshot | undefined;
 }
@@ -120,16 +123,17 @@ export class LogStore implements LogStorage {
         clock: this.#clock,
         lagMs: this.#markerLagMs,
         sequence: directory.markerSequence,
-        // If this start is in doubt, every later one is too, until `setDoubt` ends it.
+        // Persist the suspicion that this directory is a copy, so that it survives restarts until `setDoubt(false)`.
         current: { ...directory.marker, incarnation, starts, home: isInDoubt ? (home ?? ELSEWHERE) : place },
         onFailure: (error) => this.#fail(error, 'writing the marker'),
       });
-      // From here on, peers may have seen this start. Also record the log entries that the old marker does not cover.
+      // Persist this start's id before any peer sees it. Also bring the marker file up to date with the recovered log.
       marker.claim(list.lastIndex, list.lastTerm, hardState);
       await marker.flush();
       const open: OpenStore = { database, marker, list, incarnation, instanceId, format, place, snapshot };
       for (const run of runs) this.#formats.write(run);
-      // An earlier version stored a format entry without updating the identity file.
+      // An older version may have stored an entry of a newer data format without updating the identity file. Update it
+      // now.
       if (this.formatInUse > format) await this.#stamp(open, this.formatInUse);
       this.#open = open;
       const log = { hardState, runs, snapshot: snapshot?.metadata, isEmpty };
@@ -165,8 +169,8 @@ export class LogStore implements LogStorage {
         const before = (firstIndex - 1) as LogIndex;
         const termBefore = termBeforeWrite(list, snapshot, before);
         if (marker.current.lastIndex > before) {
-          // The marker covers entries that this write replaces, so lower it first. It must be valid for both the old
-          // and the new log, because a crash may leave either.
+          // The marker file, which records the last synced entry, points at entries that this write replaces. Lower it
+          // first, so that it is valid for both the old and the new log, because a crash may leave either.
           marker.claim(before, termBefore);
           await marker.flush();
         }
@@ -185,13 +189,12 @@ export class LogStore implements LogStorage {
 
   async compact(index: LogIndex, _term: Term): Promise<void> {
     for (let isDone = false; !isDone; ) {
-      // In steps: a write of entries must not wait for thousands of deletions.
+      // Delete in small batches, so that a write of new entries never waits for thousands of deletions.
       await this.#change('compacting the log', async ({ database, list, snapshot }) => {
         const upTo = Math.min(index, snapshot?.metadata.index ?? 0) as LogIndex;
         const operations = list.dropBefore(upTo, COMPACTION_STEP_BLOCKS);
         isDone = operations.length < COMPACTION_STEP_BLOCKS;
-        // The oldest are deleted first, without a sync. After a crash, the last of them may be back, which are still
-        // contiguous.
+        // No sync is needed: the oldest blocks are deleted first, so those that reappear after a crash are harmless.
         if (operations.length > 0) await database.batch(operations, { sync: false });
       });
     }
@@ -199,15 +202,15 @@ export class LogStore implements LogStorage {
   }
 
   /**
-   * Frees the space of deleted blocks. By itself LevelDB would keep much of it forever, because new blocks always have
-   * larger keys. If an earlier call is still running, this one does nothing, and the next one does the rest: each call
-   * occupies one of the threads that write.
+   * Frees the disk space of deleted blocks. By itself LevelDB would keep much of it forever, because new blocks always
+   * have larger keys. Does nothing while an earlier call is running, because each call occupies a thread of the pool
+   * that writes the log. The next call frees the rest.
    */
   async #reclaim(upTo: LogIndex): Promise<void> {
     const database = this.#open?.database;
     if (database === undefined || this.#isReclaiming) return;
     this.#isReclaiming = true;
-    // The log is unchanged, whatever the outcome. If the disk is at fault, the next write fails.
+    // Ignore errors, because reclaiming space never changes the log. If the disk is at fault, the next write fails.
     await database.reclaim(blockKey(0), blockKey(upTo)).catch(() => undefined);
     this.#isReclaiming = false;
   }
@@ -227,7 +230,7 @@ export class LogStore implements LogStorage {
     if (snapshot === undefined) return undefined;
     const file = await this.#disk.openStream(snapshot.file);
     if (file !== undefined) return sourceIn(file, snapshot);
-    // A newer one may have taken its place meanwhile.
+    // The file is missing. Retry if a newer snapshot has replaced it in the meantime.
     if (this.#opened().snapshot !== snapshot) return this.openSnapshot();
     throw new StorageError('STORAGE_DAMAGED', `the snapshot file ${snapshot.file} is missing`);
   }
@@ -251,7 +254,8 @@ export class LogStore implements LogStorage {
     await this.#change('writing the marker', async ({ marker, place }) => {
       marker.moveTo(isInDoubt ? ELSEWHERE : place);
       await marker.flush();
-      // Remove the file only when the doubt has ended. Until then, it keeps earlier versions from starting here.
+      // Keep a `damaged` file of an older version while the directory may be a copy: it stops such versions from using
+      // it.
       if (!isInDoubt) await this.#disk.removeFile(FILES.damaged);
     });
   }
@@ -268,7 +272,7 @@ export class LogStore implements LogStorage {
     const failure = this.#failure;
     let markerFailure: unknown;
     try {
-      // After a failure, do not advance the marker.
+      // After a storage failure, do not flush the marker file: it must never record a write that may not be durable.
       if (failure === undefined) await open.marker.close();
       else await open.marker.discard();
     } catch (error) {
@@ -279,8 +283,8 @@ export class LogStore implements LogStorage {
   }
 
   /**
-   * Writes the format into the identity file, before the first byte of a newer data format is written. Older programs
-   * then refuse the directory by their own check, instead of taking what they cannot read for damage.
+   * Records a new data format in the identity file, before any data of that format is written. Older versions then
+   * refuse the directory as too new, instead of reporting it as damaged.
    */
   async #stamp(open: OpenStore, format: number): Promise<void> {
     if (format > this.latestFormat) {
@@ -303,7 +307,8 @@ export class LogStore implements LogStorage {
         this.#formats.clear();
         const format = await this.#formatOf(next);
         if (format > open.format) await this.#stamp(open, format);
-        // As when entries are replaced, the marker must be valid both before and after this change.
+        // Lower the marker file's record of the last synced entry first, so that it is valid for both the old log and
+        // the snapshot, because a crash may leave either.
         marker.claim(snapshot?.metadata.index ?? ZERO_INDEX, snapshot?.metadata.term ?? ZERO_TERM);
         await marker.flush();
         await database.largeBatch(followedBy(list.clear(index, term), naming), () => this.#pause());
@@ -318,11 +323,11 @@ export class LogStore implements LogStorage {
       }
       return snapshot;
     });
-    // The database does not name this file any more. If removing it fails, the next start does it.
+    // Delete the previous snapshot's file, which is now unreferenced. If that fails, the next start deletes it.
     if (previous !== undefined) await this.#disk.removeFile(previous.file).catch(() => undefined);
   }
 
-  /** The data format that a received snapshot needs, according to the registry at its head. */
+  /** Returns the data format that a received snapshot needs, from the member registry at the start of its file. */
   async #formatOf({ file }: NamedSnapshot): Promise<number> {
     const source = await this.#disk.openStream(file);
     if (source === undefined) throw new StorageError('STORAGE_DAMAGED', `the snapshot file ${file} is missing`);
@@ -349,8 +354,8 @@ export class LogStore implements LogStorage {
   }
 
   /**
-   * One change at a time. If none is in progress it begins before this returns, so that the disk works while the caller continues: a follower applies the last
-   * entries while the next ones are written.
+   * Runs changes to the database one at a time. If none is in progress, `action` starts synchronously, so that the disk
+   * works while the caller continues: a follower applies entries while the next ones are written.
    */
   #change<Result>(what: string, action: (open: OpenStore) => Promise<Result>): Promise<Result> {
     const change =
@@ -365,7 +370,9 @@ export class LogStore implements LogStorage {
     return change;
   }
 
-  /** After an error the outcome is unknown, so no later change is tried. */
+  /**
+   * Runs one change to the database. An error fails all later changes too, because the state on disk is then unknown.
+   */
   async #attempt<Result>(what: string, action: (open: OpenStore) => Promise<Result>): Promise<Result> {
     const open = this.#opened();
     try {
@@ -427,7 +434,7 @@ class StoredSnapshotSink implements SnapshotSink {
   }
 }
 
-/** The content of a snapshot, which is in this file. */
+/** Wraps an open snapshot file and its metadata as a `SnapshotSource`. */
 export function sourceIn(file: FileSource, { metadata, byteLength, contentHash }: NamedSnapshot): SnapshotSource {
   return {
     metadata,
@@ -439,8 +446,8 @@ export function sourceIn(file: FileSource, { metadata, byteLength, contentHash }
 }
 
 /**
- * The data formats that the entries of a log introduce, committed or not. A node with such an entry may become leader,
- * and then send this entry and the later ones to every peer.
+ * Tracks the data formats that a log's entries introduce. Uncommitted entries count too, because the node may become
+ * leader and replicate them to every peer.
  */
 class LogFormats {
   #begun: { readonly index: LogIndex; readonly format: number }[] = [];
@@ -451,7 +458,7 @@ class LogFormats {
     return this.#latest;
   }
 
-  /** Records that `run` replaces whatever the log had from its first index on. */
+  /** Scans newly written entries for format changes, and forgets those in any entries that they overwrite. */
   write(run: EntryRun): void {
     const { bytes, ends, firstIndex } = run;
     const last = this.#begun.at(-1);

@@ -7,35 +7,39 @@ import type { SlotFile } from './disk.ts';
 import { StorageError } from './storage-error.ts';
 
 /**
- * A lower bound on the directory's contents, stored apart from the database to detect data loss: the log has at least
- * this entry, and the hard state is no older.
+ * The content of the marker file, which records the last synced write apart from the database, to detect data loss. The
+ * log must have at least this entry, and a hard state that is no older.
  */
 export interface Marker {
   readonly incarnation: number;
-  /** Random IDs of the latest starts, newest first, at most `STARTS_KEPT`. Markers of the first format have none. */
+  /**
+   * Random IDs of the latest process starts, newest first, at most `STARTS_KEPT`. Empty in format 1 of the marker file.
+   */
   readonly starts: readonly string[];
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly hardState: HardState;
   /**
-   * Identifies the file that has this marker (`Disk.identify`), so that a copy can be detected. `ELSEWHERE` if the
-   * directory is in doubt for another reason. Undefined in markers of the first versions.
+   * File system id of the marker file itself (`Disk.identify`). A mismatch shows that the directory was copied.
+   * `ELSEWHERE` if a copy is suspected for another reason. Undefined if an older version wrote the file.
    */
   readonly home?: string | undefined;
 }
 
-/** Value of `Marker.home` for a directory in doubt. `Disk.identify` never returns it. */
+/** Value of `Marker.home` that flags a data directory as a possible copy. `Disk.identify` never returns it. */
 export const ELSEWHERE = 'elsewhere';
 
-/** The two slots are in separate sectors and pages, so a torn write corrupts only one of them. */
+/**
+ * The marker file has two slots that are written alternately. Each is a whole page, so a torn write corrupts only one.
+ */
 const SLOT_BYTES = 4096;
 const FORMAT = 2;
-/** Format of markers that do not name their starts. */
+/** The older format of the marker file, which has no IDs of process starts. */
 const FIRST_FORMAT = 1;
-/** Number of starts that a marker names. They distinguish a directory from an older copy of it. */
+/** Number of process start IDs that the marker file keeps. They distinguish a directory from an older copy of it. */
 export const STARTS_KEPT = 16;
 
-/** Writes the marker into `slot`, which has `SLOT_BYTES`, and returns `slot`. */
+/** Encodes the marker with a checksum into `slot`, a buffer of `SLOT_BYTES`, and returns `slot`. */
 function encodeSlot(sequence: number, marker: Marker, slot: Buffer): Buffer {
   const { incarnation, starts, lastIndex, lastTerm, hardState, home } = marker;
   const fields = [
@@ -51,7 +55,7 @@ function encodeSlot(sequence: number, marker: Marker, slot: Buffer): Buffer {
     // Older versions ignore this field, and omit it when they write the marker.
     home ?? null,
   ];
-  // Writes less if the text does not fit. Then there is no room for the digest either.
+  // `write` silently truncates text that does not fit. The check below catches that, as the digest then cannot fit.
   const sealedBytes = slot.write(JSON.stringify(fields), 2) + DIGEST_BYTES;
   const end = 2 + sealedBytes;
   invariant(end <= SLOT_BYTES, 'a marker fits its slot');
@@ -60,7 +64,10 @@ function encodeSlot(sequence: number, marker: Marker, slot: Buffer): Buffer {
   return slot.fill(0, end);
 }
 
-/** Decodes a slot. Returns undefined if it is corrupt. Throws `STORAGE_FORMAT_NEWER` if a later version wrote it. */
+/**
+ * Decodes one of the marker file's two slots. Returns undefined if it is corrupt. Throws `STORAGE_FORMAT_NEWER` if a
+ * later version wrote it.
+ */
 function decodeSlot(slot: Buffer): { readonly sequence: number; readonly marker: Marker } | undefined {
   if (slot.length < 2) return undefined;
   const length = slot.readUInt16LE(0);
@@ -96,7 +103,7 @@ function decodeSlot(slot: Buffer): { readonly sequence: number; readonly marker:
   };
 }
 
-/** Returns the items of a JSON list, or none if the text is no such list. */
+/** Parses a JSON array. Returns an empty array if the text is anything else. */
 function fieldsIn(json: string): readonly unknown[] {
   try {
     const value: unknown = JSON.parse(json);
@@ -107,7 +114,8 @@ function fieldsIn(json: string): readonly unknown[] {
 }
 
 /**
- * Whether the marker is still in its original file: `home` equals `place` (see `Disk.identify`), or either is unknown.
+ * Whether the marker file is the original and not a copy: its recorded id `home` equals its current id `place` (see
+ * `Disk.identify`), or either is unknown.
  */
 export function isAtHome(home: string | undefined, place: string | undefined): boolean {
   if (home === undefined) return true;
@@ -118,13 +126,16 @@ export function isAtHome(home: string | undefined, place: string | undefined): b
   return number === foundNumber && (madeAt === undefined || foundMadeAt === undefined || madeAt === foundMadeAt);
 }
 
-/** The first content of a marker file. */
+/** Returns the initial content of a marker file: two slots that both contain `marker`. */
 export function initialMarkerFile(marker: Marker): Uint8Array {
   const slots = [2, 1].map((sequence) => encodeSlot(sequence, marker, Buffer.alloc(SLOT_BYTES)));
   return Buffer.concat(slots);
 }
 
-/** The newest readable slot; undefined if neither is. Throws `STORAGE_FORMAT_NEWER` if a later version wrote one of them. */
+/**
+ * Returns the newer valid one of the marker file's two slots, or undefined if both are corrupt. Throws
+ * `STORAGE_FORMAT_NEWER` if a later version wrote either.
+ */
 export function decodeMarkerFile(
   bytes: Uint8Array,
 ): { readonly sequence: number; readonly marker: Marker } | undefined {
@@ -136,14 +147,14 @@ export function decodeMarkerFile(
 }
 
 /**
- * Writes the marker, one write at a time, alternating between the slots. The marker must never be ahead of the durable
- * log. After a write has failed, nothing more is written.
+ * Writes the marker file, which records the last synced log write, alternating between its two slots. The marker must
+ * never be ahead of the durable log. After a write has failed, nothing more is written.
  */
 export class MarkerWriter {
   readonly #file: SlotFile;
   readonly #clock: Clock;
   readonly #lagMs: number;
-  /** The slot that is being written. */
+  /** Reusable buffer for the slot of the marker file that is being written. */
   readonly #slot = Buffer.alloc(SLOT_BYTES);
   #sequence: number;
   #current: { -readonly [Field in keyof Marker]: Marker[Field] };
@@ -156,7 +167,7 @@ export class MarkerWriter {
   constructor(options: {
     readonly file: SlotFile;
     readonly clock: Clock;
-    /** A claim set without `flush` is durable at most this much later, plus one write. Milliseconds. */
+    /** Without a `flush`, the write of an updated marker begins after at most this many milliseconds. */
     readonly lagMs: number;
     readonly sequence: number;
     readonly current: Marker;
@@ -171,7 +182,7 @@ export class MarkerWriter {
     this.#onFailure = options.onFailure;
   }
 
-  /** What was claimed last. The object changes with the next claim. */
+  /** The marker's latest value in memory, which may not be on disk yet. `claim` mutates this object. */
   get current(): Marker {
     return this.#current;
   }
@@ -192,13 +203,13 @@ export class MarkerWriter {
     });
   }
 
-  /** Sets the identity of the marker's own file, or `ELSEWHERE` if in doubt. Durable with the next `flush`. */
+  /** Sets the marker file's recorded id, or `ELSEWHERE` to flag a possible copy. Durable with the next `flush`. */
   moveTo(home: string | undefined): void {
     this.#current.home = home;
     this.#isDirty = true;
   }
 
-  /** The newest claim is durable when resolved. */
+  /** Writes the marker file now. Resolves when the latest update is durable. */
   async flush(): Promise<void> {
     while (this.#isDirty || this.#writing !== undefined) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -208,7 +219,7 @@ export class MarkerWriter {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Flushes and closes. */
+  /** Writes any pending update, and closes the marker file. */
   async close(): Promise<void> {
     try {
       await this.flush();
@@ -218,7 +229,7 @@ export class MarkerWriter {
     }
   }
 
-  /** Closes without another write. */
+  /** Closes the marker file without writing pending updates. */
   async discard(): Promise<void> {
     this.abandon();
     this.#isDirty = false;
@@ -226,7 +237,7 @@ export class MarkerWriter {
     await this.#file.close();
   }
 
-  /** Stops the timer without writing. */
+  /** Cancels the scheduled background write of the marker file. */
   abandon(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;

@@ -48,13 +48,15 @@ export interface OpenDirectory {
 }
 
 /**
- * Reasons that the first versions recorded as damage because of one peer's report. The peer may have met a copy of the
- * directory, so this directory may be whole.
+ * Matches the damage reasons that older versions recorded only because of a peer's report. That peer may have been in
+ * contact with a copy of the directory, so this directory may be intact.
  */
 const PEER_REASONS =
   /^(\S+ says that this data directory was rolled back to an older copy: |the log ends at index \d+, but \S+ knows that \d+ was acknowledged$)/;
 
-/** Files that are copied one by one while a node writes to them are inconsistent. */
+/**
+ * Prefix for damage found in a copied directory. Files that are copied while a node writes to them are inconsistent.
+ */
 const TORN_COPY = 'this data directory was copied or moved here, and is incomplete';
 
 /** Thrown if recovery finds that the directory is damaged. The message is the reason. */
@@ -63,7 +65,7 @@ class Damaged extends Error {
 
   constructor(reason: string, isDurable = false) {
     super(reason);
-    /** Whether the directory itself will show the same damage at the next start. */
+    /** Whether the next start would detect the same damage again, so that it need not be recorded in a file. */
     this.isDurable = isDurable;
   }
 }
@@ -91,9 +93,10 @@ export async function openDirectory(
     if (!(await disk.hasDatabase())) throw new Damaged("the log's database is missing", true);
     refuseCorruption(await disk.databaseComplaints(), true);
     database = await disk.openDatabase({ create: false });
-    // Opening has rewritten the files by now. The database's own log is the only trace, so check it at once.
+    // LevelDB drops corrupt records while it opens, and only its diagnostic log shows that. So check that log again
+    // now.
     refuseCorruption(await disk.databaseComplaints(), false);
-    // Read the marker only now: a process that was still ending has finished its writes.
+    // Read the marker file only now that the database is locked, so that an exiting process has finished its writes.
     const markerBytes = await disk.readFile(FILES.marker);
     if (markerBytes === undefined) throw new Damaged(missingMarker, true);
     const marker = decodeMarkerFile(markerBytes);
@@ -105,14 +108,14 @@ export async function openDirectory(
     const found = damageReason(error);
     if (found === undefined) throw error;
     const reason = (await isElsewhere(disk)) && !found.startsWith(TORN_COPY) ? `${TORN_COPY}: ${found}` : found;
-    // If this write fails too, the next start finds most damage again. It finds dropped bytes only as long as LevelDB
-    // keeps that LOG.
+    // Record the damage for later starts, and ignore a failure to do so. Most damage is detected again anyway, though
+    // dropped records only while LevelDB keeps its `LOG`.
     if (!(error instanceof Damaged && error.isDurable)) await rememberDamage(disk, reason).catch(() => undefined);
     return { damage: { reason } };
   }
 }
 
-/** Whether the marker was copied or moved since it was last used. Returns false if that cannot be determined. */
+/** Whether the data directory was copied or moved since it was last used. False if that cannot be determined. */
 async function isElsewhere(disk: Disk): Promise<boolean> {
   try {
     const home = decodeMarkerFile((await disk.readFile(FILES.marker)) ?? new Uint8Array())?.marker.home;
@@ -127,12 +130,14 @@ export async function rememberDamage(disk: Disk, reason: string): Promise<void> 
   await disk.writeFile(FILES.damaged, Buffer.from(`${reason}\n`));
 }
 
-/** The file is plain text for operators: the cause on its first line, then the reason. Durable when resolved. */
+/**
+ * Durably writes the `quarantine` file. It is plain text for operators: the cause on the first line, then the reason.
+ */
 export async function writeQuarantine(disk: Disk, { cause, reason }: Quarantine): Promise<void> {
   await disk.writeFile(FILES.quarantine, Buffer.from(`${cause}\n${reason}\n`));
 }
 
-/** Any file with the marker's name counts, whatever its content. */
+/** Reads the `quarantine` file. If it exists, the node is quarantined, whatever its content. */
 export async function readQuarantine(disk: Disk): Promise<Quarantine | undefined> {
   const bytes = await disk.readFile(FILES.quarantine);
   if (bytes === undefined) return undefined;
@@ -140,7 +145,7 @@ export async function readQuarantine(disk: Disk): Promise<Quarantine | undefined
   return { cause, reason: lines.join(' ') || `the data directory contains the file ${FILES.quarantine}` };
 }
 
-/** Whether the file is unfinished, or is a snapshot that the database does not refer to. */
+/** Whether a file can be deleted at startup: a temporary file, or a snapshot that the database does not refer to. */
 export function isLeftover(name: string, snapshot: NamedSnapshot | undefined): boolean {
   return name.endsWith('.tmp') || (name.startsWith(SNAPSHOT_PREFIX) && name !== snapshot?.file);
 }
@@ -190,7 +195,8 @@ async function createDirectory(disk: Disk, instanceId: string): Promise<OpenDire
   const database = await disk.openDatabase({ create: true });
   try {
     await database.scan((key) => {
-      // Left from an interrupted creation; anything else means that identity and marker were lost.
+      // An interrupted creation leaves only the instance record. Any other record means that the identity file was
+      // lost.
       if (key !== KEYS.instance) throw new Damaged('the directory has data, but its identity file is missing', true);
     });
     await database.batch([{ type: 'put', key: KEYS.instance, value: encodeText(instanceId) }], { sync: true });
@@ -231,7 +237,7 @@ async function readDatabase(
   marker: Marker,
 ): Promise<Omit<OpenDirectory, 'format' | 'markerSequence' | 'isCalledDamaged'>> {
   const records = new Map<string, Uint8Array>();
-  // Blocks sort before the other records, but can be checked only after those are read.
+  // Read the metadata records first. The log entries sort before them, but cannot be checked without them.
   await database.scan((key, value) => records.set(key, value), RECORDS_FROM);
   const take = <Value>(key: string, decode: (record: Uint8Array) => Value | undefined): Value | undefined => {
     const record = records.get(key);
@@ -254,8 +260,7 @@ async function readDatabase(
   const snapshotIndex = snapshot?.metadata.index ?? ZERO_INDEX;
   const reader = new BlockReader(snapshotIndex, snapshot?.metadata.term ?? ZERO_TERM);
   let problem: string | undefined;
-  // Check each block as it is read. All of them at once would need many times the memory of their entries if the blocks
-  // are small.
+  // Check each block of entries as it is read. Loading many small blocks at once would need far more memory.
   await database.scan((key, value) => {
     if (key < RECORDS_FROM) problem ??= reader.read(key, value);
   });
@@ -269,7 +274,9 @@ async function readDatabase(
   return { database, instanceId, clusterId, hardState, list, runs, snapshot, marker };
 }
 
-/** Checks that the database has everything that the marker records. If it has less, it has lost durable data. */
+/**
+ * Throws if the database lacks an entry, term or vote that the marker file records as synced: durable data was lost.
+ */
 function compareWithMarker(list: BlockList, snapshotIndex: LogIndex, hardState: HardState, marker: Marker): void {
   const { lastIndex, lastTerm } = marker;
   if (lastIndex > list.lastIndex) {

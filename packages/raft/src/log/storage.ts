@@ -4,7 +4,7 @@ import type { LogIndex, Term } from '../core/ids.ts';
 import type { SnapshotMetadata } from '../core/message.ts';
 import type { HardState, PersistDuty } from '../core/ready.ts';
 
-/** Why a data directory must not be used: the node neither votes nor acknowledges. */
+/** Why a data directory must not be used. A node with such a directory neither votes nor acknowledges entries. */
 export interface Damage {
   /** Description of the problem, for the operator. */
   readonly reason: string;
@@ -14,7 +14,7 @@ export interface Damage {
 export interface Quarantine {
   /** A machine-readable code, chosen by the caller of `quarantine`. */
   readonly cause: string;
-  /** The evidence, for the operator. */
+  /** A description of the conflict with the other cluster, for the operator. */
   readonly reason: string;
 }
 
@@ -25,7 +25,7 @@ export interface Recovered {
   readonly snapshot: SnapshotMetadata | undefined;
   /** Random identity of this directory, made when it was first used. */
   readonly instanceId: string;
-  /** Number of this start of this directory: 1, 2, 3, … */
+  /** How often a node has been started on this directory, including this start. */
   readonly incarnation: number;
   /** Random ids of this start and of earlier ones, newest first. They distinguish the directory from an older copy of it. */
   readonly starts: readonly string[];
@@ -52,22 +52,22 @@ export interface LogStorage {
   readonly latestFormat: number;
   /** The newest data format that any log entry introduces, committed or not. 1 if none does. */
   readonly formatInUse: number;
-  /** Bytes of the log's records, without what the database needs for itself. 0 while the storage is closed. */
+  /** Size of the log's records in bytes, excluding the database's own overhead. 0 while the storage is closed. */
   readonly logBytes?: number;
-  /** Checks and reads everything. A damaged directory is reported as damaged again at the next start. */
+  /** Opens the storage, and verifies and reads all its data. Damage is reported again at every later start. */
   recover(): Promise<Recovered | { readonly damage: Damage }>;
   /** First use: writes the bootstrap configuration as entry 1 of term 1. Durable when resolved. */
   bootstrap(configuration: Configuration): Promise<void>;
   /**
-   * Makes one write durable: one record, one sync. Where `hardState` is present its marker is durable too when
-   * resolved; otherwise the marker may lag by up to 10 ms. Called again only after the last call has resolved.
+   * Makes one write durable, with one fsync. The marker file, which records the last synced write, is updated before
+   * this resolves if `hardState` is present, and otherwise within 10 ms. Calls must not overlap.
    */
   persist(duty: PersistDuty): Promise<void>;
-  /** Drops the blocks that end at or before `index`. Safety does not depend on when this completes. */
+  /** Deletes the records whose entries are all at or before `index`. Safety does not depend on when this completes. */
   compact(index: LogIndex, term: Term): Promise<void>;
-  /** A sink for the state machine's snapshot, or for one received from the leader. */
+  /** Starts writing a snapshot: either one of this node's state machine, or one received from the leader. */
   createSnapshot(metadata: SnapshotMetadata): Promise<SnapshotSink>;
-  /** The content of the newest snapshot. */
+  /** Opens the newest snapshot for reading. Resolves to undefined if there is none. */
   openSnapshot(): Promise<SnapshotSource | undefined>;
   /** Caches the cluster ID for the next start. Durable with the next write at the latest. The log is authoritative. */
   rememberClusterId(clusterId: string): Promise<void>;
@@ -75,11 +75,15 @@ export interface LogStorage {
   markDamaged(reason: string): Promise<void>;
   /** Sets `quarantine` for every later `recover`, and changes no data. Durable when resolved. */
   markQuarantined?(quarantine: Quarantine): Promise<void>;
-  /** Sets `isInDoubt` for the next `recover`. Durable when resolved. */
+  /** Durably sets or clears the flag that this directory may be a copy. `recover` returns it as `isInDoubt`. */
   setDoubt?(isInDoubt: boolean): Promise<void>;
-  /** Space left on the device, in bytes. Rejects with `STORAGE_DAMAGED` where the data directory was removed or replaced meanwhile. */
+  /**
+   * Returns the free disk space in bytes. Rejects with `STORAGE_DAMAGED` if the data directory was removed or replaced.
+   */
   freeBytes(): Promise<number>;
-  /** Flushes the marker and closes the storage. `recover` may be called again afterwards. Rejects if a write fails. */
+  /**
+   * Finishes pending writes and closes the storage. `recover` may be called again afterwards. Rejects if a write fails.
+   */
   close(): Promise<void>;
 }
 

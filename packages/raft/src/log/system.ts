@@ -57,13 +57,14 @@ export function syncFile(handle: FileHandle, method: 'sync' | 'datasync' = 'sync
   try {
     return handle[method]();
   } catch {
-    // Yarn's Plug'n'Play replaces `FileHandle` by a class in which both methods throw. Those of Node.js only reject.
+    // Fall back to the callback API. Yarn's Plug'n'Play replaces `FileHandle` by a class whose sync methods throw
+    // synchronously, which those of Node.js never do.
     const sync = method === 'sync' ? fsync : fdatasync;
     return new Promise((resolve, reject) => sync(handle.fd, (error) => (error === null ? resolve() : reject(error))));
   }
 }
 
-/** Makes the names in a directory durable. Does nothing on Windows, which cannot sync a directory. */
+/** Syncs a directory, so that new and renamed files are durable. Does nothing on Windows, which cannot do that. */
 export async function syncDirectory(directory: string): Promise<void> {
   if (process.platform === 'win32') return;
   const handle = await open(directory, 'r');

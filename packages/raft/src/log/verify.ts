@@ -28,11 +28,11 @@ export type Verdict =
       readonly byteLength: number;
       /** Names of files that an interrupted write has left. The next start removes them. */
       readonly leftovers: readonly string[];
-      /** Why no node serves with this directory. Undefined unless it is quarantined. */
+      /** Why a node refuses to serve from this directory, if it is quarantined. Otherwise undefined. */
       readonly quarantine: string | undefined;
     }
   | { readonly type: 'damaged'; readonly reason: string }
-  /** The directory cannot be judged now: it is in use, a later version wrote it, or the device does not answer. */
+  /** The directory cannot be verified now: it is in use, a later version wrote it, or the disk fails. */
   | { readonly type: 'unknown'; readonly code: string; readonly reason: string };
 
 /**

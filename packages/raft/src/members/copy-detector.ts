@@ -3,17 +3,20 @@ import type { Message } from '../core/message.ts';
 import type { RaftStatus } from '../core/options.ts';
 import type { JoinProbe } from '../node/transport.ts';
 
-/** How long a peer's answer stays valid, in milliseconds. */
+/** How long a peer's answer to a probe stays valid, in milliseconds. */
 const ANSWER_VALID_MS = 2000;
 /**
- * How long a peer's objection stays valid, in milliseconds. Longer than an answer, because a peer that refuses this
- * node is asked less often.
+ * How long a peer's refusal of this node stays valid, in milliseconds. Longer than `ANSWER_VALID_MS`, because a peer
+ * that refuses this node is contacted less often.
  */
 const OBJECTION_VALID_MS = 8000;
-/** If all members have answered and none has led for this long, no other node can have what this one lacks. */
+/**
+ * If all voters answer and none has been leader for this long, the whole cluster is assumed to have been moved or
+ * restored, and this node may vote again.
+ */
 const UNLED_MS = 10_000;
 
-/** The last entry of a log. */
+/** Term and index of the last entry of a log. */
 interface LogEnd {
   readonly term: number;
   readonly index: number;
@@ -33,31 +36,31 @@ export interface LocalProgress {
 }
 
 /**
- * Keeps a possible copy of a data directory from voting. Such a directory is "in doubt". It may have less than was
- * acknowledged in its name, or another node may run with it. Reasons are that the directory was copied, moved or
- * restored, or that a peer knows a later start of it. While it is in doubt, the node does not vote or campaign. The
- * doubt ends if
- * - a leader admits this node, and it has everything that the leader had at that time; or
- * - all voters answer, nobody objects, and nobody has led for a while, because the whole cluster was moved. Two
- *   older copies could then outvote the member that has everything. So until this node has a log as up to date as the
- *   best that a voter reported, it does not campaign, and votes only for a candidate that has such a log.
+ * Keeps a possible copy of a data directory from voting. Such a directory is "in doubt": it may lack entries that the
+ * member has acknowledged, or another node may be running on the original. That is suspected if the directory was
+ * copied, moved or restored, or if a peer knows a later start of it. While it is in doubt, the node does not vote or
+ * campaign. The doubt ends if
+ * - a leader admits this node, and it has every entry that the leader had at that time; or
+ * - all voters answer, none refuses this node, and there has been no leader for a while, because the whole cluster was
+ *   moved. Two older copies could then outvote the member that has everything. So until this node's log is as up to
+ *   date as the best that a voter reported, it does not campaign, and votes only for a candidate that has such a log.
  *
- * At first the node is `apart`: it makes no links that others would take for the member's. That ends when a peer dials
- * the member at this node's address. So a copy that is started elsewhere stays apart, even while the original is frozen
- * or restarted.
+ * At first the node is isolated (`isApart`): it only probes its peers, and opens no Raft connections. That ends when a
+ * peer dials the member at this node's address. So a copy that is started elsewhere stays isolated, even while the
+ * original is frozen or restarted.
  */
 export class CopyDetector {
   readonly #id: NodeId;
   #why: string | undefined;
   #isApart = false;
-  /** Whether this node has had a leader without interruption since the doubt ended. */
+  /** Whether this node has had a leader without interruption since a leader cleared it of being a stale copy. */
   #isProven = false;
   #admission: { readonly by: NodeId; readonly lastIndex: LogIndex } | undefined;
-  /** The last answer of each peer. Versions before 0.3.0 do not report the `end` of their log. */
+  /** Each peer's last answer to a probe. Versions before 0.3.0 do not report the `end` of their log. */
   readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogEnd | undefined }>();
   /**
-   * The most up-to-date log that a voter reported when the doubt timed out. Cleared once this node has caught up with
-   * it.
+   * The most up-to-date log that a voter reported when this node resumed voting without a leader's admission. Cleared
+   * once this node has caught up with that log.
    */
   #best: (LogEnd & { readonly of: NodeId }) | undefined;
   #objection: { readonly reason: string; readonly atMs: number } | undefined;
@@ -71,28 +74,28 @@ export class CopyDetector {
     return this.#why !== undefined;
   }
 
-  /** Whether this node votes and campaigns like any other. */
+  /** Whether this node is not, or no longer, suspected to be a copy, and so votes and campaigns normally. */
   get isOver(): boolean {
     return !this.isOpen && this.#best === undefined;
   }
 
-  /** Whether this node must not make links that carry Raft's messages. */
+  /** Whether this node may be a stray copy, and so must only probe its peers and open no Raft connections. */
   get isApart(): boolean {
     return this.isOpen && this.#isApart;
   }
 
   /**
-   * Whether objections to this directory are out of date: a leader has brought it up to date, and the node has followed
-   * one since.
+   * Whether peers' claims that this data directory is a copy can be ignored: a leader has brought it up to date, and
+   * the node has had a leader ever since.
    */
   get isProven(): boolean {
     return this.#isProven;
   }
 
   /**
-   * Whether to handle this message. A leader's messages are accepted only after it has admitted this node: until then,
-   * it may count entries as acknowledged that are lost here. Vote requests and `timeout-now` are ignored, because this
-   * node neither votes nor campaigns.
+   * Whether the Raft node may process this message. While the data directory may be a copy, only messages from a leader
+   * that has admitted this node are accepted: other leaders may count entries as acknowledged that are lost here. Vote
+   * requests and `timeout-now` are then ignored, because this node neither votes nor campaigns.
    */
   accepts(message: Message): boolean {
     const { type, from } = message;
@@ -131,18 +134,21 @@ export class CopyDetector {
     const end = term === undefined || index === undefined ? undefined : { term, index };
     this.#answers.set(from, { atMs: nowMs, end });
     if (probe.verdict !== 'admitted') return;
-    // The first versions do not report the leader's last index.
+    // Older versions do not report the leader's last index, so assume 0.
     if (this.#admission?.by !== from) this.#admission = { by: from, lastIndex: (probe.lastIndex ?? 0) as LogIndex };
   }
 
-  /** A peer has closed its link to this node for this reason. `isElsewhere`: the member runs at another place. */
+  /** Records that a peer has refused this node as a copy. `isElsewhere` means that the member is running elsewhere. */
   onObjection(by: NodeId, reason: string, isElsewhere: boolean, nowMs: number): void {
     this.#answers.delete(by);
     this.#objection = { reason, atMs: nowMs };
     if (isElsewhere) this.#isApart = true;
   }
 
-  /** Returns a description of what this node waits for. Returns undefined once the doubt is over. */
+  /**
+   * Ends the suspicion that the data directory is a copy, if its conditions are met. Returns a description of what the
+   * node still waits for, or undefined if it may serve.
+   */
   check(standing: LocalProgress, nowMs: number): string | undefined {
     const { status, voters } = standing;
     const why = this.#why;

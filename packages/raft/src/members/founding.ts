@@ -19,15 +19,15 @@ export interface Beginning {
   readonly index: LogIndex;
 }
 
-/** Identifies a bootstrap configuration; the order of the list does not matter. */
+/** Returns a hash of the initial members' names, regardless of their order. Undefined for an empty list. */
 export function bootstrapHash(initialCluster: readonly NodeId[]): string | undefined {
   if (initialCluster.length === 0) return undefined;
   return Buffer.from(digestOf(Buffer.from(JSON.stringify([...initialCluster].sort())))).toString('hex');
 }
 
 /**
- * Writes the beginning of a new cluster's log into an empty storage. Resolves to what a start would find there. Nodes that write the
- * same `beginning` have the same log.
+ * Bootstraps an empty storage with a new cluster's initial snapshot. Resolves to the state that recovery would find
+ * there. Nodes that pass the same `Beginning` get identical logs.
  */
 export async function foundAt(
   { clusterId, index }: Beginning,
@@ -49,7 +49,7 @@ export async function foundAt(
   return { ...empty, isEmpty: false, hardState, snapshot };
 }
 
-/** Like `foundAt`, for a log whose entry 1 is the bootstrap configuration. */
+/** Bootstraps an empty storage with the initial configuration as entry 1, instead of a snapshot as in `foundAt`. */
 export async function foundAtEntry1(
   voters: readonly NodeId[],
   empty: Recovered,

@@ -6,7 +6,7 @@ import { type Beginning, bootstrapHash } from './founding.ts';
 type JoiningOptions = Pick<CompleteDriverOptions, 'id' | 'initialCluster' | 'found' | 'firstIndex' | 'newClusterId'>;
 
 type JoinDecision =
-  /** The node has to wait. `isFounding` means that it waits for other members to bootstrap the cluster with. */
+  /** The node has to wait. `isFounding` means that it waits for other initial members in order to bootstrap. */
   | { readonly type: 'wait'; readonly reason: string; readonly isFounding?: boolean }
   /** Bootstrap the cluster: write the bootstrap configuration as entry 1. */
   | { readonly type: 'bootstrap' }
@@ -16,16 +16,15 @@ type JoinDecision =
   | { readonly type: 'admitted' };
 
 /**
- * If a majority may bootstrap the cluster, a member that has not answered by then counts as absent. A member that
- * refused this node before, or did not find it, tries again within three seconds. It may hold data that the others have
- * lost.
+ * If a majority may bootstrap the cluster, a member counts as absent after this long without an answer. A running
+ * member retries within three seconds, and must not be missed: it may have data that the others have lost.
  */
 const ABSENT_AFTER_MS = 5000;
-/** How long a peer's answer stays valid, in milliseconds. */
+/** How long a peer's answer to a probe stays valid, in milliseconds. */
 const ANSWER_VALID_MS = 2000;
 /**
- * How long a peer's refusal stays valid, in milliseconds. Longer than an answer, because a peer that refuses this node
- * is asked less often.
+ * How long a peer's refusal of this node stays valid, in milliseconds. Longer than `ANSWER_VALID_MS`, because a peer
+ * that refuses this node is contacted less often.
  */
 const REFUSAL_VALID_MS = 6000;
 
@@ -35,43 +34,45 @@ interface Answer {
   readonly verdict: JoinProbe['verdict'];
   readonly atMs: number;
   /**
-   * Whether this node would bootstrap a cluster with a majority of the initial members. True for the first versions,
-   * and if an operator forced the bootstrap.
+   * Whether the peer would bootstrap with only a majority of the initial members. True for older versions, and if an
+   * operator forced the bootstrap.
    */
   readonly needsMajorityOnly: boolean;
-  /** Whether this node can adopt a log's starting point from another node. False for the first versions. */
+  /**
+   * Whether the peer can adopt the first log index and cluster ID that another node chose. False for older versions.
+   */
   readonly takesBeginnings: boolean;
   readonly beginning: Beginning | undefined;
 }
 
 /**
- * Decides what an empty node may do. The node cannot know whether it never held anything or has lost everything. So it
- * neither votes nor acknowledges entries until
+ * Decides whether a node without data bootstraps a cluster, joins one, or waits. The node cannot know whether it is new
+ * or has lost its data. So it neither votes nor acknowledges entries until
  * - all initial members report that they have no data either, or only the same bootstrap configuration; or
- * - a majority of them reports that, after all had time to answer. This is enough only if an operator has forced the bootstrap on one of them, or if one is of
- *   the first versions, which never wait for more; or
+ * - a majority of them reports that, after all had time to answer. This is enough only if an operator has forced the
+ *   bootstrap on one of them, or if one runs an older version, which never waits for more; or
  * - a leader has registered its data directory in the log.
  *
- * If all that answer can take a beginning, the one with the smallest name chooses it, and the others wait for it. Otherwise each
- * writes the same entry 1, as the first versions do.
+ * If all answering members support it, the one whose name sorts first chooses the cluster ID and the log's first index
+ * (a `Beginning`), and the others adopt them. Otherwise each writes the same entry 1, as older versions do.
  *
- * Two beginnings for one cluster can still be written, for example if an operator has a majority found the cluster without the
- * founder that has just begun it. Each node keeps the one that it has, and takes no messages from nodes with another one. So at
- * most one of them ever has a majority.
+ * Two different beginnings can still be written, for example if an operator forces a bootstrap without a member that
+ * has just chosen one. Each node keeps its own, and ignores messages from nodes with another one. So at most one of
+ * them ever has a majority.
  */
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #hash: string | undefined;
   /** The minimum wait, in milliseconds, before a bootstrap without an answer from every initial member. */
   readonly #timeoutMs: number;
-  /** Undefined unless this node is joining. */
+  /** When this node began to look for a cluster. Undefined unless it is joining. */
   #startedMs: number | undefined;
   readonly #answers = new Map<NodeId, Answer>();
   /** The reasons for which peers closed their links to this node. */
   readonly #refusals = new Map<NodeId, { readonly reason: string; readonly atMs: number }>();
   /**
-   * Nodes that have reported that they have data, or have refused this node and so may have data. This counts until they report otherwise, even if they are
-   * silent: they may be restarting, and bootstrapping another cluster in the meantime would discard their data.
+   * Peers that have reported data, or have refused this node and so may have data. A peer stays in this set even if it
+   * stops answering: it may be restarting, and bootstrapping another cluster meanwhile would discard its data.
    */
   readonly #holders = new Set<NodeId>();
 
@@ -96,7 +97,7 @@ export class Joining {
     this.#holders.clear();
   }
 
-  /** Records what a peer reports about itself, in a request or in an answer. */
+  /** Records what a peer reports about its data in a join probe, whether request or answer. */
   heard(from: NodeId, probe: JoinProbe, nowMs: number): void {
     this.#refusals.delete(from);
     const beginning = this.#options.firstIndex !== undefined ? beginningIn(probe) : undefined;
@@ -116,7 +117,8 @@ export class Joining {
 
   /** Records that a peer closed its link to this node, because another data directory is registered under this name. */
   disowned(by: NodeId, nowMs: number): void {
-    // Count this longer than an answer, because that peer is asked less often.
+    // Postdate the record so that it lasts `REFUSAL_VALID_MS`, because a peer that refuses this node is probed less
+    // often.
     const atMs = nowMs + REFUSAL_VALID_MS - ANSWER_VALID_MS;
     const phase = 'used';
     const verdict = 'another-instance';
@@ -157,7 +159,7 @@ export class Joining {
     return decision?.type === 'wait' && decision.isFounding === true;
   }
 
-  /** Returns what this node is to do now. Returns undefined if it is not joining. */
+  /** Decides whether this node waits, bootstraps or joins. Returns undefined if it is not joining. */
   decide(nowMs: number): JoinDecision | undefined {
     const decision = this.#decide(nowMs);
     if (decision?.type !== 'begin') return decision;
@@ -182,7 +184,7 @@ export class Joining {
     return this.#startedMs !== undefined && nowMs - this.#startedMs >= this.#timeoutMs;
   }
 
-  /** `hadTime` means that all initial members had time to answer. */
+  /** Evaluates the peers' answers. `hadTime` means that all initial members have had time to answer. */
   #judge(nowMs: number, hadTime: boolean): JoinDecision | { readonly type: 'begin' } {
     const { id, initialCluster, found } = this.#options;
     const others = initialCluster.filter((node) => node !== id);

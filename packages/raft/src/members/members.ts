@@ -25,8 +25,8 @@ export interface MembersOptions {
 interface Shown {
   readonly instanceId: string;
   /**
-   * The cluster ID that the node last reported. A link may predate both clusters, so its handshake cannot detect a
-   * mismatch.
+   * The cluster ID that the peer last reported. Checked for each message, because a connection may have been opened
+   * before either node had a cluster ID.
    */
   readonly clusterId: string | undefined;
   /** Whether the node became unreachable and has not connected since. It may have another directory by now. */
@@ -36,7 +36,7 @@ interface Shown {
 type Start = Pick<PeerIdentity, 'incarnation' | 'start'>;
 type RefusalCode = Extract<PeerVerdict, { readonly accept: false }>['code'];
 
-/** Number of directories whose starts are remembered. The one that was seen first is forgotten first. */
+/** Number of peer data directories whose latest process start is remembered. The oldest record is evicted first. */
 const DIRECTORIES_MAX = 1000;
 
 /**
@@ -44,18 +44,20 @@ const DIRECTORIES_MAX = 1000;
  * report, including this node. On the leader, it proposes the registrations that the log lacks.
  */
 export class Members {
-  /** What the log records, as far as it is applied here. */
+  /** The cluster ID and the members' data directories and addresses, according to the applied log. */
   readonly registry: Registry = new Registry();
   readonly #options: MembersOptions;
-  /** All nodes that have ever connected, except those that left the cluster, and this node. */
+  /**
+   * The data directory that each node last reported. Includes this node, but not members that have left the cluster.
+   */
   readonly #shown = new Map<NodeId, Shown>();
-  /** The latest start that was seen of each directory, under any node's name. */
+  /** The latest known process start of each data directory, by directory ID. */
   readonly #starts = new Map<string, Start>();
   /** The term in which this node last proposed to register the directory of each member. */
   readonly #proposed = new Map<NodeId, Term>();
   /**
-   * The last configuration whose members all have a registered directory. A cache, because a leader checks this in
-   * every turn.
+   * The last configuration whose members all have a registered data directory. Cached, because a leader checks this in
+   * every iteration of its main loop.
    */
   #registered: Configuration | undefined;
   #own: Recovered | undefined;
@@ -68,7 +70,7 @@ export class Members {
 
   // ------------------------------------------------------------------------------------------------ this node
 
-  /** What was last read from this node's directory. Undefined before that, and if it was damaged from the beginning. */
+  /** The state recovered from this node's data directory. Undefined before recovery, and if that found damage. */
   get own(): Recovered | undefined {
     return this.#own;
   }
@@ -98,21 +100,25 @@ export class Members {
 
   /** Resets to what was read from this node's directory. The caller restores the snapshot afterwards. */
   wasRecovered(own: Recovered): void {
-    // Do not keep the log here. The node has it, and drops parts of it later.
+    // Drop the reference to the recovered entries, so that their memory is freed when the log is compacted.
     this.#own = { ...own, runs: [] };
     this.#clusterId = own.clusterId;
     this.#shown.set(this.#options.id, { instanceId: own.instanceId, clusterId: own.clusterId, isMissed: false });
     this.registry.reset();
   }
 
-  /** Takes the cluster id from the restored snapshot, if the directory has forgotten it. */
+  /** Takes the cluster ID from the restored snapshot, if the storage has no cached one. */
   snapshotWasRestored(): void {
     this.#clusterId ??= this.registry.clusterId;
   }
 
-  /** This node begins to serve, so its directory does not count as empty any more. */
+  /**
+   * Called when the Raft node starts. Marks the directory as used, and decides whether the node must wait for
+   * `activate`.
+   */
   begins({ hardState, snapshot }: Recovered): void {
-    // The first campaign stores a later term. So the end of the pending state is durable before anything is granted.
+    // A recovered cluster's first voter is pending while its term equals the initial snapshot's. Its first campaign
+    // persists a later term, so it is never pending again once it may have granted a lock.
     this.#isPending =
       snapshot !== undefined &&
       snapshot.index === this.registry.origin?.firstIndex &&
@@ -159,22 +165,25 @@ export class Members {
     });
   }
 
-  /** If this node leads, proposes to register the directories that the log does not name. Returns true if it did. */
+  /**
+   * On the leader, proposes to register the members' data directories that are not in the log yet. Returns true if it
+   * proposed any.
+   */
   register(node: RaftNode, { role, isReady, term, configuration }: RaftStatus, nowMs: number): boolean {
     if (role !== 'leader' || !isReady) {
       this.#registered = undefined;
       return false;
     }
-    // While the removal of a member is pending, do not register it. The registration would apply to the next node with
-    // this name.
+    // Register nothing during a membership change. A removed member's registration would apply to the next node with
+    // its name.
     if (configuration === this.#registered || node.isChangePending) return false;
     let hasProposed = false;
     const missing = membersOf(configuration).filter((member) => this.registry.instanceOf(member) === undefined);
     if (missing.length === 0) this.#registered = configuration;
     for (const member of missing) {
       if (this.#proposed.get(member) === term) continue;
-      // If a name was removed and added again, it may belong to a new directory. Registering the old one would lock the
-      // new one out for good.
+      // Skip a member that has disconnected: its name may now belong to a new data directory, which a registration of
+      // the old one would lock out permanently.
       const shown = this.#shown.get(member);
       if (shown === undefined || shown.isMissed) continue;
       const entry = registrationEntry(member, shown.instanceId);
@@ -187,7 +196,7 @@ export class Members {
 
   // ------------------------------------------------------------------------------------------------ the nodes
 
-  /** All nodes that have ever connected, except those that left the cluster, and this node. */
+  /** Returns the names of this node and of all peers that have connected, except members that have left the cluster. */
   names(): Iterable<NodeId> {
     return this.#shown.keys();
   }
@@ -198,8 +207,8 @@ export class Members {
   }
 
   /**
-   * Whether the node has replaced the directory that the applied log registers under its name. Also true for this node
-   * while it is pending, or its directory is in doubt.
+   * Whether a node's data directory differs from the one that the applied log registers under its name. Also true for
+   * this node while it waits for `activate`, or while its directory may be a copy.
    */
   isReplaced(node: NodeId): boolean {
     const { id, copyDetector } = this.#options;
@@ -217,7 +226,7 @@ export class Members {
   /** Records the directory that the peer reported in its handshake. */
   remember(peer: NodeId, { instanceId, incarnation, start, clusterId, isInDoubt }: PeerIdentity): void {
     this.#shown.set(peer, { instanceId, clusterId, isMissed: false });
-    // The peer may have an older copy, and be brought up to date. From then on, this start is the latest.
+    // A peer that knows that it may be an older copy gets repaired by the leader. So treat its start as the latest.
     if (isInDoubt === true) this.#starts.delete(instanceId);
     const seen = this.#starts.get(instanceId);
     if (
@@ -230,7 +239,10 @@ export class Members {
     }
   }
 
-  /** Checks whether the peer's directory is the registered one. `node` is undefined while no Raft node runs here. */
+  /**
+   * Decides whether to accept a peer, by its cluster ID and data directory. `node` is undefined while no Raft node
+   * runs.
+   */
   judge(peer: NodeId, identity: PeerIdentity, node: RaftNode | undefined): PeerVerdict {
     const { clusterId, instanceId, incarnation } = identity;
     if (clusterId !== undefined && this.#clusterId !== undefined && clusterId !== this.#clusterId) {
@@ -242,8 +254,8 @@ export class Members {
     const registered = this.registry.instanceOf(peer);
     // If this node has no leader, or its leader is this peer, its registry may be stale.
     const isLedByOthers = leader !== undefined && leader !== peer;
-    // Then the peer's directory may have replaced the registered one meanwhile. It has this cluster's log, so it was
-    // admitted at some time. It was never removed, so it is not older than the registered one.
+    // With a stale registry, accept an unknown directory that may have replaced the registered one. It has this
+    // cluster's ID, so it was admitted at some time. It was never removed, so it is not older than the registered one.
     const mayBeLater = !isLedByOthers && clusterId !== undefined && !this.registry.hasRemoved(instanceId);
     if (this.registry.knowsAnother(peer, instanceId) && !mayBeLater) {
       return refuse(
@@ -251,8 +263,8 @@ export class Members {
         `${peer} is registered with another data directory (ID ${registered}, but it now has ID ${instanceId}): start it with the registered directory, or with an empty one and replace the member`,
       );
     }
-    // A directory in doubt is accepted even if it is older: its node gives no vote until a leader has brought it up to
-    // date.
+    // Accept an older copy if the peer itself reports that it may be one: it does not vote until a leader has updated
+    // it.
     const seen = identity.isInDoubt === true ? undefined : this.#starts.get(instanceId);
     if (seen !== undefined && seen.incarnation > incarnation) {
       return refuse(
@@ -291,8 +303,8 @@ function refuse(code: RefusalCode, reason: string): PeerVerdict {
 }
 
 /**
- * Whether the directory's history has a different start ID under the start number that was seen. Then it is an older
- * copy that has been started again.
+ * Whether a peer's history of process starts contradicts a start seen earlier: same number, but another random ID. The
+ * peer then runs on a copy of the data directory.
  */
 function isOfAnotherCopy(seen: Start, { incarnation, start, earlierStarts }: PeerIdentity): boolean {
   const age = incarnation - seen.incarnation;

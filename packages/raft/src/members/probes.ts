@@ -9,7 +9,7 @@ import { bootstrapHash } from './founding.ts';
 import type { Joining } from './joining.ts';
 import type { Members } from './members.ts';
 
-/** A node that is empty, or in doubt, asks the others this often. Milliseconds. */
+/** Milliseconds between the join probes of a node whose data directory is empty or may be a copy. */
 const ASK_INTERVAL_MS = 100;
 
 export interface ProbesOptions {
@@ -22,8 +22,8 @@ export interface ProbesOptions {
 }
 
 /**
- * Sends and answers probes. A node that is empty or in doubt asks its peers what data they have, and whether it is
- * registered.
+ * Sends and answers join probes. With these, a node whose data directory is empty or may be a copy asks its peers what
+ * data they have, and whether its directory is registered.
  */
 export class Probes {
   readonly #parts: ProbesOptions;
@@ -35,12 +35,14 @@ export class Probes {
     this.#bootstrapHash = bootstrapHash(parts.options.initialCluster);
   }
 
-  /** Makes the next `probePeers` ask, however long ago the last one was. */
+  /** Makes the next call of `probePeers` send probes, even if the interval has not passed. */
   probeSoon(): void {
     this.#lastAskedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Asks the other nodes, if this node has to and it is time. */
+  /**
+   * Sends join probes to the other nodes, if this node is joining or may be a copy, at most once per `ASK_INTERVAL_MS`.
+   */
   probePeers(nowMs: number): void {
     const { options, members, joining, copyDetector, loop } = this.#parts;
     if ((!joining.isUnderWay && !copyDetector.isOpen) || nowMs - this.#lastAskedMs < ASK_INTERVAL_MS) return;
@@ -51,7 +53,10 @@ export class Probes {
     loop.wake();
   }
 
-  /** Sends the other initial members the beginning of the new cluster's log. Those that miss it receive it with their next probe. */
+  /**
+   * Sends the other initial members the new cluster's ID and first log index. A member that misses this message gets
+   * them in the answer to its next probe.
+   */
   announceBeginning(): void {
     this.#send(this.#parts.options.initialCluster, 'join-answer');
   }
@@ -92,7 +97,7 @@ export class Probes {
   /** Returns the log's first index if the log has nothing but its bootstrap snapshot, and otherwise 0. */
   #beginningIn(status: RaftStatus | undefined): number {
     if (status === undefined || !hasOnlyBeginning(status) || status.lastIndex === 1) return 0;
-    // A cluster that was recovered begins with one voter.
+    // Report the index only if the voters are the initial members. A recovered cluster begins with one voter instead.
     const { voters, learners } = status.configuration;
     const isFounded = learners.length === 0 && bootstrapHash(voters) === this.#bootstrapHash;
     return isFounded ? status.lastIndex : 0;

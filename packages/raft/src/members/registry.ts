@@ -5,7 +5,7 @@ import type { LogIndex, NodeId } from '../core/ids.ts';
 import { membersOf } from '../core/membership.ts';
 import { seal, unseal } from '../log/digest.ts';
 
-/** Content of the first entry of a term (`RaftOptions.termStartPayload`). */
+/** Payload of the entry that a new leader appends at the start of its term (`RaftOptions.termStartPayload`). */
 export interface TermStart {
   /** The cluster ID that the leader proposes, or the existing one. The first one in the log wins. */
   readonly clusterId: string;
@@ -15,7 +15,7 @@ export function encodeTermStart(termStart: TermStart): Uint8Array {
   return Buffer.from(JSON.stringify({ clusterId: termStart.clusterId }));
 }
 
-/** Decodes an entry's `body`, without the kind byte. Returns undefined for anything else. Never throws. */
+/** Decodes the payload of a leader's first entry in its term. Returns undefined if it is invalid. Never throws. */
 export function decodeTermStart(body: Uint8Array): TermStart | undefined {
   const fields = parseObject(body);
   return typeof fields?.['clusterId'] === 'string' ? { clusterId: fields['clusterId'] } : undefined;
@@ -33,21 +33,21 @@ export interface MemberAddress {
 
 /** Records that a cluster replaces another one that was lost. */
 export interface Succession {
-  /** ID of the first cluster of the family. All its direct and indirect successors share it. */
+  /** ID of the original cluster in the chain of recoveries. All its direct and indirect successors share it. */
   readonly family: string;
   /** Where the log of this cluster begins. */
   readonly firstIndex: number;
 }
 
-/** Records that a cluster began with the data of another one, as its successor or not. */
+/** Records that a cluster was recovered from another cluster's data, with or without `--successor`. */
 export interface Origin {
-  /** ID of the other cluster. Empty if it is unknown. */
+  /** ID of the cluster whose data was recovered. Empty if it is unknown. */
   readonly source: string;
   /** Where the log of this cluster begins. */
   readonly firstIndex: number;
 }
 
-/** The whole entry that registers a member's data directory. */
+/** Returns the log entry that registers a member's data directory. */
 export function registrationEntry(node: NodeId, instanceId: string): Uint8Array {
   return entryOf({ node, instanceId });
 }
@@ -65,7 +65,7 @@ function entryOf(fields: object): Uint8Array {
   return entry;
 }
 
-/** Length field of the preamble, in bytes. */
+/** Size of the length prefix of the member registry at the start of a snapshot. */
 const LENGTH_BYTES = 4;
 const PREAMBLE_BYTES_MAX = 1024 * 1024;
 const ADDRESS_LENGTH_MAX = 1024;
@@ -97,13 +97,16 @@ export class Registry {
     return registry;
   }
 
-  /** Makes this the registry of a recovered cluster. Only `founder` can start with the directory `instanceId`. */
+  /** Marks the cluster as recovered from `origin`, and registers the data directory of its first voter, `founder`. */
   recoverFrom(origin: Origin, founder: NodeId, instanceId: string): void {
     this.#origin = origin;
     this.#instances.set(founder, instanceId);
   }
 
-  /** Undefined if the cluster was bootstrapped, or if a version before 0.3.0 wrote the snapshot. */
+  /**
+   * The cluster from whose data this one was recovered. Undefined if it was bootstrapped, or if a version before 0.3.0
+   * wrote the snapshot.
+   */
   get origin(): Origin | undefined {
     return this.#origin;
   }
@@ -117,7 +120,7 @@ export class Registry {
     return this.#clusterId;
   }
 
-  /** How this cluster continues a lost one. Undefined if it does not. */
+  /** Identifies the lost cluster that this cluster replaces. Undefined if there is none. */
   get succession(): Succession | undefined {
     return this.#succession;
   }
@@ -126,7 +129,7 @@ export class Registry {
     return this.#instances.get(node);
   }
 
-  /** Whether another data directory than this one is registered under the name. */
+  /** Whether `node` is registered with a data directory other than `instanceId`. */
   knowsAnother(node: NodeId, instanceId: string | undefined): boolean {
     const registered = this.#instances.get(node);
     return registered !== undefined && registered !== instanceId;
@@ -152,7 +155,7 @@ export class Registry {
     return this.#removed.includes(instanceId);
   }
 
-  /** Names that have left since the last call. */
+  /** Returns the names of the members that were removed since the last call. */
   takeDeparted(): readonly NodeId[] {
     const departed = this.#departed;
     this.#departed = [];
@@ -192,7 +195,7 @@ export class Registry {
         isGiven,
       ]),
       removed: this.#removed,
-      // Absent in snapshots of the first format, which every version reads.
+      // Omit the field for format 1, so that such snapshots stay as older versions write them.
       ...(this.#format === FIRST_FORMAT ? undefined : { format: this.#format }),
       ...(this.#succession === undefined ? undefined : { succession: this.#succession }),
       ...(this.#origin === undefined ? undefined : { origin: this.#origin }),
@@ -215,7 +218,7 @@ export class Registry {
     const { clusterId, instances, addresses, removed, format, succession, origin } = fields as {
       clusterId: string | null;
       instances: [string, string][];
-      // Absent in snapshots of the first versions.
+      // The following fields are absent in snapshots of older versions.
       addresses?: [string, string | null, string | null, boolean][];
       removed?: string[];
       format?: number;
@@ -257,7 +260,7 @@ export class Registry {
     if (kind === ENTRY_KIND.configuration) {
       const configuration = decodeConfiguration(body);
       if (configuration === undefined) return false;
-      // A name that left may come back with another data directory.
+      // Forget the directories and addresses of removed members, because a name may rejoin with another data directory.
       const members = new Set<string>(membersOf(configuration));
       for (const node of this.#instances.keys()) {
         if (!members.has(node)) this.#depart(node);
@@ -274,7 +277,7 @@ export class Registry {
     if (typeof instanceId === 'string') {
       if (this.#instances.has(node)) return false;
       this.#instances.set(node, instanceId);
-      // An operator has added the very directory that was removed.
+      // The directory no longer counts as removed, in case an operator has added the same one again.
       this.#removed = this.#removed.filter((removed) => removed !== instanceId);
       return true;
     }

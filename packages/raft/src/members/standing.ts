@@ -16,15 +16,15 @@ export interface RecoveryStanding {
   /** ID of the cluster whose data was recovered. Empty if it is unknown. */
   readonly source: string;
   readonly firstIndex: number;
-  /** Whether clients of the lost cluster follow this one. */
+  /** Whether clients of the lost cluster switch to this recovered cluster automatically. */
   readonly isSuccessor: boolean;
   /** `pending`: this node is the only voter and has never served. `alone`: it is the only voter, and serves. */
   readonly state: 'pending' | 'alone' | 'member';
 }
 
 /**
- * After a long stall a node reads old heartbeats from its sockets, and may follow a leader that is long gone. It
- * notices that within this many election timeouts.
+ * After a long process pause, a node reads old heartbeats from its sockets, and may follow a leader that is long gone.
+ * So it reports having no leader for this many election timeouts after the pause.
  */
 const STALE_LEADER_TIMEOUTS = 3;
 
@@ -42,7 +42,7 @@ export function standingOf(
     stall.lengthMs >= electionTimeoutMs &&
     nowMs - stall.endedAtMs < STALE_LEADER_TIMEOUTS * electionTimeoutMs;
   const { origin, succession } = members.registry;
-  // Version 0.2.0 records only a succession.
+  // Fall back to `succession`, because version 0.2.0 does not record `origin`.
   const firstIndex = origin?.firstIndex ?? succession?.firstIndex;
   const state = members.isPending ? 'pending' : voters.size === 1 && voters.has(id) ? 'alone' : 'member';
   return {

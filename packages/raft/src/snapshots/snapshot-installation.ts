@@ -29,7 +29,10 @@ export class SnapshotInstallation {
     this.#options = options;
   }
 
-  /** Resolves when the installation ends. Undefined if there is none. Until it ends, nothing may be applied. */
+  /**
+   * Resolves when the snapshot installation in progress ends. Undefined if there is none. No entries may be applied
+   * meanwhile.
+   */
   get underWay(): Promise<void> | undefined {
     return this.#underWay;
   }

@@ -15,7 +15,7 @@ export interface SnapshotIntakeOptions {
   readonly id: NodeId;
   readonly storage: LogStorage;
   readonly hasRoomFor: (bytes: number) => Promise<boolean>;
-  /** Receives the answers to the chunks that this node has sent. */
+  /** Handles the acknowledgements of the snapshot chunks that this node has sent. */
   readonly snapshots: Snapshots;
   readonly send: (to: NodeId, transfer: SnapshotTransfer) => void;
   readonly input: (input: Input) => void;
@@ -32,7 +32,7 @@ export class SnapshotIntake {
     this.#options = options;
   }
 
-  /** Makes a receiver for a storage that was just recovered. */
+  /** Creates the snapshot receiver. Call it after each recovery of the storage. */
   begin(): void {
     const { id, storage, hasRoomFor, send, input, storageFailed } = this.#options;
     this.#receiver = new SnapshotReceiver({
@@ -44,7 +44,7 @@ export class SnapshotIntake {
     });
   }
 
-  /** Why a snapshot that this node needs is refused, for the operator. Undefined if nothing prevents it. */
+  /** A message for the operator if the leader's snapshot was refused for lack of disk space. Otherwise undefined. */
   get lack(): string | undefined {
     return this.#receiver?.lack;
   }
@@ -53,7 +53,7 @@ export class SnapshotIntake {
     this.#waiting.push({ from, transfer });
   }
 
-  /** Handles the chunks and answers that have arrived since the last call. */
+  /** Handles the snapshot chunks and acknowledgements that have arrived since the last call. */
   take(node: RaftNode, nowMs: number): void {
     if (!node.isInstalling) {
       this.#receiver?.resume();
@@ -70,8 +70,8 @@ export class SnapshotIntake {
       } else if (transfer.term < term) {
         send(from, progress(transfer, 0, true));
       } else if (transfer.index <= commitIndex) {
-        // This node already has all these entries, perhaps from an installation whose acknowledgement the leader
-        // missed.
+        // This node already has all entries in the snapshot, so report it as complete. The leader may have missed the
+        // acknowledgement of an earlier installation.
         send(from, progress(transfer, transfer.byteLength, false));
         const metadata = metadataOf(transfer);
         if (metadata === undefined) continue;
@@ -82,17 +82,17 @@ export class SnapshotIntake {
     }
   }
 
-  /** Returns the sink of this snapshot if it is complete. The caller commits it. */
+  /** Returns the file of the received snapshot that matches `metadata`, if it is complete. The caller commits it. */
   sinkOf(metadata: SnapshotMetadata): SnapshotSink | undefined {
     return this.#receiver?.take(metadata);
   }
 
-  /** Drops the chunks and answers that wait to be handled. */
+  /** Drops the queued snapshot chunks and acknowledgements. */
   clear(): void {
     this.#waiting = [];
   }
 
-  /** Stops receiving. There are no callbacks afterwards. */
+  /** Stops receiving snapshots. No callback is called afterwards. */
   async stop(): Promise<void> {
     await this.#receiver?.stop();
   }

@@ -8,11 +8,11 @@ import type { SnapshotReader } from '../node/state-machine.ts';
 
 /** A possible compaction point is recorded once per this many applied bytes. */
 const POINT_BYTES = 64 * 1024;
-/** The longest time that one slice reads. It still finishes its last chunk. */
+/** Milliseconds after which serializing a snapshot yields to the event loop. The current chunk is still finished. */
 const SLICE_MS = 3;
-/** If there was no room for a snapshot, the next try comes after this time. */
+/** Delay before retrying a snapshot that failed for lack of disk space. */
 const RETRY_MS = 5000;
-/** After there was no room, the next try needs more room than the last snapshot used, by this factor. */
+/** After a snapshot failed for lack of disk space, the retry requires this multiple of its size so far to be free. */
 const MORE_ROOM_SHARE = 1.25;
 
 interface SnapshotJob {
@@ -22,9 +22,9 @@ interface SnapshotJob {
   readonly sink: Promise<SnapshotSink>;
   readonly bytesAtStart: number;
   byteLength: number;
-  /** Whether a chunk is being written. The next slice waits for it. */
+  /** Whether a chunk of the snapshot is being written to disk. No more is serialized until that completes. */
   isWriting: boolean;
-  /** Whether the reader has come to its end. */
+  /** Whether the state machine has returned its last chunk. */
   isRead: boolean;
   /** Resolves when the snapshot is committed. Undefined until all of it is written. */
   naming: Promise<void> | undefined;
@@ -34,22 +34,23 @@ interface SnapshotMakerOptions {
   readonly storage: LogStorage;
   readonly minBytes: number;
   readonly ratio: number;
-  /** A slice ends after this many bytes, or earlier if its time is up. */
+  /** Serializing a snapshot yields to the event loop after this many bytes, or earlier after `SLICE_MS`. */
   readonly sliceBytes: number;
   readonly keepLogBytes: number;
   readonly hasRoomFor: (bytes: number) => Promise<boolean>;
   /** Size in bytes of the newest snapshot on the disk. 0 if there is none. */
   readonly lastSnapshotBytes: number;
   readonly nowMs: () => number;
-  /** Asks for a turn, in which `slice` is called. */
+  /** Schedules an iteration of the node's main loop, which calls `slice`. */
   readonly wake: () => void;
   readonly onCreated: (metadata: SnapshotMetadata, compactTo: LogPoint) => void;
   readonly onError: (error: unknown) => void;
 }
 
 /**
- * Decides when a snapshot is due, and writes it in slices: one per turn, each after the previous write has completed. A
- * snapshot is due when the log since the last one exceeds both `minBytes` and `ratio` times that snapshot's size.
+ * Decides when a snapshot is due, and writes it in slices: one per iteration of the main loop, each after the previous
+ * write has completed. A snapshot is due when the log since the last one exceeds both `minBytes` and `ratio` times that
+ * snapshot's size.
  */
 export class SnapshotMaker {
   readonly #options: SnapshotMakerOptions;
@@ -65,11 +66,11 @@ export class SnapshotMaker {
   #points: (LogPoint & { readonly bytes: number })[] = [];
   #job: SnapshotJob | undefined;
   /**
-   * The room that the next snapshot needs at least, estimated by the last one. Valid only until this many bytes are
-   * applied, because the state may have shrunk.
+   * The disk space that the next snapshot is expected to need, based on the last one. The estimate expires when
+   * `untilBytes` have been applied, because the state may have shrunk.
    */
   #expected: { readonly byteLength: number; readonly untilBytes: number };
-  /** No snapshot is made before this time, because there was no room for the last one. */
+  /** No snapshot is started before this time, because the last one failed for lack of disk space. */
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #aborting: Promise<void> = Promise.resolve();
   #isStopped = false;
@@ -103,7 +104,7 @@ export class SnapshotMaker {
     this.#appliedBytes += run.byteLength;
     const last = this.#points[this.#points.length - 1];
     const point = { index: run.lastIndex, term: run.term, bytes: this.#appliedBytes };
-    // Keep moving the last point forward until it is far enough from the previous one.
+    // Keep compaction points `POINT_BYTES` apart: overwrite the last one until it is that far from its predecessor.
     const before = this.#points[this.#points.length - 2];
     if (last !== undefined && last.bytes - (before?.bytes ?? 0) < POINT_BYTES)
       this.#points[this.#points.length - 1] = point;
@@ -136,7 +137,10 @@ export class SnapshotMaker {
     this.#write(job, preamble);
   }
 
-  /** Reads for a short time if what was read before is written. Stops between chunks only, so these must be small. */
+  /**
+   * Serializes and writes the next few milliseconds' worth of the snapshot, unless the previous write is in progress.
+   * Stops only between chunks, so chunks must be small.
+   */
   slice(): void {
     const job = this.#job;
     if (job === undefined || job.isWriting) return;
@@ -173,7 +177,7 @@ export class SnapshotMaker {
     if (job === undefined) return;
     job.reader.cancel();
     const sink = await job.sink.catch(() => undefined);
-    // A commit in progress cannot be canceled, and the caller may be about to commit a later snapshot.
+    // Wait for a snapshot commit in progress. It cannot be canceled, and the caller may be about to commit a later one.
     const isNamed = await job.naming?.then(
       () => true,
       () => false,
@@ -215,7 +219,9 @@ export class SnapshotMaker {
     return this.#appliedBytes < this.#expected.untilBytes ? this.#expected.byteLength : 0;
   }
 
-  /** The estimate is valid until the log has grown by twice the amount that makes a snapshot due. */
+  /**
+   * Returns a size estimate for the next snapshot. It expires once the log has grown by twice the snapshot threshold.
+   */
   #expect(byteLength: number): { readonly byteLength: number; readonly untilBytes: number } {
     const { minBytes, ratio } = this.#options;
     return { byteLength, untilBytes: this.#appliedBytes + 2 * Math.max(minBytes, ratio * byteLength) };
@@ -248,7 +254,7 @@ export class SnapshotMaker {
       this.#abort(job);
       return;
     }
-    // The error ends the node, and that stops this snapshot too. The file is removed then.
+    // `onError` stops the node, which also cancels this snapshot and removes its file.
     this.#options.onError(error);
   }
 

@@ -7,7 +7,7 @@ import type { SnapshotTransfer } from '../node/transport.ts';
 
 type Chunk = Extract<SnapshotTransfer, { readonly type: 'snapshot-chunk' }>;
 
-/** The most chunks that may wait for the disk. A sender keeps fewer in flight. */
+/** Maximum number of snapshot chunks that may wait to be written to disk. A sender keeps fewer in flight. */
 const WAITING_CHUNKS_MAX = 8;
 const MIB = 1024 * 1024;
 
@@ -24,22 +24,25 @@ interface SnapshotReceiverOptions {
   /** Whether a snapshot of this size leaves enough disk space for the log. */
   readonly hasRoomFor: (bytes: number) => Promise<boolean>;
   readonly answer: (to: NodeId, transfer: SnapshotTransfer) => void;
-  /** Called when the whole content is here and checked. Called again if the sender repeats itself. */
+  /** Called when a whole snapshot has been received and verified. Called again if the leader resends a chunk. */
   readonly onComplete: (from: NodeId, term: Term, metadata: SnapshotMetadata) => void;
   readonly onError: (error: unknown) => void;
 }
 
-/** Puts a leader's chunks into a file. A transfer that breaks off is resumed if the same snapshot comes again, also on a new link. */
+/**
+ * Writes the chunks of a leader's snapshot to a file. An interrupted transfer resumes if the same snapshot is sent
+ * again, even on a new connection.
+ */
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #receiving: Receiving | undefined;
-  /** The snapshot that was sent last, if there was no room for it. */
+  /** The leader's latest snapshot, if it was refused for lack of disk space. */
   #tooLarge: { readonly index: number; readonly byteLength: number } | undefined;
   readonly #waiting: { readonly from: NodeId; readonly chunk: Chunk }[] = [];
   #isWorking = false;
   /**
-   * Whether the node was notified of a complete snapshot. It may install it, so no other one may replace it until
-   * `resume`.
+   * Whether the Raft node was notified of a complete snapshot. The node may install that snapshot, so no other may
+   * replace it until `resume` is called.
    */
   #isOffered = false;
   #isStopped = false;
@@ -48,7 +51,7 @@ export class SnapshotReceiver {
     this.#options = options;
   }
 
-  /** Why the snapshot that was sent last is refused, for the operator. Undefined if nothing prevents it. */
+  /** A message for the operator if the leader's snapshot was refused for lack of disk space. Otherwise undefined. */
   get lack(): string | undefined {
     if (this.#tooLarge === undefined) return undefined;
     return `the device has no room for the snapshot that the leader sends, ${Math.ceil(this.#tooLarge.byteLength / MIB)} MiB`;
@@ -60,7 +63,9 @@ export class SnapshotReceiver {
     if (!this.#isWorking) void this.#work();
   }
 
-  /** Call this in every turn in which the node is not installing a snapshot. Then another one may be received. */
+  /**
+   * Allows another snapshot to be received. Call it in every loop iteration in which the node is not installing one.
+   */
   resume(): void {
     if (!this.#isOffered) return;
     this.#isOffered = false;
@@ -68,8 +73,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * The node has everything up to `index`. Removes what was received of an earlier snapshot, which would otherwise stay
-   * until the next start.
+   * Deletes a partly received snapshot that is obsolete because the node has committed up to `index`. Its file would
+   * otherwise stay until the next start.
    */
   forgetUpTo(index: LogIndex): void {
     if (this.#tooLarge !== undefined && this.#tooLarge.index <= index) this.#tooLarge = undefined;
@@ -77,7 +82,7 @@ export class SnapshotReceiver {
     this.#abort().catch(() => undefined);
   }
 
-  /** Returns the sink of this snapshot if it is complete. The caller commits it. */
+  /** Returns the file of the received snapshot that matches `metadata`, if it is complete. The caller commits it. */
   take(metadata: SnapshotMetadata): SnapshotSink | undefined {
     const receiving = this.#receiving;
     if (receiving === undefined || receiving.nextOffset !== receiving.byteLength) return undefined;
@@ -86,7 +91,7 @@ export class SnapshotReceiver {
     return receiving.sink;
   }
 
-  /** Stops receiving. There are no callbacks afterwards. */
+  /** Stops receiving snapshots, and deletes a partly received one. No callback is called afterwards. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#waiting.length = 0;
@@ -111,7 +116,7 @@ export class SnapshotReceiver {
   async #take(from: NodeId, chunk: Chunk): Promise<void> {
     const configuration = decodeConfiguration(chunk.configuration);
     const isWithin = chunk.offset + chunk.bytes.length <= chunk.byteLength;
-    // Corrupt on the way: the sender repeats it.
+    // Ignore a chunk that was corrupted in transit. The sender resends it after a timeout.
     if (configuration === undefined || !isWithin || crc32(chunk.bytes) !== chunk.checksum) return;
     const key = `${from} ${chunk.index} ${chunk.snapshotTerm} ${chunk.byteLength} ${chunk.contentHash}`;
     let receiving = this.#receiving;
@@ -120,7 +125,7 @@ export class SnapshotReceiver {
       const metadata = { index: chunk.index as LogIndex, term: chunk.snapshotTerm as Term, configuration };
       const sink = await this.#options.storage.createSnapshot(metadata);
       if (this.#isStopped) {
-        // `stop` did not know of this file yet.
+        // The receiver was stopped while this file was being created, so delete the file here.
         await sink.abort();
         return;
       }
@@ -133,7 +138,7 @@ export class SnapshotReceiver {
       const isTooLarge = !(await this.#options.hasRoomFor(byteLength - nextOffset));
       this.#tooLarge = isTooLarge ? { index: chunk.index, byteLength } : undefined;
       if (isTooLarge) {
-        // Do not respond. A refused sender restarts at once, but one without a response retries only every few seconds.
+        // Send no response. After a refusal the leader would retry at once, but after a timeout only every few seconds.
         await this.#abort();
         return;
       }
@@ -162,7 +167,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** The answer to a chunk. */
+/** Builds the acknowledgement of a snapshot chunk, with the offset that the sender should continue at. */
 export function progress(chunk: Chunk, nextOffset: number, refused: boolean): SnapshotTransfer {
   return { type: 'snapshot-progress', term: chunk.term, index: chunk.index, nextOffset, refused };
 }

@@ -5,7 +5,7 @@ import type { SnapshotCounters } from '../node/driver-api.ts';
 import type { StateMachine } from '../node/state-machine.ts';
 import { SNAPSHOT_CHUNK_BYTES } from './snapshot-sender.ts';
 
-/** Number of bytes that the state machine gets between two readings of the clock. */
+/** Snapshot bytes that are passed to the state machine between two checks of whether to yield to the event loop. */
 const RESTORE_PIECE_BYTES = 8 * 1024;
 
 /**
@@ -15,7 +15,7 @@ export async function restoreSnapshot(parts: {
   readonly storage: Pick<LogStorage, 'openSnapshot'>;
   readonly registry: Registry;
   readonly stateMachine: StateMachine;
-  /** Other work gets a turn after this many milliseconds. */
+  /** The restore yields to the event loop after this many milliseconds. */
   readonly turnMs: number;
   readonly nowMs: () => number;
   readonly nextTurn: () => Promise<void>;

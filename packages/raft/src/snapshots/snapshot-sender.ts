@@ -19,7 +19,7 @@ interface Sending {
   /** Everything before this offset has arrived. Undefined until the peer has reported the offset at which to start. */
   acknowledged: number | undefined;
   sent: number;
-  /** The largest offset the peer has ever asked for. */
+  /** The largest snapshot offset that the follower has acknowledged so far. */
   furthest: number;
   isReading: boolean;
   /** The number of unacknowledged chunks that are not yet considered lost. */
@@ -35,11 +35,14 @@ interface Sending {
 
 interface SnapshotSenderOptions {
   readonly send: (to: NodeId, transfer: SnapshotTransfer) => void;
-  /** Called when the peer has more of the snapshot than ever before. */
+  /** Called when a follower acknowledges a larger part of the snapshot than before. */
   readonly onAdvanced: (to: NodeId) => void;
   readonly onDone: (to: NodeId, index: number, ok: boolean) => void;
   readonly onReadError: (error: unknown) => void;
-  /** Chunks are sent again after this long without an answer, or longer over a slow link; given up after ten times that. */
+  /**
+   * Minimum timeout after which snapshot chunks are resent. It grows on a slow connection. A transfer is abandoned
+   * after ten timeouts without progress.
+   */
   readonly resendMs: number;
 }
 
@@ -92,7 +95,7 @@ export class SnapshotSender {
       this.#options.onDone(from, metadata.index, !progress.refused);
       return;
     }
-    // The time that a chunk needs on this link. Skip this if the answer may belong to either of two chunks.
+    // Adapt the timeout to the time that a chunk takes. Skip this after a resend: the answer may be to either copy.
     if (!sending.isAskedAgain) this.#updateTimeout(sending, 2 * (nowMs - sending.lastAnswerMs));
     sending.isAskedAgain = false;
     sending.lastAnswerMs = nowMs;
@@ -102,7 +105,7 @@ export class SnapshotSender {
       sending.lastProgressMs = nowMs;
       this.#options.onAdvanced(from);
     }
-    // The peer may hold a part of an earlier attempt, or have lost it.
+    // Continue at the follower's offset. It may have kept a part of an earlier transfer, or have lost it.
     if (sending.acknowledged === undefined || progress.nextOffset > sending.sent) sending.sent = progress.nextOffset;
     sending.acknowledged = Math.max(sending.acknowledged ?? 0, progress.nextOffset);
     this.#pump(from, sending, nowMs);

@@ -16,10 +16,10 @@ import { SnapshotMaker } from './snapshot-maker.ts';
 import { restoreSnapshot } from './snapshot-restore.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 
-/** What snapshots need of the node they belong to. */
+/** The parts of the node that snapshot handling depends on. */
 export interface SnapshotContext {
   readonly options: CompleteDriverOptions;
-  /** Chunks are sent again after this long without an answer. Milliseconds. */
+  /** Snapshot chunks are resent after this many milliseconds without an acknowledgement. */
   readonly resendMs: number;
   readonly storage: LogStorage;
   readonly stateMachine: StateMachine;
@@ -109,15 +109,15 @@ export class Snapshots {
     await this.#maker.stop();
   }
 
-  /** Whether a snapshot is to begin as soon as all that is applied is durable here. */
+  /** Whether a snapshot should begin as soon as all applied entries are durable on this node. */
   get isDue(): boolean {
     if (this.#maker.isBusy) return false;
     return this.#maker.isDue(this.#isAsked || this.#isNewerWanted());
   }
 
   /**
-   * Begins a snapshot if one is due, and writes its next slice. Sends followers the snapshot that they wait for.
-   * `applied` is the last entry applied.
+   * Starts a snapshot if one is due, and writes the next part of one in progress. Also starts sending it to the
+   * followers that wait for it. `applied` is the last entry applied.
    */
   advance(status: RaftStatus, applied: LogPoint, nowMs: number): void {
     // An applied entry may not be durable here yet, and a snapshot must not be ahead of the log on this disk.
@@ -142,14 +142,16 @@ export class Snapshots {
     }
   }
 
-  /** Puts registry and state machine into the state of the stored snapshot, if there is one. Resolves to its size. */
+  /** Restores the member registry and the state machine from the stored snapshot, if any. Resolves to its size. */
   restore(): Promise<number> {
     const { storage, registry, stateMachine, options, nowMs, nextTurn } = this.#context;
     const turnMs = options.applyTurnMs;
     return restoreSnapshot({ storage, registry, stateMachine, turnMs, nowMs, nextTurn, counters: this.counters });
   }
 
-  /** Records that the state is that of the stored snapshot, if there is one, and nothing after it is applied. */
+  /**
+   * Resets snapshot scheduling after a restore. `metadata` is the restored snapshot's, or undefined if there was none.
+   */
   restored(metadata: SnapshotMetadata | undefined, byteLength: number): void {
     this.#maker = this.#newMaker(byteLength);
     if (metadata !== undefined) this.#maker.restored(metadata);

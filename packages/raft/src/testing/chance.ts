@@ -15,7 +15,7 @@ export class Chance {
   }
 
   static of(seed: number, concern: string): Chance {
-    // Both halves of the seed count: seeds above 2^32 must not repeat those below.
+    // Mix in the seed's upper 32 bits too, so that seeds above 2^32 do not repeat those below.
     return new Chance(
       mix(Math.imul((seed >>> 0) ^ 0x9e3779b9, 0x85ebca6b) ^ Math.floor(seed / 0x1_0000_0000), concern),
     );

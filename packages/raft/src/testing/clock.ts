@@ -32,7 +32,7 @@ export class ManualClock implements Clock {
     this.#turnEnds.push(callback);
   }
 
-  /** Resolves when nothing is left to do at this time. */
+  /** Runs pending callbacks and promises until none are left, without advancing the clock. */
   async settle(): Promise<void> {
     do {
       const turnEnds = this.#turnEnds;
@@ -69,7 +69,7 @@ export class ManualClock implements Clock {
     return true;
   }
 
-  /** Lets time pass in which nothing runs: a stalled event loop. */
+  /** Advances the clock without running any timers, to simulate a stalled event loop. */
   stall(milliseconds: number): void {
     this.#nowMs += milliseconds;
   }
@@ -104,13 +104,12 @@ export function drainPromises(): Promise<void> {
   });
 }
 
-/** How many pieces of work one turn of the event loop takes. */
+/** Number of `setImmediate` callbacks that `workBetweenPromises` schedules per event loop iteration. */
 const PIECES_A_TURN = 64;
 
 /**
- * Calls `work` until it returns true. Before each call, promises have done everything that they can do. This is much
- * faster than to wait for `drainPromises` each time: promises run between two callbacks of the same turn of the event
- * loop.
+ * Calls `work` until it returns true, and lets all pending promise callbacks run before each call. This is much faster
+ * than awaiting `drainPromises` each time, because it makes many calls per event loop iteration.
  */
 export function workBetweenPromises(work: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -13,15 +13,15 @@ import { describeMessage } from './transcript.ts';
 
 export interface CoreClusterOptions {
   readonly seed?: number;
-  /** The configuration to start with, where it is not simply all of `names` as voters. */
+  /** The initial Raft configuration. By default, all of `names` are voters. */
   readonly configuration?: Configuration;
-  /** Overrides of the options below. */
+  /** Overrides of `DEFAULT_RAFT_OPTIONS`. */
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'random' | 'trace'>>;
   /** Disks of members that do not start from the bootstrap configuration. */
   readonly disks?: Readonly<Record<string, DurableState>>;
 }
 
-/** The defaults of the product, except for the id and the source of randomness. */
+/** The production defaults of the Raft options, without the id and the source of randomness. */
 export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, 'id' | 'random'> = {
   ...RAFT_DEFAULTS,
   termStartPayload: () => new Uint8Array(0),
@@ -33,9 +33,9 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, 'id' | 'random'> = {
  */
 export class CoreCluster {
   nowMs = 0;
-  /** A message for which this is true is lost. */
+  /** Messages for which this returns true are dropped. */
   lose: (message: Message) => boolean = () => false;
-  /** A message for which this is true waits in `held` until `release`. */
+  /** Messages for which this returns true are queued in `held` until `release` is called. */
   hold: (message: Message) => boolean = () => false;
   /** Names of the members whose writes, or applies, the test completes by hand. */
   readonly slowDisks: Set<string> = new Set<string>();
@@ -141,7 +141,7 @@ export class CoreCluster {
     this.run();
   }
 
-  /** Does everything that can happen without time passing. */
+  /** Runs all pending sends, writes and applies, without advancing the clock. */
   run(): void {
     for (let isAny = true; isAny; ) {
       isAny = false;
@@ -150,7 +150,7 @@ export class CoreCluster {
     this.checker.check();
   }
 
-  /** Lets time pass, a deadline at a time. */
+  /** Advances the clock by `byMs`, and ticks each member at each of its deadlines on the way. */
   advance(byMs: number): void {
     const untilMs = this.nowMs + byMs;
     for (;;) {
@@ -166,7 +166,7 @@ export class CoreCluster {
     this.nowMs = untilMs;
   }
 
-  /** Delivers held messages, in order, that `which` is true for; all by default. */
+  /** Delivers the held messages that match `which`, in order. By default, all of them. */
   release(which: (message: Message) => boolean = () => true): void {
     const released = this.held.filter(which);
     this.held = this.held.filter((message) => !which(message));

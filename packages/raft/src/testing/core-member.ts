@@ -22,10 +22,10 @@ export interface StoredSnapshot {
   readonly state: AppliedEntries;
 }
 
-/** A disk that keeps what was written, and nothing else. */
+/** The durable state of a simulated node: everything that survives a crash. */
 export interface DurableState {
   hardState: HardState;
-  /** The entry before the first one of `entries`. */
+  /** Index of the entry just before `entries[0]`. */
   baseIndex: number;
   entries: StoredEntry[];
   snapshot: StoredSnapshot;
@@ -36,7 +36,9 @@ export function bootstrappedDisk(configuration: Configuration): DurableState {
   return { ...emptyDisk(configuration), entries: [{ term: term(1), bytes: configurationEntry(configuration) }] };
 }
 
-/** An empty disk: of a member that joins, or of a cluster whose configuration precedes its log. */
+/**
+ * Returns a disk without log entries, for a member that joins, or for a cluster whose configuration is not in its log.
+ */
 export function emptyDisk(configuration: Configuration): DurableState {
   return {
     hardState: { term: ZERO_TERM, votedFor: undefined, commitIndex: ZERO_INDEX },
@@ -51,7 +53,7 @@ export function commandOf(text: string): Uint8Array {
   return Uint8Array.from([ENTRY_KIND.command, ...Array.from(text, (character) => character.charCodeAt(0))]);
 }
 
-/** The text of a command, or a name for the other kinds. */
+/** Returns a command entry's text, or a placeholder such as `(configuration)` for the other kinds of entry. */
 export function textOf(entry: Uint8Array): string {
   if (entry[0] === ENTRY_KIND.termStart) return '(term-start)';
   if (entry[0] === ENTRY_KIND.configuration) return '(configuration)';
@@ -67,7 +69,7 @@ export class CoreMember {
   readonly disk: DurableState;
   /** Messages not yet taken by the network. */
   outbox: Message[] = [];
-  /** The write or the installation in flight. */
+  /** The log write, and the snapshot installation, that the node has requested and the test has not completed yet. */
   write: PersistDuty | undefined;
   install: SnapshotMetadata | undefined;
   /** Committed entries that are not applied yet. */
@@ -123,7 +125,7 @@ export class CoreMember {
     this.node.step(input, nowMs);
   }
 
-  /** Each text is one command; all of them are one proposal. */
+  /** Proposes one command for each text, all in a single proposal. */
   propose(texts: readonly string[], nowMs: number, awaitedBy?: NodeId): ProposeResult {
     const run = runOf(1, term(1), texts.map(commandOf));
     return this.node.propose(run.bytes, run.start, run.ends, nowMs, awaitedBy);
@@ -162,7 +164,7 @@ export class CoreMember {
     this.write = undefined;
   }
 
-  /** Applies what is committed. */
+  /** Applies the committed entries, and notifies the node. Returns true if there were any. */
   completeApply(nowMs: number): boolean {
     const runs = this.toApply;
     if (runs.length === 0) return false;
@@ -217,7 +219,7 @@ export class CoreMember {
       : this.disk.entries[index - this.disk.baseIndex - 1];
   }
 
-  /** The log in memory as text, from its base on: one term:command for each entry. */
+  /** Returns the in-memory log as text, with `term:command` for each entry that is not compacted. */
   logText(): string {
     const last = this.node.status().lastIndex;
     const first = logIndex(this.node.baseIndex + 1);
@@ -259,7 +261,7 @@ export class CoreMember {
   }
 }
 
-/** Entries as runs, one for each stretch of a term. */
+/** Groups entries into one `EntryRun` for each term. */
 export function runsOf(firstIndex: number, entries: readonly StoredEntry[]): EntryRun[] {
   const runs: EntryRun[] = [];
   let from = 0;
@@ -279,7 +281,9 @@ export function runsOf(firstIndex: number, entries: readonly StoredEntry[]): Ent
   return runs;
 }
 
-/** The driver drops every other duty if `hasOnlyMessages` is true. */
+/**
+ * Asserts that a `Ready` has only messages. If `hasOnlyMessages` is true, the real driver would drop any other work.
+ */
 function checkOnlyMessages({ messages: _messages, ...others }: Ready): void {
   for (const [name, duty] of Object.entries(others))
     invariant(duty === undefined || ('length' in duty && duty.length === 0), `hasOnlyMessages, but there is ${name}`);

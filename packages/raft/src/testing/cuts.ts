@@ -2,7 +2,9 @@
 export class Cuts {
   readonly #cuts = new Map<string, Set<object>>();
 
-  /** Cuts one direction. The returned function takes back this cut only, and returns true if no other one is left. */
+  /**
+   * Blocks traffic in one direction. The returned function undoes only this block, and returns true if none is left.
+   */
   cut(from: string, to: string): () => boolean {
     const key = `${from}>${to}`;
     const cuts = this.#cuts.get(key) ?? new Set();

@@ -19,7 +19,7 @@ export class DurableLog {
   #snapshotIndex = 0;
   #hardState: HardState | undefined;
 
-  /** `onRun` sees every block that becomes durable, with the term of the entry before it. */
+  /** `onRun` is called with each block of entries that becomes durable, and the term of the entry before it. */
   constructor(disk: SimulatedDisk, onRun: (run: EntryRun, previousTerm: number) => void = () => undefined) {
     this.#disk = disk;
     this.#onRun = onRun;
@@ -95,7 +95,7 @@ export class DurableLog {
     }
   }
 
-  /** Drops all entries from `index` on: the log ends where its last block does. */
+  /** Drops all entries from `index` on, and the blocks that begin there or later. */
   #cut(index: number): void {
     while ((this.#firsts.at(-1) ?? -1) >= index) this.#firsts.pop();
     if (this.#terms.length > index) this.#terms.length = index;

@@ -4,8 +4,8 @@ import type { OpenDriver } from '../node/driver-options.ts';
 import type { PeerPayload, Transport } from '../node/transport.ts';
 
 /**
- * Links between drivers in one process. A link is up when both ends are attached and neither refuses the other; what
- * is sent meanwhile is lost and reported unreachable. Payloads are passed on as they are.
+ * An in-memory network between Raft drivers. A link is up when both ends are attached and neither refuses the other.
+ * Otherwise messages are lost. Messages are passed by reference, without encoding.
  */
 export class MemoryNetwork {
   readonly #clock: Clock;
@@ -15,7 +15,7 @@ export class MemoryNetwork {
   /** Called with every payload before it is sent. If it returns false, the payload is lost. */
   filter: (from: NodeId, to: NodeId, payload: PeerPayload) => boolean = () => true;
 
-  /** `delayMs` is drawn for each payload: payloads may overtake each other. */
+  /** `delayMs` is called for each message, so messages may overtake each other. */
   constructor(clock: Clock, delayMs: () => number = () => 0) {
     this.#clock = clock;
     this.#delayMs = delayMs;
@@ -36,7 +36,7 @@ export class MemoryNetwork {
     for (const other of this.#nodes.keys()) if (other !== id) this.#shakeHands(id, other);
   }
 
-  /** Ends the links of a node whose process is gone. Its peers cannot dial it again. */
+  /** Simulates the exit of a node's process: closes its connections, and notifies its peers. */
   detach(id: NodeId): void {
     this.#nodes.delete(id);
     for (const [other, node] of this.#nodes) if (!this.#isCut(id, other)) node.handler.onLinkClosed(id);

@@ -64,12 +64,15 @@ export function diskOf(process: SimulatedProcess, disk: Disk, world: World): Dis
   };
 }
 
-/** An empty disk in this world's time. `syncUs` returns how long each sync takes, in microseconds. */
+/**
+ * Creates an empty simulated disk that runs on the simulation's clock. `syncUs` returns each sync's duration in
+ * microseconds.
+ */
 export function newDisk(world: World, chance: Chance, syncUs: () => number, identity?: string): SimulatedDisk {
   return new SimulatedDisk({
     ...(identity === undefined ? {} : { identity }),
     random: chance.below,
-    // The disk's clock counts microseconds: a sync takes less than a millisecond.
+    // Give the disk a clock in microseconds, despite the `Ms` names, because a sync takes less than a millisecond.
     clock: {
       nowMs: () => world.nowUs,
       after: (delayUs, callback) => {

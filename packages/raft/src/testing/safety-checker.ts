@@ -14,9 +14,9 @@ interface Committed extends StoredEntry {
 }
 
 /**
- * Checks a whole cluster for safety violations (figure 3): two leaders in a term, logs that share a point and differ
- * before it, a leader without a committed entry, different entries applied at an index, a commit that no quorum has on
- * disk, a vote or an acknowledged term taken back.
+ * Checks a whole cluster for violations of Raft's safety properties (figure 3): two leaders in a term, logs that share
+ * an entry but differ before it, a leader without a committed entry, different entries applied at an index, a commit
+ * that no quorum has on disk, and two votes of one node in a term.
  */
 export class SafetyChecker {
   readonly #memberOf: (id: string) => CoreMember | undefined;
@@ -26,7 +26,7 @@ export class SafetyChecker {
   readonly #committed: (Committed | undefined)[] = [];
   readonly #votes = new Map<string, NodeId>();
   readonly #pending: TraceEvent[] = [];
-  /** How far a member's committed entries were compared, since it started. */
+  /** The index up to which each member's committed entries have been checked since its last restart. */
   readonly #checkedTo = new Map<NodeId, number>();
 
   constructor(memberOf: (id: string) => CoreMember | undefined) {
@@ -37,7 +37,7 @@ export class SafetyChecker {
     return this.#committed.length;
   }
 
-  /** Give it every trace event. It checks logs at once, and throws `SafetyViolation`. */
+  /** Call this with every trace event. It checks elections, votes and logs at once, and throws `SafetyViolation`. */
   observe(event: TraceEvent): void {
     const { state } = event;
     const member = this.#memberOf(state.node);
@@ -66,7 +66,7 @@ export class SafetyChecker {
     }
   }
 
-  /** Records a crash. What the member sent before it must still hold afterwards. */
+  /** Records a member's crash. The votes that it sent before the crash stay binding. */
   crashed(member: CoreMember): void {
     this.#checkedTo.delete(member.id);
     for (let index = this.#pending.length - 1; index >= 0; index -= 1)

@@ -13,11 +13,11 @@ export interface SimulatedDiskOptions {
   /** How long a sync takes, in milliseconds; asked once for each. Default 0. */
   readonly syncDelayMs?: () => number;
   /**
-   * Whether the database begins a new file with this synced batch, as LevelDB does now and then. Unsynced data then remains at the end of the old file, which
-   * no sync covers any more. Default: never.
+   * Whether the database switches to a new write-ahead file with this synced batch, as LevelDB does now and then. Later
+   * syncs then do not cover the unsynced data at the end of the old file. Default: never.
    */
   readonly changesFile?: () => boolean;
-  /** Distinguishes its files from copies on other disks (`Disk.identify`). Default: '1'. */
+  /** An id that distinguishes this disk's files from copies on other disks (`Disk.identify`). Default: '1'. */
   readonly identity?: string;
 }
 
@@ -46,7 +46,7 @@ export class SimulatedDisk {
   #database: Map<string, Uint8Array> | undefined;
   /** Batches that no sync has covered yet, oldest first. */
   #unsynced: (readonly DatabaseOperation[])[] = [];
-  /** Batches that no sync will cover any more, because the database has begun another file. Oldest first. */
+  /** Unsynced batches in an earlier write-ahead file, which later syncs do not cover. Oldest first. */
   #left: (readonly DatabaseOperation[])[] = [];
   #history: (readonly DatabaseOperation[])[] = [];
   #complaints: string[] = [];
@@ -90,7 +90,7 @@ export class SimulatedDisk {
     const kept = this.#random(this.#unsynced.length + 1);
     for (const batch of this.#unsynced.slice(0, kept)) this.#applyDurably(batch);
     for (const { name, offset, bytes } of this.#pendingSlots) {
-      // Whole, torn at any byte, or not at all.
+      // An unsynced write of the marker file survives completely, in part, or not at all.
       const from = this.#random(bytes.length + 1);
       const to = this.#random(2) === 0 ? bytes.length : from;
       this.#files.get(name)?.set(bytes.subarray(from, to), offset + from);
@@ -99,7 +99,7 @@ export class SimulatedDisk {
     this.#forgetPending();
   }
 
-  /** Makes the next operation of this kind fail. Its outcome is unknown. */
+  /** Makes the next operation of this kind fail. Its data may or may not reach the disk. */
   failNext(
     operation: DiskOperation,
     error: StorageError = new StorageError('STORAGE_IO', 'simulated: input/output error'),
@@ -129,7 +129,10 @@ export class SimulatedDisk {
     if (options.complains) this.#complaints.push('dropping 1 bytes; Corruption: simulated');
   }
 
-  /** A backup of everything durable. The function it returns puts the disk back to it; the process must have ended. */
+  /**
+   * Saves all durable data, and returns a function that restores it. Call that function only after the process has
+   * ended.
+   */
   backUp(): () => void {
     const database = this.#database && new Map(this.#database);
     const history = [...this.#history];
@@ -142,7 +145,7 @@ export class SimulatedDisk {
     };
   }
 
-  /** Takes over everything that the other disk holds now, as if its files were copied one by one while nothing is written. */
+  /** Copies the other disk's current content, including unsynced data, as `cp -r` of an idle directory would. */
   copyFrom(other: SimulatedDisk): void {
     this.#database = other.#database && new Map(other.records());
     this.#history = [...other.#history, ...other.#left, ...other.#unsynced];
@@ -180,7 +183,7 @@ export class SimulatedDisk {
     else this.#files.delete(target.file);
   }
 
-  /** For `Mount`: calls that belong to an ended process stay unanswered forever. */
+  /** Runs a disk call for a process. If that process has ended (`generation` is old), the call never settles. */
   async guard<Result>(generation: number, action: () => Promise<Result> | Result): Promise<Result> {
     if (generation !== this.#generation) return new Promise(() => undefined);
     const result = await action();
@@ -256,8 +259,7 @@ export class SimulatedDisk {
 
   async writeSlot(name: string, offset: number, bytes: Uint8Array): Promise<void> {
     const write = { name, offset, bytes: new Uint8Array(bytes) };
-    // Drop an earlier failed write of this slot. After a crash the slot has this write or the durable content, never
-    // the failed one.
+    // Drop an earlier failed write at the same offset, so that a crash cannot bring it back over this write.
     this.#pendingSlots = this.#pendingSlots.filter((pending) => pending.name !== name || pending.offset !== offset);
     this.#pendingSlots.push(write);
     await this.#sync('slot');

@@ -5,7 +5,7 @@ import type { Scheduled, World } from './world.ts';
 export interface ClockShape {
   /** What the clock shows when the process starts, in milliseconds. */
   readonly originMs: number;
-  /** Parts in a million by which the clock runs fast. */
+  /** Clock drift: the parts per million by which the clock runs fast. */
   readonly ratePpm: number;
 }
 
@@ -15,9 +15,9 @@ interface DueTimer {
 }
 
 /**
- * One process and its event loop, in libuv's order: due timers, then I/O events, then end-of-turn callbacks. A stalled
- * process runs none of them, and afterwards runs its timers before the events that arrived meanwhile. A dead process
- * never runs again.
+ * A simulated process and its event loop, in libuv's order: due timers, then I/O events, then `setImmediate` callbacks.
+ * A stalled process runs none of them, and afterwards runs its timers before the events that arrived meanwhile. A dead
+ * process never runs again.
  */
 export class SimulatedProcess {
   readonly name: string;
@@ -30,11 +30,11 @@ export class SimulatedProcess {
   #ranUs = { truly: 0, shown: 0 };
   #isAlive = true;
   #stalledUntilUs = 0;
-  /** The last time for which the host was suspended. The monotonic clock does not advance then. */
+  /** The most recent period in which the host was suspended. The monotonic clock does not advance then. */
   #sleep = { fromUs: 0, toUs: 0 };
   #sleptBeforeUs = 0;
   #planned: Scheduled | undefined;
-  /** One function for each timer that has not fired yet. It plans the timer again when the clock's rate changes. */
+  /** One function for each pending timer, which reschedules the timer when the clock's rate changes. */
   readonly #planAgain = new Set<() => void>();
   #dueTimers: DueTimer[] = [];
   #arrivals: (() => void)[] = [];
@@ -52,7 +52,7 @@ export class SimulatedProcess {
       endOfTurn: (callback) => {
         this.#turnEnds.push(() => {
           callback();
-          // The turn may have started work that waits only for promises, so let those run.
+          // The callback may have resolved promises, so let their handlers run before the next simulated event.
           this.#world.touch();
         });
         this.#loop();
@@ -73,7 +73,7 @@ export class SimulatedProcess {
     return this.#originMs + Math.floor(this.#shownUs() / 1000);
   }
 
-  /** From now on the clock runs fast by this many parts in a million, as while a time service corrects it. */
+  /** Makes the clock run fast by `ratePpm` parts per million from now on, as it does while NTP slews it. */
   setRate(ratePpm: number): void {
     if (ratePpm === this.#ratePpm) return;
     this.#ranUs = { truly: this.#awakeUs(), shown: this.#shownUs() };
@@ -81,7 +81,7 @@ export class SimulatedProcess {
     this.#planTimers();
   }
 
-  /** Gives the event loop something from outside: a message, or the end of a write. */
+  /** Queues an I/O event, such as a received message or a completed write, for the process's event loop. */
   arrive(callback: () => void): void {
     if (!this.#isAlive) return;
     this.#arrivals.push(callback);
@@ -128,7 +128,7 @@ export class SimulatedProcess {
     const timer: DueTimer = { callback, isCancelled: false };
     let scheduled: Scheduled | undefined;
     const plan = (soonestUs = 0): void => {
-      // The first microsecond at which `nowMs` shows the time, unless the host sleeps before that.
+      // Compute the simulated time at which this process's drifting clock reaches `dueMs`, allowing for suspension.
       const toShowUs = (dueMs - this.#originMs) * 1000 - this.#ranUs.shown;
       const elapsedUs = this.#ranUs.truly + Math.ceil((toShowUs * 1_000_000) / (1_000_000 + this.#ratePpm));
       const toSleepUs = Math.max(0, this.#sleep.toUs - this.#world.nowUs);
@@ -188,7 +188,7 @@ export class SimulatedProcess {
 
   #iterate(): void {
     if (!this.#isAlive) return;
-    // The process has been stalled since this was scheduled.
+    // If the process was stalled after this iteration was scheduled, reschedule it for the end of the stall.
     if (this.isStalled) {
       this.#loop();
       return;
@@ -197,7 +197,7 @@ export class SimulatedProcess {
       next();
       if (!this.#isAlive) return;
       if (this.#world.isTouched || this.isStalled) {
-        // Promises run between two callbacks.
+        // Yield, so that promise handlers run before the next callback, as they do in Node.js.
         if (this.#dueTimers.length + this.#arrivals.length + this.#turnEnds.length > 0) this.#loop();
         return;
       }

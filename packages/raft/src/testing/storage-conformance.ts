@@ -4,13 +4,13 @@ import { type LogIndex, logIndex, type NodeId, type Term, term as toTerm } from 
 import type { HardState, PersistDuty } from '../core/ready.ts';
 import type { LogStorage, Recovered } from '../log/storage.ts';
 
-/** One data directory, as the suite uses it. */
+/** One data directory for the storage conformance tests. */
 export interface StorageFixture {
-  /** A storage on the directory, as a process that starts would make it. */
+  /** Creates a storage on the directory, as a newly started process would. */
   open(): Promise<LogStorage>;
-  /** Ends the process that uses the last storage without closing it. */
+  /** Simulates a crash: abandons the most recently opened storage without closing it. */
   crash(): Promise<void>;
-  /** Lets this much time pass, or as much as the storage needs. */
+  /** Waits this long, on the real or the simulated clock. */
   pass(milliseconds: number): Promise<void>;
   dispose(): Promise<void>;
 }
@@ -29,7 +29,7 @@ const CONFIGURATION: Configuration = {
   autoLeave: false,
 };
 
-/** What every `LogStorage` must do; see storage.ts for the contract. */
+/** Registers the conformance tests that every `LogStorage` must pass. See storage.ts for the contract. */
 export function storageConformance(name: string, newFixture: () => Promise<StorageFixture>, api: TestApi): void {
   api.describe(`${name} as a log storage`, () => {
     const test = (claim: string, body: (scene: Scene) => Promise<void>): void =>
@@ -42,7 +42,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         }
       });
 
-    test('a new directory is empty, has an instance id, and begins with incarnation 1', async (scene) => {
+    test('log storage in a new directory is empty, and reports a start count (incarnation) of 1', async (scene) => {
       const recovered = await scene.start();
       equal(recovered.isEmpty, true);
       equal(recovered.runs.length, 0);
@@ -52,7 +52,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       equal(await scene.storage.openSnapshot(), undefined);
     });
 
-    test('the instance id stays and the incarnation rises, also when nothing was written', async (scene) => {
+    test('log storage keeps its directory ID and counts each restart, even if nothing was written', async (scene) => {
       const first = await scene.start();
       const second = await scene.restart();
       equal(second.instanceId, first.instanceId);
@@ -67,7 +67,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       equal(second.starts.slice(1).join(), first.starts.join());
     });
 
-    test('bootstrap writes entry 1 of term 1', async (scene) => {
+    test('bootstrap() of a log storage writes entry 1 in term 1', async (scene) => {
       await scene.start();
       await scene.storage.bootstrap(CONFIGURATION);
       const recovered = await scene.restartAfterCrash();
@@ -80,7 +80,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
     });
 
     for (const ending of ['close', 'crash'] as const) {
-      test(`persisted data is recovered after a ${ending}`, async (scene) => {
+      test(`log storage recovers persisted entries, term and vote after a ${ending}`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'bb', '')], { term: 1, vote: 'n2', commit: 0 });
         await scene.persist([run(4, 1, 'c'), run(5, 2, 'd', 'e')]);
@@ -91,12 +91,12 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(recovered.isEmpty, false);
       });
 
-      test(`a write at an index replaces everything from there on, after a ${ending}`, async (scene) => {
+      test(`entries that a log write overwrote, and all later ones, stay deleted after a ${ending}`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'b', 'c')]);
         await scene.persist([run(4, 1, 'd', 'e')]);
         await scene.persist([run(6, 1, 'f', 'g')]);
-        // In the middle of the first block: the later blocks must go with its tail.
+        // Overwrite from the middle of the first database record. The later records must be deleted too.
         await scene.persist([run(3, 2, 'x')]);
         equal(describeRuns((await scene.end(ending)).runs), '1:a 1:b 2:x');
         await scene.persist([run(4, 2, 'y')]);
@@ -106,7 +106,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(describeRuns((await scene.end(ending)).runs), '4:n');
       });
 
-      test(`a replaced tail may end in an earlier term than it did, after a ${ending}`, async (scene) => {
+      test(`log storage recovers after a ${ending} if its last entries were overwritten by entries of an earlier term`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a'), run(2, 3, 'b', 'c')], { term: 3, vote: 'n1', commit: 0 });
         await scene.pass(20);
@@ -114,7 +114,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(describeRuns((await scene.end(ending)).runs), '1:a 2:x');
       });
 
-      test(`hard state alone is kept after a ${ending}`, async (scene) => {
+      test(`log storage recovers a term and vote that were written without entries after a ${ending}`, async (scene) => {
         await scene.start();
         await scene.persist([], { term: 7, vote: 'n3', commit: 0 });
         const recovered = await scene.end(ending);
@@ -135,7 +135,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(await scene.content(), 'three');
       });
 
-      test(`an installed snapshot replaces the log, after a ${ending}`, async (scene) => {
+      test(`a snapshot installed from the leader still replaces the whole log after a ${ending}`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'b')], { term: 1, vote: undefined, commit: 1 });
         await scene.snapshot(10, 4, 'ten', { replaceLog: true });
@@ -147,7 +147,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(await scene.content(), 'ten');
       });
 
-      test(`compaction keeps what follows the boundary, after a ${ending}`, async (scene) => {
+      test(`log storage recovers the entries that follow a compacted prefix after a ${ending}`, async (scene) => {
         await scene.start();
         for (let index = 1; index <= 700; index++) await scene.persist([run(index, 1, `e${index}`)]);
         await scene.snapshot(690, 1, 'most', { replaceLog: false });
@@ -155,7 +155,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         await scene.persist([run(695, 2, 'x')]);
         const recovered = await scene.end(ending);
         equal(describeRuns(recovered.runs), '1:e691 1:e692 1:e693 1:e694 2:x');
-        // Behind the boundary, and all of the log.
+        // Compact beyond the snapshot's index, and then compact the whole log.
         await scene.storage.compact(logIndex(695), toTerm(2));
         await scene.snapshot(695, 2, 'all', { replaceLog: false });
         await scene.storage.compact(logIndex(695), toTerm(2));
@@ -164,7 +164,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       });
     }
 
-    test('the size of the log follows writes, replaced tails, restarts and compaction', async (scene) => {
+    test('logBytes of a log storage stays correct across appends, overwrites, restarts and compaction', async (scene) => {
       const entry = 'x'.repeat(1000);
       await scene.start();
       const size = (): number | undefined => scene.storage.logBytes;
@@ -184,7 +184,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       equal(size(), 0);
     });
 
-    test('a write larger than a block is recovered completely', async (scene) => {
+    test('log storage recovers a write that spans several database records completely', async (scene) => {
       await scene.start();
       const texts = Array.from({ length: 40 }, (_, number) => String(number).repeat(50_000));
       await scene.persist([run(1, 1, ...texts)]);
@@ -196,7 +196,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       );
     });
 
-    test('a snapshot that was not committed leaves nothing behind', async (scene) => {
+    test('an uncommitted or aborted snapshot does not replace the previous snapshot', async (scene) => {
       await scene.start();
       await scene.persist([run(1, 1, 'a', 'b')]);
       await scene.snapshot(1, 1, 'one', { replaceLog: false });
@@ -218,7 +218,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       await aborted.abort();
       await scene.snapshot(2, 1, 'two', { replaceLog: false });
       equal(await scene.content(), 'two');
-      // The process did not really end: its file is still open.
+      // The crash was only simulated, so close the file that is still open.
       await sink.abort().catch(() => undefined);
     });
 
@@ -233,7 +233,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       await source?.close();
     });
 
-    test('the cluster id is remembered', async (scene) => {
+    test('log storage remembers the cluster ID after a crash', async (scene) => {
       equal((await scene.start()).clusterId, undefined);
       await scene.storage.rememberClusterId('c-1');
       await scene.persist([run(1, 1, 'a')]);
@@ -258,7 +258,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       }
     });
 
-    test('writes are rejected after close', async (scene) => {
+    test('log storage rejects writes with STORAGE_CLOSED after close()', async (scene) => {
       await scene.start();
       await scene.storage.close();
       const code = await scene.persist([run(1, 1, 'a')]).then(
@@ -284,7 +284,7 @@ class Scene {
     return this.#storage;
   }
 
-  /** Opens and recovers another storage on the directory, without ending the first. */
+  /** Opens and recovers a second storage on the same directory, without closing the first. */
   async open(): ReturnType<LogStorage['recover']> {
     return (await this.#fixture.open()).recover();
   }
@@ -370,7 +370,7 @@ function run(firstIndex: number, term: number, ...texts: readonly string[]): Ent
   );
 }
 
-/** `term:text` of every entry, in order; throws where the runs do not follow each other. */
+/** Returns `term:text` for every entry, in order. Throws if there is a gap between the entries. */
 function describeRuns(runs: readonly EntryRun[]): string {
   const entries: string[] = [];
   let next: number | undefined;

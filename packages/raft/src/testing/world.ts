@@ -24,8 +24,8 @@ class Occurrence implements Scheduled {
 const LIMIT_OF_STEPS = 5_000_000;
 
 /**
- * Virtual time, in whole microseconds, and everything that is going to happen. One thing happens at a time; whatever
- * promises it woke run to their end before the next one.
+ * A discrete-event simulator, with virtual time in whole microseconds. Events run one at a time, and the promise
+ * handlers that an event triggers finish before the next event.
  */
 export class World {
   #heap: Occurrence[] = [];
@@ -33,7 +33,7 @@ export class World {
   #nowUs = 0;
   #isTouched = false;
   #failure: { readonly error: unknown } | undefined;
-  /** Number of things that have happened so far. A failure names it as its `step`. */
+  /** Number of simulated events that have run so far. Failure reports show it as `step`. */
   steps = 0;
 
   get nowUs(): number {
@@ -51,7 +51,7 @@ export class World {
     return this.at(this.#nowUs + delayUs, run);
   }
 
-  /** Whether something is to happen at this moment. */
+  /** Whether an event is scheduled for the current simulated time. */
   get isDue(): boolean {
     const next = this.#heap[0];
     return next !== undefined && next.atUs <= this.#nowUs;
@@ -66,12 +66,14 @@ export class World {
     return this.#isTouched;
   }
 
-  /** Ends the run with this error. For errors that are thrown where nobody could catch them. */
+  /** Makes `run` reject with this error. For errors that are thrown where no caller could catch them. */
   fail(error: unknown): void {
     this.#failure ??= { error };
   }
 
-  /** Lets time pass until `untilUs`, or until `isDone`, which is asked after every step. */
+  /**
+   * Runs simulated events until the time `untilUs`, or until `isDone`, which is checked after each event, returns true.
+   */
   run(untilUs: number, isDone?: () => boolean): Promise<void> {
     const lastStep = this.steps + LIMIT_OF_STEPS;
     let hasStepped = false;
@@ -98,7 +100,7 @@ export class World {
     });
   }
 
-  /** Removes the next occurrence that is due by then and was not cancelled. */
+  /** Removes and returns the next event that is due by `untilUs` and was not canceled. */
   #takeNext(untilUs: number): Occurrence | undefined {
     for (let next = this.#heap[0]; next !== undefined && next.atUs <= untilUs; next = this.#heap[0]) {
       this.#pop();

@@ -65,14 +65,14 @@ export class Candidate implements RoleBehaviour {
     const state = this.#state;
     if (this.#isOwnVoteCounted || !state.lane.isDurable(this.#ownVoteWrite)) return;
     this.#isOwnVoteCounted = true;
-    // Start the timeout when the voters are asked. A slow disk must not use it up (known bug 13).
+    // Restart the election timeout now that the vote requests go out. A slow disk must not use it up (known bug 13).
     state.timer.startVote(state.nowMs);
     this.#tally.record(state.id, true);
     this.#decide();
   }
 
   linkClosed(_peer: NodeId): void {
-    // A candidate follows no leader.
+    // Nothing to do: a closed connection matters only if it was the leader's, and a candidate has no leader.
   }
 
   #decide(): void {

@@ -13,7 +13,10 @@ const APPLIED_PER_MS = 1000;
 export class Follower implements RoleBehaviour {
   readonly #state: NodeState;
   readonly #transitions: Transitions;
-  /** A `timeout-now` that waits for committed entries to be applied stays valid until this time. */
+  /**
+   * If a `timeout-now` arrived while committed entries were unapplied: the time until which this node may still act on
+   * it.
+   */
   #transferUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(state: NodeState, transitions: Transitions) {
@@ -69,10 +72,13 @@ export class Follower implements RoleBehaviour {
   }
 
   written(): void {
-    // Only held messages wait for a write here, and the node releases these in every role.
+    // Nothing to do: `RaftNode` itself sends the responses that were waiting for the write.
   }
 
-  /** Forgets the leader and campaigns soon. A closed link suggests that the leader is gone; silence alone does not. */
+  /**
+   * If the connection to the leader has closed, forgets the leader and shortens the election timeout. A closed
+   * connection is stronger evidence of a dead leader than missing heartbeats.
+   */
   linkClosed(peer: NodeId): void {
     const { id, leader, configuration, timer, nowMs, commitIndex, appliedIndex } = this.#state;
     if (peer !== leader) return;
@@ -85,7 +91,8 @@ export class Follower implements RoleBehaviour {
   }
 
   /**
-   * A demoted leader sends `timeout-now` right after it commits the configuration, which this node must apply first.
+   * Campaigns at once for a leadership transfer, or as soon as the committed entries are applied. A demoted leader
+   * sends `timeout-now` right after it commits the new configuration, which this node must apply first.
    */
   #onTimeoutNow(): void {
     const { canCampaign, appliedIndex, commitIndex, nowMs, options } = this.#state;

@@ -31,14 +31,14 @@ export class Leader implements RoleBehaviour {
   #heartbeatDueMs: number;
   #commitNoticeDueMs = Infinity;
   #uncommittedBytes: number;
-  /** Proposals of this turn. They are appended as one run. */
+  /** Proposals that are accepted but not in the log yet. `endTurn` appends them as one batch. */
   #forming: EntryRun[] = [];
   /**
-   * Whether an applied change of the members needs a next step (see `#settleChange`). True at first, because an earlier
-   * leader may have left one unfinished.
+   * Whether an applied membership change needs a follow-up step (see `#settleChange`). True at first, because an
+   * earlier leader may have left a change unfinished.
    */
   #isSettlingChange = true;
-  /** Whether this leader has lost its vote, and steps down as soon as it has handed leadership over. */
+  /** Whether this leader is no longer a voter, and steps down as soon as it has transferred leadership. */
   #isRetiring = false;
   #formingCount = 0;
 
@@ -66,7 +66,7 @@ export class Leader implements RoleBehaviour {
     return this.#transfer.target;
   }
 
-  /** Whether the end of a turn may append or send something. */
+  /** Whether `endTurn` may have entries to append or messages to send. */
   get hasDuties(): boolean {
     const isChanging = this.#isSettlingChange || this.#transfer.target !== undefined;
     return isChanging || this.#formingCount > 0 || this.#replication.isSendDue;
@@ -95,8 +95,8 @@ export class Leader implements RoleBehaviour {
   proposeConfiguration(changes: readonly ConfigurationChange[]): ProposeResult {
     const { commitIndex, configuration, isChangePending } = this.#state;
     if (this.#transfer.target !== undefined || this.#isRetiring) return this.#refusal('transferring');
-    // Another leader's change may be committed and unknown here until an entry of this term is committed. Two leaders
-    // that each change one voter could then have majorities without a common node (known bug 25).
+    // Refuse changes until an entry of this term is committed, because an earlier leader's change may be pending.
+    // Otherwise two single-voter changes could produce two majorities without a common node (known bug 25).
     if (commitIndex < this.#termStartIndex) return this.#refusal('not-ready');
     if (isChangePending) return this.#refusal('change-pending');
     const result = changeConfiguration(configuration, changes);
@@ -169,19 +169,19 @@ export class Leader implements RoleBehaviour {
     this.#transfer.start(to);
   }
 
-  /** Follows a new configuration that took effect. */
+  /** Updates replication and any leadership transfer after a new configuration has taken effect. */
   configurationApplied(): void {
     this.#replication.sendCommit();
     this.#replication.send();
     this.#replication.followConfiguration();
     this.#isSettlingChange = true;
     this.#transfer.configurationApplied();
-    // The new quorum may be smaller, and may have reached this point already.
+    // The new quorum may be smaller, so more entries may be committed, and more reads confirmed, already.
     this.#advanceCommit();
     this.#confirmReads();
   }
 
-  /** Ends a turn: appends its proposals as one run, starts the round that was requested, and sends what is due. */
+  /** Appends the pending proposals as one batch, starts a requested ReadIndex round, and sends the pending messages. */
   endTurn(): void {
     this.#appendForming();
     if (this.#isSettlingChange) {
@@ -215,7 +215,9 @@ export class Leader implements RoleBehaviour {
     return { matchIndex, state, lastHeardMs, inflightBytes: window.bytes, stalledMs, baseIndex };
   }
 
-  /** Called before any other entry is appended, so that proposals get the indexes that they were promised. */
+  /**
+   * Appends the pending proposals. Must precede any other append, so that they get the indexes that `propose` returned.
+   */
   #appendForming(): void {
     if (this.#formingCount === 0) return;
     const run = joinRuns(this.#forming);

@@ -60,11 +60,11 @@ export class PreCandidate implements RoleBehaviour {
   }
 
   written(): void {
-    // A pre-vote waits for no write.
+    // Nothing to do: a pre-vote persists nothing.
   }
 
   linkClosed(_peer: NodeId): void {
-    // A pre-candidate follows no leader.
+    // Nothing to do: a closed connection matters only if it was the leader's, and a pre-candidate has no leader.
   }
 
   #decide(): void {

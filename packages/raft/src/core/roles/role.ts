@@ -12,9 +12,9 @@ export interface RoleBehaviour {
   linkClosed(peer: NodeId): void;
 }
 
-/** How a role changes to another one. After the call the old role must return at once. */
+/** The calls with which a role switches the node to another role. The old role must return right after the call. */
 export interface Transitions {
-  /** If the term stays the same, the node keeps its vote (known bug 3). */
+  /** Switches to the follower role. If the term stays the same, the node keeps its vote (known bug 3). */
   becomeFollower(term: Term, leader: NodeId | undefined): void;
   /** Starts a pre-vote. A node that may not campaign becomes a follower instead. */
   preCampaign(): void;

@@ -24,7 +24,7 @@ export class Transfer {
     return this.#target;
   }
 
-  /** Whether there is a target, and it does not have the whole log yet. */
+  /** Whether a leadership transfer is in progress, and its target does not have the whole log yet. */
   get isWaitingForTarget(): boolean {
     return this.#target !== undefined && !this.#isTimeoutNowSent;
   }
