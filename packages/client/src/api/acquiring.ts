@@ -31,7 +31,10 @@ interface Hooks {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a request declares about the locks that its caller holds. */
+/**
+ * What an acquire request tells the server about the locks that its caller already holds, for deadlock detection and
+ * re-entry.
+ */
 interface CallerContext {
   readonly wire: Pick<AcquireOptions, 'holding' | 'reenter'> | undefined;
   readonly ownHold: OwnHold | undefined;
@@ -39,7 +42,7 @@ interface CallerContext {
 
 const NO_CONTEXT: CallerContext = { wire: undefined, ownHold: undefined };
 
-/** The parts of a client that its public objects work with. */
+/** The internal components that a `LockClient` shares with its semaphores, latches and other public objects. */
 export interface ClientParts {
   readonly core: ClientCore;
   readonly names: Names;
@@ -72,7 +75,8 @@ export class Acquiring {
       if (!Array.isArray(names) || names.length === 0) throw invalid('acquireAll needs an array of at least one name');
       if (names.length > LIMITS.maxNamesPerAcquire)
         throw invalid(`acquireAll takes at most ${LIMITS.maxNamesPerAcquire} names, not ${names.length}`);
-      // The request would wait for the caller's own lock.
+      // `acquireAll` cannot re-enter a lock. If the option were ignored, the request would wait for the caller's own
+      // lock.
       if ((options?.reentrant ?? false) !== false)
         throw invalid('acquireAll does not support `reentrant`: use `acquire`');
       if (options?.steal === true || stealAfterOf(options?.steal) > 0)
@@ -106,7 +110,7 @@ export class Acquiring {
     extra: Extra | undefined,
     hooks?: Hooks,
   ): Promise<Answer | undefined> {
-    // A re-entry continues the work under a held lock.
+    // A closing client still accepts the re-entry of a held lock, because it continues work that has already begun.
     if (!(options?.reentrant instanceof HeldLock && options.reentrant.held)) this.#shutdown.refuseFromOutside();
     const isInside = this.#sections.isInside;
     const isTry = answers.busy !== undefined;
@@ -131,7 +135,7 @@ export class Acquiring {
     checkOptions(extra?.onceKey === undefined ? 'acquire' : 'once', given, this.#core.isStrict);
     if (!isTry) warnOfLongWait(given);
     const stealAfterMs = stealAfterOf(given.steal);
-    // Extend the default wait, so that it does not time out just as the steal happens.
+    // Add the steal's notice period to the default wait, so that the wait does not time out just as the steal happens.
     const usualWaitMs =
       isTry && stealAfterMs === 0 ? 0 : Math.min(DEFAULT_WAIT_MS + stealAfterMs, LIMITS.maxDurationMs);
     const waitMs = given.wait === undefined ? usualWaitMs : checkWait(given.wait);
@@ -148,11 +152,12 @@ export class Acquiring {
         : new ResponseTimeout(this.#core.timers, checkDuration(given.timeout, '`timeout`', 1), onWaiting);
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
-      // `close()` could not cancel a call that was between two requests.
+      // On a retry, check for shutdown again: `close()` cancels only pending requests, and there was none between the
+      // two attempts.
       if (failure !== undefined && !isInside && this.#shutdown.hasBegun) throw closedError('not-applied');
-      // A request steals only once. Two clients that steal again after each loss would livelock.
+      // A retry does not steal again. Two clients that each stole the lock back after losing it would livelock.
       if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
-      // Rebuilt for each attempt, because it refers to the caller's locks in the current session.
+      // The list of the caller's held locks is rebuilt for each attempt, because a retry may run in a new session.
       const { wire, ownHold } = this.#context(
         name,
         wireNames,
@@ -175,15 +180,15 @@ export class Acquiring {
       };
       return this.#core.request(spec, answers);
     };
-    // A try holds nothing once its session is lost, so it can use the rest of its timeout in the next one. A steal may
-    // have had an effect, and a re-entry has lost its lock.
+    // A non-waiting acquire holds nothing after its session is lost, so it can be retried in the next session until its
+    // timeout. A steal is not retried because it may have taken effect, and neither is a re-entry, whose lock is lost.
     const isRepeatable = waitMs === 0 && timeout !== undefined && given.steal !== true && !given.reentrant;
     return isEndless || isRepeatable ? settledAs(askUntilAnswered(signal, ask, !isEndless), [given]) : ask();
   }
 
   /**
-   * Returns the caller's locks that the request declares, and the one that it re-enters. `mayDeadlock` is true if the
-   * request could wait for its own caller. `isPermit` is true for a semaphore request.
+   * Returns the caller's held locks that the acquire request reports to the server, and the lock that it re-enters.
+   * `mayDeadlock` is true if the request could wait for its own caller. `isPermit` is true for a semaphore request.
    */
   #context(
     name: string,
@@ -203,16 +208,17 @@ export class Acquiring {
       const deadlockAfterMs = this.#deadlockAfterMs;
       const names = typeof wireNames === 'string' ? [wireNames] : wireNames;
       const own = deadlockAfterMs === 0 ? [] : held.filter((hold) => names.some((each) => hold.isOn(each)));
-      // A permit does not exclude other permits, because another holder may release one.
+      // Waiting for a permit while holding another one is not a self-deadlock, because other holders may release
+      // theirs.
       const ownPermits = own.filter((hold) => isPermit && hold.root.slot !== undefined);
-      // From level 3 the server handles these cases: it counts the permits, and lets a shared request pass waiting
-      // writers.
+      // From cluster level 3, the server decides whether these locks of the caller block the request: it counts the
+      // permits, and lets a shared holder's second shared request pass waiting writers.
       const handled = this.#core.level < 3 ? [] : mode === 'shared' ? own.filter((hold) => hold.isShared) : ownPermits;
       const others = handlesOf(held.filter((hold) => !own.includes(hold) || handled.includes(hold)));
       const inTheWay = own.filter((hold) => !ownPermits.includes(hold));
       return {
-        // Omit the caller's other locks on these names. If they were declared, the server would reject the request
-        // immediately.
+        // Do not report the caller's remaining locks on the requested names. The server would reject the request as a
+        // self-deadlock immediately, instead of after `deadlockAfter`.
         wire: others.length === 0 ? undefined : { holding: others },
         ownHold:
           inTheWay.length > 0 && mayDeadlock
@@ -252,7 +258,7 @@ export class Acquiring {
   }
 }
 
-/** Returns the distinct handles of the holds. */
+/** Returns the request IDs (handles) of the held locks, without duplicates. */
 function handlesOf(holds: readonly Hold[]): readonly number[] {
   return [...new Set(holds.map(({ handle }) => handle))];
 }

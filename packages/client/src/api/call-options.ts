@@ -1,4 +1,4 @@
-/** Options of the calls that do not wait for a lock. */
+/** Declares and validates the options of calls that do not wait for a lock. */
 import type { CallBounds } from '../calls/call.ts';
 import type { Duration } from '../protocol/index.ts';
 import { checkDuration, checkMetadata, checkSignal } from './checks.ts';
@@ -58,7 +58,10 @@ export function boundsOf(options: CallOptions | undefined): CallBounds {
   };
 }
 
-/** Like `boundsOf`, for a call without other options. Throws for unknown ones if `isStrict`, and otherwise warns. */
+/**
+ * Validates and returns `timeout` and `signal`, for a call that has no other options. An unknown option throws if
+ * `isStrict`, and otherwise causes a warning.
+ */
 export function checkCallOptions(options: CallOptions | undefined, isStrict: boolean): CallBounds {
   checkNames(undefined, CALL_OPTIONS, options, isStrict);
   return boundsOf(options);
@@ -69,7 +72,7 @@ export function auditMetadataOf(options: ForceOptions | undefined): Readonly<Rec
   return options?.metadata === undefined ? null : checkMetadata(options.metadata);
 }
 
-/** Reads the response to a reset or a revocation. */
+/** Returns whether the server found anything to remove, from its response to a reset or a permit revocation. */
 export function existed(response: unknown): boolean {
   return (response as { readonly existed: boolean }).existed;
 }

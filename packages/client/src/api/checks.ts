@@ -6,7 +6,7 @@ import { canonicalName, DURATION_UNITS, durationMs, LIMITS, nameProblem } from '
 /** Returns the canonical form of a name or key, or throws LOCKD_INVALID. `what` names the argument in the error. */
 export function checkName(name: unknown, what = 'a name'): string {
   if (typeof name !== 'string') throw invalid(`${what} must be a string, not ${typeof name}`);
-  // Escaping never shortens a name, and is slow for a long one.
+  // Skip escaping for a name that is already too long: escaping never shortens a name, and is slow for a long one.
   const canonical = name.length > LIMITS.maxNameBytes ? name : canonicalName(name);
   const problem = nameProblem(canonical, what);
   if (problem !== undefined) throw invalid(problem);

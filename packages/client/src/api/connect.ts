@@ -23,8 +23,8 @@ function warnOfThrow(error: unknown): void {
 }
 
 /**
- * Rethrows errors of a last-resort hook as uncaught exceptions, so that they do not interrupt the code that called the
- * hook.
+ * Wraps an error hook, such as `onListenerError`. If the hook itself throws, its error is rethrown later as an uncaught
+ * exception, so that it does not interrupt the code that called the hook.
  */
 function asLastResort(hook: (error: unknown) => void): (error: unknown) => void {
   return (error) => {
@@ -73,7 +73,8 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   const holding = new HoldingContext(options.trackHolding !== false);
   const deadlockAfterMs =
     options.deadlockAfter === undefined ? 3000 : checkDuration(options.deadlockAfter, '`deadlockAfter`', 0);
-  // Check before creating the core, which registers a page listener.
+  // Check the signal before creating `ClientCore`. In a browser its constructor registers a page listener, which would
+  // leak if this check threw later.
   const signal = checkSignal(options.signal);
   signal?.throwIfAborted();
   const core = new ClientCore(
@@ -97,9 +98,10 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       get credentials() {
         return credentials();
       },
-      // Only used in logs. Nodes reject a longer name, or one that ends in a lone surrogate.
+      // The client name is only used in server logs, so repair it instead of failing: nodes reject a name that is too
+      // long or ends in a lone surrogate.
       clientName: shortened(canonicalName(String(clientName)), MAX_CLIENT_NAME_LENGTH),
-      // A simulation must not depend on the machine that runs it.
+      // A custom `clock` indicates a simulation, which must not depend on the real host name or process ID.
       identity: options.identity === false || options.clock !== undefined ? undefined : ownIdentity(),
       connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),

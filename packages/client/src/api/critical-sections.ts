@@ -9,9 +9,12 @@ import { Jobs } from './jobs.ts';
 /** Names of the errors that the platform and common libraries throw for an aborted signal. */
 const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
 
-/** Tracks the bodies that run under one client's locks. Each is identified by its lock. */
+/**
+ * Tracks the callbacks that are running under one client's locks, as in `withLock`. Such a callback is called a body,
+ * and is identified by its lock.
+ */
 export class CriticalSections {
-  /** Called when a body has returned and its lock is released. */
+  /** Called when a callback that ran under a lock has returned, and its lock is released. */
   onEnd: () => void = () => {};
   readonly jobs: Jobs;
   readonly #holding: HoldingContext;
@@ -19,7 +22,9 @@ export class CriticalSections {
   readonly #awaitsRelease: boolean;
   readonly #running = new ChurnMap<HeldLock, HeldLock>();
   readonly #leading = new Set<HeldLock>();
-  /** The running bodies from which `close()` was called, and the promise that those calls wait for. */
+  /**
+   * The locks of the running callbacks that have called `close()`, and the promise that those `close()` calls wait for.
+   */
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
   constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean) {
@@ -33,20 +38,26 @@ export class CriticalSections {
     return this.#running.size;
   }
 
-  /** Whether the current call comes from a running body. Without async context tracking, true while any body runs. */
+  /**
+   * Whether the current call comes from a callback that is running under a lock. Without async context tracking, true
+   * while any such callback runs.
+   */
   get isInside(): boolean {
     if (this.#running.size === 0) return false;
     return !this.#holding.isKnown || this.enclosing().length > 0;
   }
 
-  /** Like `isInside`, but false in the body of an elected leader, which `close()` asks to stop without draining. */
+  /**
+   * Whether the current call may continue during the `drain` time of `close()`: it comes from a callback that runs
+   * under a lock, but not from an election leader's callback, which is asked to stop without draining.
+   */
   get mayDrain(): boolean {
     if (!this.#holding.isKnown) return this.#running.size > this.#leading.size;
     const enclosing = this.enclosing();
     return enclosing.length > 0 && !enclosing.some((lock) => this.#leading.has(lock));
   }
 
-  /** The running bodies that enclose the current call, if the runtime tracks async context. */
+  /** Returns the locks whose running callbacks enclose the current call. Empty without async context tracking. */
   enclosing(): readonly HeldLock[] {
     return this.#holding.enclosing().filter((lock) => this.#running.get(lock) !== undefined);
   }
@@ -55,7 +66,7 @@ export class CriticalSections {
    * Runs `body` under the lock that `acquired` resolves with, and releases it. Settles like `body`, but rejects with a
    * `LockLost` if the lock was lost meanwhile. Unless `awaitsRelease`, it settles before the release is sent.
    *
-   * This is the path of `withLock`. It is one function, because async context tracking makes every promise expensive.
+   * This implements `withLock`. It is a single function, because async context tracking makes every promise expensive.
    */
   async run<Value>(
     acquired: Promise<HeldLock>,
@@ -67,7 +78,7 @@ export class CriticalSections {
     let value: Value;
     try {
       value = await this.#start(lock, body, true);
-      // Part of the body ran without the lock.
+      // If the lock was lost, part of the callback ran unprotected, so reject instead of returning its result.
       const loss = hold.loss();
       if (loss !== undefined) throw loss;
     } catch (error) {
@@ -81,12 +92,15 @@ export class CriticalSections {
     }
     await HeldLock.dispose(lock);
     this.#end(lock);
-    // The loss may have been reported only after the release was sent.
+    // The server may report only after the release was sent that the lock had been lost while the callback ran.
     if (hold.lossWhileHeld !== undefined) throw hold.lossWhileHeld;
     return value;
   }
 
-  /** Runs `action` under the lock, then releases it. Nested requests do not declare the lock to the server. */
+  /**
+   * Runs `action` under the lock, then releases it. Acquires inside `action` do not report this lock to the server for
+   * deadlock detection.
+   */
   async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>): Promise<Value> {
     try {
       return await this.#start(lock, () => action(), false);
@@ -96,7 +110,7 @@ export class CriticalSections {
     }
   }
 
-  /** Settles like `action`, after the release. */
+  /** Runs `action` under the lock, releases the lock, and then resolves or rejects as `action` did. */
   async within<Value>(lock: HeldLock, action: () => Promise<Value>): Promise<Value> {
     let value: Value;
     try {
@@ -109,7 +123,10 @@ export class CriticalSections {
     return value;
   }
 
-  /** Calls `body`, or throws the loss of its lock. If `isDeclared`, nested requests declare the lock to the server. */
+  /**
+   * Calls `body`, or throws a `LockLost` if its lock is already lost. If `isDeclared`, acquires inside `body` report
+   * this lock to the server for deadlock detection.
+   */
   #start<Value>(lock: HeldLock, body: LockBody<Value>, isDeclared: boolean): Promise<Value> {
     const hold = HeldLock.holdOf(lock);
     // The client may have been closed just as the lock was granted.
@@ -118,16 +135,20 @@ export class CriticalSections {
     this.jobs.use(hold);
     hold.hasBody = true;
     this.#running.set(lock, lock);
-    // Query builders do their work in `then`, which must run in the body's async context too.
+    // SQL query builders are thenables that do their work in `then`. `Promise.resolve` makes that call run in the
+    // callback's async context too.
     return this.#holding.run(lock, () => Promise.resolve(body(lock)), isDeclared, HeldLock.hasBody);
   }
 
-  /** Releases the lock of a body that has thrown `error`. Rejects with the error for its caller. */
+  /**
+   * Releases the lock after its callback has thrown `error`. Rejects with the `LockLost` that caused the error, if any,
+   * and otherwise with `error`.
+   */
   async #fail(lock: HeldLock, error: unknown): Promise<never> {
     const loss = await HeldLock.dispose(lock);
     this.#end(lock);
     const cause = lossBehind(error, loss);
-    // The caller gets the body's error, so report the loss separately.
+    // The caller receives the callback's own error, so a lost lock is reported separately, to `onReleaseError`.
     if (cause === undefined) this.#reportLoss(loss);
     throw cause ?? error;
   }
@@ -138,11 +159,11 @@ export class CriticalSections {
   }
 
   readonly #reportLoss = (loss: LockLost | undefined): void => {
-    // `close()` reports its own losses.
+    // Locks that were lost because of `close()` are not reported here: `close()` reports them itself.
     if (loss !== undefined && loss.reason !== 'client-closed') this.#host.reportReleaseError(loss);
   };
 
-  /** Called when the body has returned, and its lock is released or being released in the background. */
+  /** Called when the lock's callback has returned, and the lock is released or being released in the background. */
   #end(lock: HeldLock): void {
     if (!this.#running.delete(lock)) return;
     HeldLock.holdOf(lock).hasBody = false;
@@ -152,7 +173,7 @@ export class CriticalSections {
     this.onEnd();
   }
 
-  /** Marks the body under this lock as the leader of an election. */
+  /** Marks the callback that runs under this lock as the leader of an election. */
   lead(lock: HeldLock): void {
     this.#leading.add(lock);
     this.jobs.lead(lock);
@@ -171,8 +192,8 @@ export class CriticalSections {
   }
 
   /**
-   * Resolves when all bodies have returned, except `enclosing` and others that wait here. Waiting for those would
-   * deadlock.
+   * Resolves when all callbacks under locks have returned, except those that are themselves waiting in `close()`, such
+   * as the callbacks of `enclosing`. Waiting for those would deadlock.
    */
   othersReturned(enclosing: readonly HeldLock[]): Promise<void> {
     this.#closers ??= { locks: new Set(), done: new Deferred<void>() };
@@ -190,8 +211,8 @@ export class CriticalSections {
 }
 
 /**
- * Returns the loss that caused an error, if any. APIs that were given `lock.signal` throw an abort error, which may
- * have the loss as its cause. `loss` is the loss of the lock under which the error was thrown.
+ * Returns the `LockLost` that caused `error`, if any. An API that was given `lock.signal` throws an abort error, which
+ * may have the `LockLost` as its cause. If it has not, the result is `loss`, the `LockLost` of the enclosing lock.
  */
 function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | undefined {
   if (error instanceof LockLost) return error;

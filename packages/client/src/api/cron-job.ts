@@ -30,19 +30,23 @@ export interface CronJobOptions extends AcquireLockOptions {
 
 /**
  * Matches a time of day in a key, such as `2026-12-24T18`, `2026-12-24 18:05` or `18:05`. It must not match
- * `eu7:2026-12` or `2026-12 17`: a monthly job that is forgotten after a week would run twice.
+ * `eu7:2026-12` or `2026-12 17`: keys with a time of day are kept for only a week, so a monthly job could run twice.
  */
 const TIME_OF_DAY = /\d{4}-\d\d?-\d\d?[T ]\d|\d{8}T\d|(?:^|[\sT])(?:[01]?\d|2[0-3]):[0-5]\d(?!\d)/;
 
 /**
- * Returns the default retention of a completion. A machine may be days late, but keeping the records of a per-minute
- * job for a year would fill the cluster's memory.
+ * Returns the default time for which the cluster remembers that the job with this key has run. The time is long because
+ * a machine may be days late, but shorter for keys with a time of day: a year of per-minute records would fill the
+ * cluster's memory.
  */
 export function rememberedFor(key: string): Duration {
   return TIME_OF_DAY.test(key) ? '7d' : '366d';
 }
 
-/** Matches what JavaScript produces for a missing value. Such a key would be the same on every run. */
+/**
+ * Matches the text that JavaScript produces for a missing value. A job key that contains it would be the same on every
+ * run.
+ */
 const MISSING = /\b(?:undefined|NaN|Invalid Date)\b|\[object \w+\]/;
 /** Matches a timestamp with non-zero milliseconds, from `toISOString()` or `Date.now()`. A scheduled time has none. */
 const NOW = /\d:\d\d:\d\d\.(?!000)\d{3}|(?<!\d)1\d{9}(?!000)\d{3}(?!\d)/;

@@ -10,13 +10,13 @@ import { lossesFirst } from './public-calls.ts';
 import { LOCK } from './results.ts';
 import type { WatchOptions } from './watch.ts';
 
-/** Delay before a candidate tries again after a transient error. */
+/** Delay before an election candidate requests the lock again after a transient error. */
 const PAUSE_MS = 1000;
 
 /** Options of `Election.run`. `signal` cancels the wait to be elected, but does not end a term that has begun. */
 export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
 
-/** What an election needs of its client. */
+/** The parts of the client that an `Election` uses. */
 export interface ElectionParts extends ClientParts {
   holder(options: CallOptions | undefined): Promise<HolderInfo | undefined>;
   observe(options: WatchOptions | undefined): AsyncIterableIterator<HolderInfo | undefined>;
@@ -63,14 +63,14 @@ export class Election {
       warnOnce('`election.run` ignores `wait`: pass a `signal`, such as AbortSignal.timeout(5000)');
     const { core, sections, shutdown, acquiring } = this.#parts;
     if (shutdown.hasBegun) {
-      // A catch-and-retry loop must not starve timers and sockets. Yield to the real event loop, because endless turns
-      // of a virtual clock would stop its time.
+      // Yield before rejecting, so that a caller's catch-and-retry loop cannot starve timers and sockets. Use the real
+      // event loop: under a simulated clock, such a loop would keep time from advancing.
       await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
       throw closedError('not-applied');
     }
     const body: LockBody<Value> = (term) => {
       sections.lead(term);
-      // The client was closed just as it was elected.
+      // `close()` was called just as this client won the election, so ask the new leader to stop.
       if (shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
       return lead(term);
     };
@@ -79,11 +79,13 @@ export class Election {
         const elected = acquiring.acquire(LOCK, this.name, { ...options, wait: LIMITS.maxDurationMs }, undefined);
         return await sections.run(elected as Promise<HeldLock>, body, true);
       } catch (error) {
-        // Services often do not await their candidacy. A rejection would crash the process on every shutdown.
+        // Resolve instead of rejecting after `close()`. Services often do not await `run()`, so a rejection would crash
+        // the process on every shutdown.
         if (shutdown.hasBegun && isOfClosing(error)) return undefined as Value;
         if (!isPassing(error)) throw error;
       }
-      // The error may be the signal's reason, which can look like a lost term if it is the loss of another lock.
+      // Do not retry if the caller's signal has aborted. Its reason may be the `LockLost` of another lock, which the
+      // check above mistakes for lost leadership.
       options?.signal?.throwIfAborted();
       await core.pause(PAUSE_MS);
     }
@@ -120,12 +122,12 @@ export class Election {
   }
 }
 
-/** Whether closing the client can cause this error in a candidacy or a term. */
+/** Whether closing the client can cause this error while it waits to be elected, or while it leads. */
 function isOfClosing(error: unknown): boolean {
   return isPassing(error) || (error instanceof LockdError && error.code === 'LOCKD_CLOSED');
 }
 
-/** Whether the error is a lost term or a transient failure. */
+/** Whether the error means lost leadership or a transient failure, after which the candidate tries again. */
 function isPassing(error: unknown): boolean {
   return error instanceof LockdError && (error.retryable || error.code === 'LOCKD_LOST');
 }

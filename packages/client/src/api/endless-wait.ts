@@ -3,7 +3,10 @@ import type { Duration, ErrorCode } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { checkWait, DEFAULT_WAIT_MS } from './options.ts';
 
-/** Codes that, if retryable, mean that the request was removed from the queue, for example with its session. */
+/**
+ * Error codes that, if the error is retryable, mean that the acquire request is no longer in the lock's wait queue, for
+ * example because its session expired.
+ */
 const HAS_LEFT_QUEUE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_WAIT_TIMEOUT',
   'LOCKD_SESSION_EXPIRED',
@@ -11,9 +14,12 @@ const HAS_LEFT_QUEUE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_LOST',
 ]);
 
-/** The `timeout` of a call that may make several requests. It bounds only the first response to any of them. */
+/**
+ * Tracks the `timeout` option across the retries of an acquire. The timeout applies only until the server first
+ * responds to one of the attempts.
+ */
 export class ResponseTimeout {
-  /** Call this when a request has been queued. */
+  /** Call this when the server has queued the request. The timeout then no longer applies. */
   readonly onWaiting: () => void;
   readonly #timers: Pick<TimerQueue, 'now'>;
   #untilMs: number | undefined;
@@ -27,15 +33,15 @@ export class ResponseTimeout {
     };
   }
 
-  /** The timeout of the next request. Undefined once there was a response. */
+  /** The time that is left of the timeout, for the next attempt. Undefined once the server has responded. */
   get restMs(): number | undefined {
     return this.#untilMs === undefined ? undefined : Math.max(1, this.#untilMs - this.#timers.now().monotonicMs);
   }
 }
 
 /**
- * Repeats the request, at the end of the queue, until it has a result or `signal` aborts. `ask` receives the last
- * failure. A try is repeated only if its session was lost.
+ * Repeats an acquire request, at the end of the lock's wait queue, until it has a result or `signal` aborts. `ask`
+ * receives the last failure. A non-waiting request (`isTry`) is repeated only if its session was lost.
  */
 export async function askUntilAnswered<Result>(
   signal: AbortSignal | null | undefined,
@@ -46,7 +52,8 @@ export async function askUntilAnswered<Result>(
     try {
       return await ask(failure);
     } catch (error) {
-      // The signal's reason may be the loss of another lock.
+      // Check the signal first: its reason may be the `LockLost` of another lock, which would look like a retryable
+      // error.
       if (signal?.aborted === true) throw signal.reason;
       if (!(error instanceof LockdError && error.retryable && HAS_LEFT_QUEUE.has(error.code))) throw error;
       if (isTry && error.code !== 'LOCKD_SESSION_EXPIRED') throw error;
@@ -56,8 +63,8 @@ export async function askUntilAnswered<Result>(
 }
 
 /**
- * Repeats the request for the rest of the wait if the session is lost. For calls without a queue position. `ask`
- * receives the remaining wait.
+ * Calls `ask` with the remaining wait time, and calls it again if the session is lost. For waits that have no queue
+ * position to lose, such as `latch.wait()`.
  */
 export async function withinWait(
   timers: Pick<TimerQueue, 'now'>,
@@ -72,7 +79,8 @@ export async function withinWait(
       await ask(restOfWait);
       return;
     } catch (error) {
-      // The signal's reason may be the loss of another lock.
+      // Check the signal first: its reason may be an error of another lock, which would look like this session's
+      // expiry.
       if (options?.signal?.aborted === true) throw error;
       if (!(error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED')) throw error;
     }

@@ -23,7 +23,7 @@ export function endpointsFrom(resolve: EndpointsFunction): readonly string[] {
 }
 
 export interface EndpointRules {
-  /** Scheme of addresses without one. Undefined if the transport has addresses of its own kind. */
+  /** The URL scheme for addresses that are given without one. Undefined if the transport's addresses are not URLs. */
   readonly scheme: 'ws' | 'wss' | undefined;
   readonly hasSecret: boolean;
   readonly isStrict: boolean;
@@ -41,7 +41,7 @@ export interface ParsedEndpoints {
 const MAX_ENDPOINTS = 64;
 const MISSING = "connect needs `endpoints`, like ['ws://127.0.0.1:7101'], or LOCKD_ENDPOINTS in the environment";
 
-/** Throws LOCKD_INVALID. */
+/** Parses the `endpoints` option of `connect`. Throws LOCKD_INVALID if it is malformed. */
 export function parseEndpoints(given: unknown, rules: EndpointRules): ParsedEndpoints {
   const expand = async (list: readonly string[]): Promise<readonly string[]> =>
     (rules.scheme === undefined ? list : await expandEndpoints(list, rules.scheme, addressesOf)).slice(

@@ -31,7 +31,7 @@ export interface ReleaseOptions extends CallOptions {
 /** A lock as plain data: the result of `lock.toJSON()`. */
 export interface HeldLockInfo {
   readonly name: string;
-  /** All names, if there are several. */
+  /** All names that the lock holds. Set only if there are several, after `acquireAll`. */
   readonly names?: readonly string[];
   /** The client's `prefix`, if it has one. */
   readonly prefix?: string;
@@ -65,7 +65,7 @@ export class HeldLock implements AsyncDisposable {
   }
 
   #disposal: Promise<LockLost | undefined> | undefined;
-  /** Whether the loss has been reported to the holder, or the release will report it. */
+  /** Whether the application has been told that the lock was lost, or `release()` is going to tell it. */
   #isLossReported = false;
 
   /** @internal */
@@ -234,12 +234,15 @@ export class HeldLock implements AsyncDisposable {
     return released;
   }
 
-  /** Keeps a release that nobody awaits from crashing the process, unless it fails for a mistake of the program. */
+  /**
+   * Prevents an unhandled rejection if the application does not await `release()`, unless the failure is a programming
+   * error. A lost lock or session is then reported to `onReleaseError`.
+   */
   #handleIfUnawaited(released: WatchedPromise<void>, error: unknown, options: CallOptions | undefined): void {
     if (isExpected(error) || isReasonOf(options, error)) released.markHandled();
     else if (error instanceof LockdError && (error.code === 'LOCKD_LOST' || error.code === 'LOCKD_SESSION_EXPIRED')) {
       released.markHandled();
-      // If the release failed immediately, `await` has not called `then` yet.
+      // Check in a microtask: if the release failed immediately, the caller's `await` has not called `then` yet.
       queueMicrotask(() => {
         if (!released.isAwaited) this.#hold.host.reportReleaseError(error);
       });
@@ -308,8 +311,9 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * @internal For the SDK itself. Where a browser has no `Symbol.asyncDispose`, a program defines it, which is after this class
-   * was made, and the method above has another name. Resolves with the loss of a lock that ended before it was released.
+   * @internal Releases the lock, and resolves with its `LockLost` if it was lost first. The SDK calls this instead of
+   * `[Symbol.asyncDispose]`: if a browser application polyfills that symbol after this class was defined, the method is
+   * not found under it.
    */
   static dispose(lock: HeldLock, isInBackground = false): Promise<LockLost | undefined> {
     lock.#disposal ??= lock.#hold.releaseQuietly(isInBackground);
@@ -326,7 +330,10 @@ export class HeldLock implements AsyncDisposable {
     return lock.#hold.hasBody;
   }
 
-  /** Rejects instead of throwing if the options are invalid. */
+  /**
+   * Sends an operation on this lock through the client's call pipeline. Rejects instead of throwing if the options are
+   * invalid.
+   */
   #call(type: CallType, options: CallOptions | undefined, send: () => Promise<void>): Promise<void> {
     const { host, root } = this.#hold;
     try {
@@ -340,7 +347,7 @@ export class HeldLock implements AsyncDisposable {
   }
 
   #whileHeld(type: CallType, options: CallOptions | undefined, send: (now: Instant) => Promise<void>): Promise<void> {
-    // The lock may end while the call is held.
+    // The call may be delayed before it is sent, so check again at that time that the lock is still held.
     const sendIfHeld = (): Promise<void> => {
       const now = this.#hold.host.timers.now();
       if (this.#hold.isHeld(now)) return send(now);

@@ -3,10 +3,13 @@ import type { InContext, KeepContext } from '../time/context.ts';
 import { nodeModule } from '../time/node-module.ts';
 import type { HeldLock } from './held-lock.ts';
 
-/** The locks under which the current call runs, innermost first. */
+/** A linked list of the locks under which the current call runs, innermost first. */
 interface Holding {
   readonly lock: HeldLock;
-  /** Whether requests declare this lock to the server, which rejects those that would wait for their own caller. */
+  /**
+   * Whether nested acquires report this lock to the server, which uses it to reject requests that would wait for their
+   * own caller.
+   */
   readonly isDeclared: boolean;
   readonly outer: Holding | undefined;
 }
@@ -20,12 +23,13 @@ interface AsyncStorage {
   run<Value>(store: Holding | undefined, action: () => Value): Value;
 }
 
-/** Deep enough for any real nesting, and below the server's limit. */
+/** The most nested locks that are tracked. Enough for any real program, and below the server's limit. */
 const MAX_DEPTH = 1000;
 
 /**
- * Shared by all clients. Before version 24, Node keeps every storage that was ever used, and each promise and timer
- * carries a property for each. A program that connects once per job would keep slowing down.
+ * One `AsyncLocalStorage` is shared by all clients. Before version 24, Node keeps every storage that was ever used, and
+ * adds a property for each to every promise and timer. With one storage per client, a program that connects once per
+ * job would keep slowing down.
  */
 let sharedStorage: AsyncStorage | undefined;
 
@@ -43,14 +47,17 @@ function keptContext(): InContext {
   return hooksIfAny()?.AsyncLocalStorage.snapshot?.() ?? ((action) => action());
 }
 
-/** The async context in which the SDK was loaded. It holds no data of any web request. */
+/**
+ * Runs a function in the async context in which the SDK was loaded. That context holds no per-request data of the
+ * application.
+ */
 const inFirstContext = keptContext();
 
 /** Tracks which locks the current async context holds through `withLock`, if the runtime supports that. */
 export class HoldingContext {
   readonly #storage: AsyncStorage | undefined;
 
-  /** If `isEnabled` is false, nothing is tracked, and on Node 20 promises cost less. */
+  /** If `isEnabled` is false, held locks are not tracked, which makes promises cheaper on Node 20. */
   constructor(isEnabled: boolean) {
     this.#storage = isEnabled ? storageIfAny() : undefined;
   }
@@ -59,12 +66,15 @@ export class HoldingContext {
     return this.#storage !== undefined;
   }
 
-  /** The locks to declare to the server, innermost first. They may belong to any client, so the caller filters them. */
+  /**
+   * Returns the enclosing locks that an acquire reports to the server, innermost first. They may belong to any client,
+   * so the caller filters them.
+   */
   locks(): readonly HeldLock[] {
     return this.#holdings().flatMap(({ lock, isDeclared }) => (isDeclared ? [lock] : []));
   }
 
-  /** Like `locks`, but includes undeclared locks. */
+  /** Returns all locks under which the current call runs, including those that are not reported to the server. */
   enclosing(): readonly HeldLock[] {
     return this.#holdings().map(({ lock }) => lock);
   }
@@ -85,12 +95,15 @@ export class HoldingContext {
     return this.#storage?.getStore() === undefined;
   }
 
-  /** `isRunning` tells whether the body under an enclosing lock still runs. */
+  /**
+   * Runs `action` in an async context that holds `lock`. `isRunning` tells whether the callback of an enclosing lock is
+   * still running.
+   */
   run<Value>(lock: HeldLock, action: () => Value, isDeclared = true, isRunning?: (lock: HeldLock) => boolean): Value {
     const storage = this.#storage;
     if (storage === undefined) return action();
-    // Keep only locks that are held, or were lost under a running body. If a task starts the next one from within its
-    // lock, the chain would otherwise grow with each round.
+    // Keep only the enclosing locks that are still held, or were lost while their callback is still running. Otherwise
+    // the list would grow without bound if each task starts the next one from inside its `withLock`.
     let outer: Holding | undefined;
     if (!this.isEmpty)
       for (const each of this.#holdings().toReversed())
@@ -100,7 +113,8 @@ export class HoldingContext {
   }
 
   /**
-   * Captures the current context without its locks: code that runs in it later is not part of their critical sections.
+   * Captures the current async context without its held locks, because code that runs in it later is not part of their
+   * critical sections.
    */
   readonly keepContext: KeepContext = () => {
     return this.#storage === undefined || this.isEmpty ? keptContext() : this.#storage.run(undefined, keptContext);

@@ -7,7 +7,10 @@ interface Process {
   readonly execArgv: readonly string[];
 }
 
-/** With these options of Node.js there is no script, and `argv[1]` is an argument, which may be a secret. */
+/**
+ * If Node.js runs with one of these flags, there is no script file, and `argv[1]` is a user argument, which may be a
+ * secret.
+ */
 const EVALUATES = /^(?:-e|-p|-pe|--eval|--print)(?:=|$)/;
 
 /** Returns the program, host and pid of this process, or undefined in a browser. */
@@ -24,7 +27,7 @@ function hostname(): string {
   try {
     return nodeModule<{ hostname(): string }>('node:os')?.hostname() ?? '';
   } catch {
-    // A sandbox may forbid it.
+    // A sandbox may forbid reading the host name.
     return '';
   }
 }

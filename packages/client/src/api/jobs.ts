@@ -7,53 +7,67 @@ import type { HoldingContext } from './holding.ts';
 
 const MIN_PRUNE_SIZE = 8;
 
-/** A running body of `once` or `cronJob`. */
+/** A running callback of `once` or `cronJob`. */
 interface Job {
-  /** Counts the jobs of its client, from 1. */
+  /** The job's sequence number within its client, starting at 1. */
   readonly number: number;
-  /** Its own lock, nested locks, and locks whose signal it has read. Those that have ended are pruned. */
+  /**
+   * The locks that the job depends on: its own, nested ones, and those whose signal it has read. Locks that have ended
+   * are pruned.
+   */
   readonly holds: Set<Hold>;
   pruneSize: number;
   hasEndedWatch: boolean;
 }
 
-/** The jobs that run in an election's term. Without async context tracking, all terms and jobs of a client share one. */
+/**
+ * The jobs that run inside one election leader's callback. Without async context tracking, all jobs and leaders of a
+ * client share one group.
+ */
 class JobGroup {
   readonly jobs = new Set<Job>();
-  /** Those of `jobs` that were already running when the drain began. */
+  /** The jobs that were already running when `close()` began to drain. */
   earlyJobs = new Set<Job>();
-  /** The terms whose signal had been read when the drain began. */
+  /** The election locks whose `signal` the application had read when `close()` began to drain. */
   readonly terms = new Set<Hold>();
-  /** Set until the signals of `terms` abort. */
+  /** Set while `close()` drains, and resolved when the signals of the election locks in `terms` abort. */
   delay: Deferred<void> | undefined;
-  /** Each cancels the request of a job that waits for its lock. */
+  /** One controller for each job that is waiting for its lock. Aborting it cancels the job's acquire. */
   readonly waiting = new Set<AbortController>();
 
-  /** Called when `close()` aborts a term's signal that has been read. Jobs that have not started are refused. */
+  /**
+   * Rejects the jobs that have not started with LOCKD_CLOSED. Called when `close()` aborts a leader's signal that the
+   * application has read.
+   */
   refuseWaiting(): void {
     this.delay?.resolve();
     for (const request of this.waiting) request.abort(closedError('not-applied'));
   }
 }
 
-// These are shared by all clients, because a job may use locks of several clients.
+// These maps are shared by all clients, because a job may use locks of several clients.
 const jobsByLock = new WeakMap<HeldLock, Job>();
 const groupsByTerm = new WeakMap<HeldLock, JobGroup>();
 
 /**
- * Decides whether a job may start and whether it is recorded. A job is interrupted if it may have returned early
- * because lockd asked it to: `close()` aborted a signal that the job can follow or ended its watch, or an enclosing lock
- * was lost. A signal counts only if the program has read it.
+ * Decides whether a `once` or `cronJob` job may start, and whether it is recorded as done.
+ *
+ * An interrupted job is not recorded, because it may have returned early. A job is interrupted if `close()` aborted a
+ * signal that the job may be following or ended one of its watches, or if an enclosing lock was lost. A signal counts
+ * only if the application has read it.
  */
 export class Jobs {
   readonly #holding: HoldingContext;
-  /** Set without async context tracking. */
+  /** The single group of all jobs, if async context tracking is unavailable. Otherwise undefined. */
   readonly #sharedGroup: JobGroup | undefined;
   readonly #drainingGroups = new Set<JobGroup>();
   #startedCount = 0;
-  /** Without async context tracking, `close()` has interrupted all jobs up to this number. */
+  /** Used only without async context tracking: `close()` has interrupted all jobs up to this sequence number. */
   #interruptedCount = 0;
-  /** Without async context tracking, the locks that `close()` has interrupted. Each may enclose a later job. */
+  /**
+   * Used only without async context tracking: the locks whose signal `close()` has aborted. A job that starts later may
+   * be running under any of them.
+   */
   readonly #interruptedHolds = new Set<Hold>();
 
   constructor(holding: HoldingContext) {
@@ -61,14 +75,14 @@ export class Jobs {
     this.#sharedGroup = holding.isKnown ? undefined : new JobGroup();
   }
 
-  /** The locks of the running bodies, of any client, that enclose the current call. */
+  /** Returns the locks, of any client, whose running callbacks enclose the current call. */
   enclosing(): readonly HeldLock[] {
     return this.#holding.enclosing().filter(HeldLock.hasBody);
   }
 
   /**
-   * Calls `acquire` for the lock of a job, with the signal that ends its wait. In a draining term, rejects with
-   * LOCKD_CLOSED once `term.signal` aborts.
+   * Acquires a job's lock by calling `acquire` with a signal that cancels the wait. If the job starts inside an
+   * election leader's callback while `close()` drains, rejects with LOCKD_CLOSED once the leader's signal aborts.
    */
   async admit<Other>(
     enclosing: readonly HeldLock[],
@@ -83,7 +97,8 @@ export class Jobs {
       if (group === undefined || !(lock instanceof HeldLock)) return lock;
       await HeldLock.dispose(lock);
     }
-    // An earlier rejection would end the term while its other jobs still run.
+    // Reject only when the leader's signal aborts. An earlier rejection would end the leader's callback while its other
+    // jobs still run.
     await group.delay?.promise;
     throw closedError('not-applied');
   }
@@ -100,13 +115,15 @@ export class Jobs {
       : [this.#sharedGroup];
   }
 
-  /** Runs a job's body. Rejects with a `LockLost` if the job must not be recorded. */
+  /**
+   * Runs a job's callback. Rejects with a `LockLost` if the job was interrupted, and so must not be recorded as done.
+   */
   async run<Value>(enclosing: readonly HeldLock[], lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const own = HeldLock.holdOf(lock);
     const holds = new Set([own, own.root]);
     const job: Job = { number: ++this.#startedCount, holds, pruneSize: MIN_PRUNE_SIZE, hasEndedWatch: false };
     const groups = this.#groupsOf(enclosing);
-    // A job that cannot be recorded would run twice, so it does not start.
+    // Do not start a job that already counts as interrupted. It could not be recorded as done, so it would run twice.
     const earlier = isAnyInUse(this.#interruptedHolds) ? own.closedLoss() : this.#interruption(job, own, enclosing);
     if (earlier !== undefined) throw earlier;
     jobsByLock.set(lock, job);
@@ -134,26 +151,35 @@ export class Jobs {
     return outer.find((hold) => hold.isSignalGiven && hold.loss() !== undefined)?.loss();
   }
 
-  /** Called when the current call starts a body under `hold`, or reads its signal. */
+  /**
+   * Records that the enclosing jobs depend on the lock `hold`. Called when the current call starts a callback under
+   * that lock, or reads its signal.
+   */
   use(hold: Hold): void {
     if (this.#sharedGroup !== undefined) this.aborted(hold);
     if (this.#holding.isEmpty) return;
     for (const job of jobsOf(this.#holding.enclosing())) {
       if (job.holds.add(hold).size < job.pruneSize) continue;
-      // A long job may take any number of locks, one after another.
+      // Forget locks that have ended, because a long job may take any number of locks, one after another.
       for (const each of job.holds) if (each.isOver && !each.isInterrupted) job.holds.delete(each);
       job.pruneSize = Math.max(MIN_PRUNE_SIZE, 2 * job.holds.size);
     }
   }
 
-  /** Called when `close()` may have aborted the signal of `hold`. */
+  /**
+   * Called when `close()` may have aborted the signal of the lock `hold`. Without async context tracking, that
+   * interrupts all running jobs.
+   */
   aborted(hold: Hold): void {
     if (this.#sharedGroup === undefined || !hold.isInterrupted) return;
     this.#interruptedCount = this.#startedCount;
     this.#interruptedHolds.add(hold);
   }
 
-  /** Returns a function that interrupts the jobs enclosing the current call. A watch calls it if `close()` ends it. */
+  /**
+   * Returns a function that marks the jobs around the current call as interrupted. A watch calls that function when
+   * `close()` ends the watch.
+   */
   interrupter(): () => void {
     const jobs = jobsOf(this.#holding.enclosing());
     const count = this.#sharedGroup === undefined ? 0 : this.#startedCount;
@@ -163,12 +189,15 @@ export class Jobs {
     };
   }
 
-  /** Marks this lock as the term of an election. */
+  /** Marks the lock as an election leader's, so that the jobs started under it form a group. */
   lead(term: HeldLock): void {
     groupsByTerm.set(term, this.#sharedGroup ?? new JobGroup());
   }
 
-  /** Asks leaders to stop. If `isDrained`, a signal that has been read aborts only when the term's jobs have ended. */
+  /**
+   * Asks election leaders to stop by aborting their signals. If `isDrained`, a signal that the application has read
+   * aborts only when the leader's running jobs have ended.
+   */
   stopTerms(terms: readonly HeldLock[], isDrained: boolean): void {
     for (const term of terms) {
       const hold = HeldLock.holdOf(term);
@@ -188,7 +217,7 @@ export class Jobs {
     }
   }
 
-  /** Called at the end of the drain, when all signals abort. */
+  /** Rejects the leaders' waiting jobs. Called when the `drain` time of `close()` ends and all signals abort. */
   endDrain(): void {
     for (const group of this.#drainingGroups) group.refuseWaiting();
     this.#drainingGroups.clear();
@@ -207,7 +236,10 @@ export class Jobs {
   }
 }
 
-/** Calls `acquire` with a signal that aborts with the caller's, or when one of `groups` refuses its waiting jobs. */
+/**
+ * Calls `acquire` with a signal that aborts when the caller's `signal` does, or when `close()` cancels the waiting jobs
+ * of one of `groups`.
+ */
 async function waitIn<Result>(
   groups: readonly JobGroup[],
   signal: AbortSignal | undefined,
@@ -230,7 +262,10 @@ function jobsOf(locks: readonly HeldLock[]): readonly Job[] {
   return locks.flatMap((lock) => jobsByLock.get(lock) ?? []);
 }
 
-/** Whether work may still run under one of `holds`. Removes finished ones, so that repeated calls are cheap. */
+/**
+ * Whether work may still be running under one of the locks. Removes finished locks from the set, so that repeated calls
+ * are cheap.
+ */
 function isAnyInUse(holds: Set<Hold>): boolean {
   for (const hold of holds) {
     if (hold.hasBody || !hold.isOver) return true;

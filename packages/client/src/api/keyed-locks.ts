@@ -77,7 +77,7 @@ export interface KeyedLock {
 export class KeyedLocks {
   readonly #core: ClientCore;
   readonly #names: Names;
-  /** The number of pending cleanups of each key. */
+  /** For each key, the number of pending background releases that clean up after a failed acquire. */
   readonly #cleanups = new Map<string, number>();
 
   static {
@@ -130,10 +130,12 @@ export class KeyedLocks {
           names: wireName,
           waitMs,
           signal,
-          // If a repeat overtook the cleanup of its key, that would release the lock which the caller has received.
+          // Delay a retry until the background release of the same key has finished. Otherwise that release could free
+          // the lock that the retry has just returned to the caller.
           isHeldBack: () => this.#cleanups.has(key),
           onUncertain: () => {
-            // A caller with its own key may repeat the call.
+            // The failed acquire may have been granted, so release it. The exception is a caller that supplied the key
+            // and did not abort, because it may retry with that key.
             if (isOwnKey || signal?.aborted === true) void this.#cleanUp(wireName, key);
           },
         },
@@ -178,8 +180,8 @@ export class KeyedLocks {
   }
 
   /**
-   * Releases what a failed acquire may have been granted. It has no timeout, because that acquire may be committed when
-   * an outage ends. Never rejects.
+   * Releases the lock that a failed acquire may have been granted. The release has no timeout, because the acquire may
+   * still be committed when an outage ends. Never rejects.
    */
   async #cleanUp(wireName: string, key: string): Promise<void> {
     const cleanups = this.#cleanups;
@@ -191,7 +193,7 @@ export class KeyedLocks {
     this.#core.flushSoon();
   }
 
-  /** Makes a call whose response is a grant. */
+  /** Sends a keyed acquire or extend, and converts the response to a `KeyedLock`. */
   async #lock<Type extends 'keyed-acquire' | 'keyed-extend'>(
     name: string,
     key: string,
@@ -205,7 +207,7 @@ export class KeyedLocks {
       ...spec,
       onResponse: (_value, afterMs) => {
         sentAfterMs = afterMs;
-        // A cleanup that began after this request may undo it.
+        // A background release of this key that began after the request may have undone it, so send the request again.
         return spec.isHeldBack?.() === true ? 'more' : undefined;
       },
     });
@@ -222,7 +224,10 @@ export class KeyedLocks {
   }
 }
 
-/** Rewrites the node's LOCKD_BUSY as `client.acquire` reports it: with the name as the program wrote it, and the blocker. */
+/**
+ * Converts the node's LOCKD_BUSY to the error that `client.acquire` would throw, which has the lock name as the
+ * application wrote it and describes what blocks the lock.
+ */
 function busyError(name: string, waitMs: number, refusal: LockdError, ownSession: number): LockdError {
   const { holder, because, retryAfterMs, outcome } = refusal;
   const what = `${JSON.stringify(name)} ${waitMs === 0 ? 'is taken' : `was not granted within ${waitMs} ms`}`;
@@ -232,7 +237,8 @@ function busyError(name: string, waitMs: number, refusal: LockdError, ownSession
     retryable: true,
     outcome,
   });
-  // Not as `detail`, which would unescape the holder's metadata a second time.
+  // Assign the fields directly. Passing them to the constructor as `detail` would unescape the holder's metadata a
+  // second time.
   return Object.assign(error, { holder, because, retryAfterMs });
 }
 
@@ -240,12 +246,12 @@ function checkKeyedLease(lease: Duration): number {
   return checkDuration(lease, '`lease`', LIMITS.minKeyedLeaseMs);
 }
 
-/** The message never contains the key, which is a secret. */
+/** Validates the key of a keyed lock. The error message never contains the key, which is a secret. */
 function checkKey(key: unknown): string {
   const { minKeyLength, maxKeyLength } = LIMITS;
   if (typeof key !== 'string' || key.length < minKeyLength || key.length > maxKeyLength)
     throw invalid(`\`key\` must be a random string of ${minKeyLength} to ${maxKeyLength} characters, such as a UUID`);
-  // MessagePack would replace a lone surrogate, and JSON would not.
+  // MessagePack would replace a lone surrogate and JSON would not, so the key would depend on the client's encoding.
   if (/\p{Surrogate}/u.test(key)) throw invalid('`key` must not contain a lone surrogate');
   return key;
 }

@@ -1,4 +1,4 @@
-/** The options that each call has. */
+/** Lists the valid option names of each API call, so that unknown options can be reported. */
 
 import { warnOnce } from '../errors/warnings.ts';
 import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';

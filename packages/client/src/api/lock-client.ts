@@ -51,7 +51,9 @@ export type OnceResult<Value> =
   | { readonly ran: true; readonly value: Value }
   | { readonly ran: false; readonly skipped?: true };
 
-/** Covers a holder with the default session TTL. */
+/**
+ * The default `lockDelay` of `revokePermit`: long enough for a holder with the default session TTL to detect the loss.
+ */
 const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
 
 export interface LockClientSettings {
@@ -180,7 +182,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') return rejection(invalid('withLock(name, options?, body) needs a function to run'));
-    // An async function would create two more promises.
+    // `withLock` is not an async function, because that would create two more promises for each call.
     return settledAs(this.#sections.run(this.acquire(name, options), body), rest);
   }
 
@@ -319,13 +321,14 @@ export class LockClient implements AsyncDisposable {
     );
     if (lock === undefined) return { ran: false };
     if (lock === 'skipped') return { ran: false, skipped: true };
-    // Once the completion is recorded, the job counts as done, even if the lock is lost right afterwards.
+    // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
     const value = await this.#sections.within(lock, async () => {
       const result = await jobs.run(enclosing, lock, body);
       try {
         await this.#core.calls.call('complete', [lock.handle, key, keepMs]);
       } catch (error) {
-        // Report a loss, because a retryable error would make the caller run the job twice.
+        // The job has run but was not recorded. If the lock is gone, throw a `LockLost`: a retryable error would make
+        // the caller run the job twice.
         if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD') HeldLock.holdOf(lock).lose('unknown');
         lock.assertHeld();
         throw error;
@@ -509,7 +512,8 @@ export class LockClient implements AsyncDisposable {
       if (!Array.isArray(page)) throw finalError('LOCKD_PROTOCOL', 'the response to `list` is not an array');
       for (const row of page) rows.push(this.#names.info(row));
       if (page.length < pageLimit) break;
-      // Use the wire form, because names are sorted by it.
+      // Continue after the name as the server sent it (escaped, with the prefix), because the server sorts by that
+      // form.
       after = (page.at(-1) as NameInfo).name;
     }
     return rows;

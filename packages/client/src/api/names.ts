@@ -3,7 +3,10 @@ import { ownName, shownInfo } from '../errors/shown.ts';
 import type { NameInfo } from '../protocol/index.ts';
 import { checkName } from './checks.ts';
 
-/** Converts between the names that a program uses and their wire form, which includes the client's `prefix`. */
+/**
+ * Converts between lock names as the application writes them and as they are sent to the server: escaped, and with the
+ * client's `prefix`.
+ */
 export class Names {
   readonly #prefix: string;
 
@@ -24,13 +27,16 @@ export class Names {
     return ownName(wireName, this.#prefix);
   }
 
-  /** Like `wire`, for a name prefix, which may be empty. */
+  /** Returns the wire form of the beginning of a name, for `list`. Unlike a name, it may be empty. */
   wireBeginning(beginning: string): string {
     if (beginning !== '') return this.wire(beginning);
     return this.#prefix === '' ? '' : checkName(this.#prefix);
   }
 
-  /** Converts a row that a node sent, so that names and metadata are as programs write them. */
+  /**
+   * Converts a lock's state from an `inspect`, `list` or `watch` response: unescapes names and metadata, and removes
+   * the client's `prefix`.
+   */
   info(row: unknown): NameInfo {
     const info = nameInfo(row);
     const prefix = this.#prefix;

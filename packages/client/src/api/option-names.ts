@@ -8,7 +8,10 @@ import { shown } from './checks.ts';
 export type Kind = 'any' | 'flag' | 'flag or duration';
 export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
-/** Maps option names of other libraries to ours. The first entry of `meant` that the call has is suggested. */
+/**
+ * Maps option names of other libraries to ours. The message suggests the first name in `meant` that is an option of the
+ * call.
+ */
 const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
   [
     /^(ttl|lease(time|ttl|duration)?|duration|expir\w*|expiry|px|ex|session(timeout|ttl)?)(ms|sec\w*)?$/,
@@ -36,8 +39,8 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
 ];
 
 /**
- * Throws for unknown options if `isStrict`, and otherwise warns once for each, because existing programs pass some.
- * Only plain objects are checked, because methods used as callbacks receive arbitrary arguments.
+ * Throws for unknown options if `isStrict`, and otherwise only warns once for each, so that existing programs keep
+ * working. Only plain objects are checked, because methods used as callbacks receive arbitrary arguments.
  */
 export function checkNames(
   call: string | undefined,

@@ -115,14 +115,17 @@ export interface OnceOptions extends AcquireLockOptions {
 export const DEFAULT_WAIT_MS = 30_000;
 const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
 
-/** Returns the grace period of a steal, or 0 if there is none. Throws LOCKD_INVALID if it is too long. */
+/**
+ * Returns the notice period that the `steal` option gives the holders, or 0 if there is none. Throws LOCKD_INVALID if
+ * it is too long.
+ */
 export function stealAfterOf(steal: AcquireLockOptions['steal']): number {
   // Existing programs pass values that are neither `true` nor a duration. Those do not steal.
   return (durationMs(steal) ?? 0) === 0 ? 0 : checkDuration(steal, '`steal`', 1);
 }
 
 export function checkWait(wait: Duration): number {
-  // The request is repeated when this wait times out.
+  // An infinite wait is sent as the longest allowed wait. The client repeats the request when that wait times out.
   if (wait === Number.POSITIVE_INFINITY) return LIMITS.maxDurationMs;
   return checkDuration(wait, '`wait`', 0, LIMITS.maxDurationMs, ', or Infinity');
 }
@@ -140,7 +143,7 @@ function checkHold(duration: Duration, what: string, minMs: number): number {
   return checkDuration(duration, what, minMs, LIMITS.maxDurationMs, '', advice);
 }
 
-/** The wire options that only some calls set. */
+/** Fields of an acquire request that only semaphores, jobs and latches set. */
 export type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
 
 /** Returns the options map of the wire message, or null if it is empty. */
@@ -164,7 +167,8 @@ export function wireOptions(
     ...(stealAfterMs === 0 ? undefined : { stealAfterMs }),
     ...extra,
   };
-  // A grant that never reached its caller must not leave a reservation.
+  // With `confirms`, `minHold` and `lockDelay` apply only if the caller receives the lock. A grant that the caller
+  // never saw must not keep the name reserved.
   if ((wire.minHoldMs ?? 0) > 0 || (wire.lockDelayMs ?? 0) > 0) return { ...wire, confirms: true };
   return Object.keys(wire).length === 0 ? null : wire;
 }

@@ -22,7 +22,7 @@ export function lossesFirst<Instance extends object>(
       try {
         timers = timersOf(this);
       } catch {
-        // Replace the engine's confusing error about a private member.
+        // The method was called without its object. Replace the engine's confusing error about a private member.
         const name = String(key);
         throw invalid(
           `\`${name}\` was called without its object as \`this\`: pass \`() => lock.${name}()\` and not \`lock.${name}\`, for example`,
@@ -30,7 +30,8 @@ export function lossesFirst<Instance extends object>(
       }
       timers.enforceNow();
       const result: unknown = Reflect.apply(method, this, args);
-      // The other methods return our own promises, which already do this.
+      // Only async functions need this wrapping. The other methods return the SDK's own promises, which already handle
+      // rejections in this way.
       return method instanceof AsyncFunction ? settledAs(result as Promise<unknown>, args) : result;
     };
     Object.defineProperty(call, 'name', { value: method.name });

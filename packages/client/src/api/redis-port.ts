@@ -9,10 +9,16 @@ import { elapsedMs } from '../time/lease-clock.ts';
 import type { Names } from './names.ts';
 import { lossesFirst } from './public-calls.ts';
 
-/** The key of a client's `RedisPort`. It is registered, because the adapter may belong to another copy of the SDK. */
+/**
+ * The property under which a client exposes its `RedisPort`. It uses `Symbol.for`, because the Redis adapter may belong
+ * to another copy of the SDK.
+ */
 export const REDIS_PORT: symbol = Symbol.for('lockd.redisPort');
 
-/** Returns the milliseconds since its start. That is the longer time of both clocks, unless one is named. */
+/**
+ * Returns the milliseconds since the stopwatch was created: the larger of the monotonic and wall-clock times, or only
+ * the monotonic time if requested.
+ */
 export type Stopwatch = (clock?: 'monotonic') => number;
 
 interface Result {
@@ -21,9 +27,11 @@ interface Result {
 }
 
 /**
- * Each method throws or rejects with a `LockdError`. Commands are sent in the order of their calls, and a read observes
- * all earlier commands. Only `releaseInBackground` repeats a command whose outcome is unknown on another session.
- * Adapters of earlier versions use this class too, so its members keep their meaning.
+ * The client operations behind the Redis adapter. Each method throws or rejects with a `LockdError`. Commands are sent
+ * in the order of their calls, and a read observes all earlier commands. Only `releaseInBackground` resends a command
+ * with an unknown outcome in a new session.
+ *
+ * Adapters from earlier SDK versions use this class too, so the meaning of its members must not change.
  */
 export class RedisPort {
   readonly #core: ClientCore;
@@ -68,24 +76,27 @@ export class RedisPort {
   /** Settles like `promise`, or rejects with the result of `onTimeout` after `timeoutMs`, even if the client is closed. */
   within<Value>(timeoutMs: number, promise: Promise<Value>, onTimeout: () => Error): Promise<Value> {
     const result = new Deferred<Value>();
-    // The timeout of an extend may be days, and must not keep the process alive after `close()`.
+    // A long timer must not keep the process alive after `close()`. The timeout of an extend may be days.
     const keepsAlive = timeoutMs <= this.requestTimeoutMs;
     const cancel = this.#core.timers.lastingAlarmIn(timeoutMs, () => result.reject(onTimeout()), keepsAlive);
     void promise.finally(cancel).then(result.resolve, result.reject);
     return result.promise;
   }
 
-  /** Keeps a closing client open until the end of this turn, in which a lock library may send a release. */
+  /**
+   * Keeps a closing client open until the end of this event loop iteration, in which a Redis lock library may still
+   * send a release.
+   */
   expectCommand(): void {
     if (!this.#core.isClosing) this.#core.delayClose(this.#core.timers.endOfTurn());
   }
 
-  /** Makes `close` wait for `release`, which has yet to be sent. */
+  /** Makes `close()` wait for a release that has not been sent yet. */
   delayClose(release: Promise<unknown>): void {
     this.#core.delayClose(release);
   }
 
-  /** Throws what `acquire` would for these arguments, or because the client drains. */
+  /** Throws if `acquire` would reject these arguments, or if the client is closing. Sends nothing. */
   admitAcquire(names: readonly string[], value: string): void {
     this.#wire(names);
     checkValue(value);
@@ -110,9 +121,9 @@ export class RedisPort {
   };
 
   /**
-   * Resolves with whether the value holds all names. If it fails although the request may be applied later,
-   * `onUncertain` receives a function to poll. That returns false once the request has its response, or the cluster has
-   * confirmed the end of its session.
+   * Extends a lock, and resolves with whether `value` holds all `names`. If the call fails but the request may still be
+   * applied, `onUncertain` receives a function to poll. That function returns false once the request has a response, or
+   * the cluster has confirmed the end of its session.
    */
   async extend(
     names: readonly string[],
@@ -132,7 +143,10 @@ export class RedisPort {
     return countOf(await core.calls.call('redis-extend', fields, spec)) > 0;
   }
 
-  /** Resolves with the number of names that were released. A `value` of null matches every lock of the adapter. */
+  /**
+   * Resolves with the number of names that were released. A `value` of null matches any lock that was taken through the
+   * Redis adapter.
+   */
   release(names: readonly string[], value: string | null, token: number | null): Promise<number> {
     const wireNames = this.#wire(names);
     const { calls } = this.#core;
@@ -143,7 +157,10 @@ export class RedisPort {
     return released.then(countOf);
   }
 
-  /** Releases one grant, however many sessions that takes. It has no timeout, and does not keep the process alive. */
+  /**
+   * Releases the lock with this fencing token, and retries in each new session until that succeeds. It has no timeout,
+   * and does not keep the process alive.
+   */
   async releaseInBackground(names: readonly string[], value: string, token: number): Promise<number> {
     const fields = [this.#wire(names), checkValue(value), token] as const;
     for (;;) {
@@ -155,7 +172,10 @@ export class RedisPort {
     }
   }
 
-  /** Resolves with null if the name is free. With `timeoutMs`, it also waits for a leader. */
+  /**
+   * Reads a lock for the Redis `GET` command. Resolves with null if the name is free. With `timeoutMs`, it waits up to
+   * that long for a leader instead of failing fast.
+   */
   async get(name: string, timeoutMs?: number): Promise<RedisEntry | null> {
     const fields = [this.#names.wire(name)] as const;
     const entry = (await this.#core.calls.call('redis-get', fields, { timeoutMs })) as RedisEntry | null;

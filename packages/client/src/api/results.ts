@@ -12,14 +12,14 @@ function lockOf(hold: Hold): HeldLock {
   return lock;
 }
 
-/** For calls that wait for their lock. */
+/** Builds the result of calls that reject if they do not get the lock, such as `acquire`. */
 export const LOCK: Answers<HeldLock> = { held: lockOf };
 
-/** For calls that return a result instead of an error if the lock is busy. */
+/** Builds the result of calls that resolve with `ok: false` if the lock is busy, such as `tryAcquire`. */
 export const TRY: Answers<TryResult> = {
   held: (hold) => ({ ok: true, lock: lockOf(hold) }),
   busy: (busy) => ({ ok: false, ...busy }),
 };
 
-/** For `once` and `cronJob`. */
+/** Builds the result of the acquire behind `once` and `cronJob`. */
 export const JOB: Answers<HeldLock | 'skipped'> = { held: lockOf, skipped: 'skipped' };

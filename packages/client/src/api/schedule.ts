@@ -33,16 +33,16 @@ export interface ScheduleOptions {
    */
   readonly timeZone?: string | undefined;
   /**
-   * How late the latest tick may still start if no instance could run it on time, up to 366 days. A delay of up to 5
-   * seconds counts as on time. A tick that has started is resumed however late it is.
+   * How late the most recent scheduled run (tick) may still start if no application instance could run it on time, up
+   * to 366 days. A delay of up to 5 seconds counts as on time. A tick that has started is resumed however late it is.
    *
    * @defaultValue `'1h'`
    */
   readonly catchUp?: Duration | undefined;
   /**
-   * Called on one instance when a tick fails, or with LOCKD_WAIT_TIMEOUT when it is too late for `catchUp`. Also
-   * called on each instance that cannot ask for a tick, for example because it lacks access rights; that instance keeps
-   * trying.
+   * Called on one application instance when a scheduled run (a tick) fails, or with LOCKD_WAIT_TIMEOUT when a tick is
+   * missed because it is later than `catchUp` allows. Also called on each instance that cannot request the schedule's
+   * lock, for example because it lacks access rights; that instance keeps trying.
    *
    * @defaultValue emits a process warning
    */
@@ -57,7 +57,9 @@ export type Tick = HeldLock & { readonly scheduledAt: Date };
 /** The result of `schedule`. */
 export interface ScheduledJob {
   readonly name: string;
-  /** The time of the next tick. Undefined once the schedule is stopped or replaced, or the client is closed. */
+  /**
+   * The time of the next scheduled run. Undefined once the schedule is stopped or replaced, or the client is closed.
+   */
   readonly next: Date | undefined;
   /**
    * Stops the schedule on this client; other instances keep running it. Resolves when a tick that runs here has ended,
@@ -67,7 +69,7 @@ export interface ScheduledJob {
   stop(): Promise<void>;
 }
 
-/** What schedules need of their client. */
+/** The parts of the client that `schedule` uses. */
 export interface ScheduleParts {
   readonly core: ClientCore;
   readonly names: Names;
@@ -80,7 +82,9 @@ export interface ScheduleParts {
 
 const MINUTE_MS = 60_000;
 const DEFAULT_CATCH_UP_MS = 60 * MINUTE_MS;
-/** A tick that starts within this time is not late. It covers a failover. */
+/**
+ * A scheduled run that starts within this time does not count as late. The time is long enough for a leader failover.
+ */
 const ON_TIME_MS = 5000;
 const MAX_CRASHES = 2;
 const MIN_RETRY_MS = 500;
@@ -88,25 +92,29 @@ const MAX_RETRY_MS = 15_000;
 /** Errors that only mean that the lock or the session has ended. */
 const LOSSES: readonly ErrorCode[] = ['LOCKD_LOST', 'LOCKD_NOT_HELD', 'LOCKD_OUTCOME_UNKNOWN'];
 
-/** What an instance knows while it holds the schedule's lock. */
+/** The input from which the holder of a schedule's lock decides what to run. */
 export interface Situation {
-  /** The recorded ticks, latest first. */
+  /** The scheduled runs (ticks) that the cluster has recorded, latest first. */
   readonly ticks: readonly TickInfo[];
   readonly nowMs: number;
   readonly times: Pick<CronTimes, 'latest' | 'next'>;
   readonly catchUpMs: number;
-  /** The latest tick when `schedule` was called. */
+  /** The most recent scheduled time at the moment when `schedule` was called. */
   readonly tickAtStart: number;
 }
 
-/** To run a tick, or to record and report that it has failed because of crashes, or is too late to start. */
+/**
+ * What to do about one scheduled time: run the job, or record and report that its runs crashed too often or that it was
+ * missed.
+ */
 export type Decision =
   | { readonly type: 'run'; readonly scheduledAt: number; readonly attempt: number }
   | { readonly type: 'crashed' | 'missed'; readonly scheduledAt: number };
 
 /** Returns what the holder of the schedule's lock must do, or undefined if nothing is due. */
 export function decide({ ticks, nowMs, times, catchUpMs, tickAtStart }: Situation): Decision | undefined {
-  // One instance with a wrong clock must not stop the schedule for the others. Neither must a shorter `catchUp`.
+  // Ignore records from the future and records of missed runs. Otherwise one instance with a wrong clock or a shorter
+  // `catchUp` would stop the schedule for all others.
   const past = ticks.filter(({ scheduledAt, state }) => scheduledAt <= nowMs + MINUTE_MS && state !== 'missed');
   const [newest] = past;
   const fits = newest !== undefined && times.latest(newest.scheduledAt) === newest.scheduledAt;
@@ -118,13 +126,17 @@ export function decide({ ticks, nowMs, times, catchUpMs, tickAtStart }: Situatio
   }
   const scheduledAt = times.latest(nowMs);
   if (newest !== undefined && newest.scheduledAt >= scheduledAt) return undefined;
-  // Nothing shows that this schedule existed when the tick was due.
+  // Do not catch up a run that was due before `schedule` was called, unless the records show that this schedule already
+  // existed then.
   if (scheduledAt === tickAtStart && (!fits || hadOtherPattern(past, times))) return undefined;
   if (nowMs - scheduledAt <= Math.max(catchUpMs, ON_TIME_MS)) return { type: 'run', scheduledAt, attempt: 1 };
   return ticks.some((tick) => tick.scheduledAt === scheduledAt) ? undefined : { type: 'missed', scheduledAt };
 }
 
-/** Whether the latest run expected another next tick. The ticks of a daily pattern also fit an hourly one. */
+/**
+ * Whether the last recorded run used a different cron pattern, judging by the next time that it recorded. The run's own
+ * time is not enough, because the times of a daily pattern also match an hourly one.
+ */
 function hadOtherPattern(ticks: Situation['ticks'], times: Situation['times']): boolean {
   const tick = ticks.find(({ runs }) => runs.length > 0);
   const next = tick?.runs[0]?.next;
@@ -160,7 +172,7 @@ export class Schedules {
     return runner;
   }
 
-  /** Starts no further tick. */
+  /** Stops all schedules of this client from starting further runs. */
   stop(): void {
     for (const runner of this.#runners.values()) void runner.stop();
   }
@@ -183,8 +195,9 @@ function settingsOf(pattern: unknown, rest: readonly unknown[], nowMs: number): 
 }
 
 /**
- * Runs one schedule on one client. At each tick it asks for the lock, with the tick as the key of a job. So it waits as
- * a standby while another instance runs the tick, and gets the lock only if the tick has not ended.
+ * Runs one schedule on one client. At each scheduled time (tick) it requests the lock as `once` does, with the tick as
+ * the job key. It therefore waits as a standby while another instance runs the tick, and gets the lock only if the tick
+ * has not finished.
  */
 class Runner implements ScheduledJob {
   readonly name: string;
@@ -239,7 +252,7 @@ class Runner implements ScheduledJob {
         if (await this.#contend(tick)) settled = tick;
         retryMs = MIN_RETRY_MS;
       } catch (error) {
-        // A page that is left closes its client without `close()`.
+        // Also check `isClosing`: when the user leaves a browser page, the client closes without a call of `close()`.
         if (this.#isStopped || this.#parts.core.isClosing) return void this.stop();
         if (!isTransient(error) && reported !== tick) {
           reported = tick;
@@ -251,7 +264,10 @@ class Runner implements ScheduledJob {
     }
   }
 
-  /** Resolves at the tick after `tick`, after `maxMs`, at `stop`, or when the wall clock has jumped. */
+  /**
+   * Resolves at the next scheduled time after `tick`, or earlier: after `maxMs`, on `stop()`, or when the wall clock
+   * jumps.
+   */
   #sleep(tick: number, maxMs: number): Promise<void> | undefined {
     if (this.#isStopped) return undefined;
     const { timers } = this.#parts.core;
@@ -267,10 +283,13 @@ class Runner implements ScheduledJob {
     });
   }
 
-  /** Takes the lock and does what is due, unless `tick` has ended. Resolves with whether `tick` needs nothing more. */
+  /**
+   * Acquires the schedule's lock and runs what is due, unless the run for the time `tick` has already finished.
+   * Resolves with false if `tick` must be tried again.
+   */
   async #contend(tick: number): Promise<boolean> {
     const { core, acquiring, sections } = this.#parts;
-    // A waiting request would keep the process alive, so an unreferenced client polls.
+    // A waiting request would keep the process alive, so after `client.unref()` the schedule polls instead of waiting.
     const options = { wait: core.isUnreferenced ? 0 : Number.POSITIVE_INFINITY, signal: this.#stopping.signal };
     const lock = await acquiring.acquire(LOCK, this.name, options, { onceKey: tickKey(tick, { type: 'finished' }) });
     if (lock === undefined) return true;
@@ -291,12 +310,15 @@ class Runner implements ScheduledJob {
         return hasEnded && decision.scheduledAt === tick;
       });
     } finally {
-      // After the failure is recorded and the lock released, because `onError` may end the process.
+      // Report a failure only after it is recorded and the lock is released, because `onError` may exit the process.
       report?.();
     }
   }
 
-  /** Carries out a decision, and records its outcome. Resolves with false if `close()` has interrupted the tick. */
+  /**
+   * Runs the job or reports its failure, as `decision` says, and records the outcome in the cluster. Resolves with
+   * false if `close()` interrupted the run.
+   */
   async #run(
     lock: HeldLock,
     decision: Decision,
@@ -341,7 +363,10 @@ class Runner implements ScheduledJob {
     return true;
   }
 
-  /** Writes records in their order, each for 100 intervals. Rejects if the lock is lost. */
+  /**
+   * Writes the records of scheduled runs to the cluster, in order. Each is kept for 100 intervals of the schedule.
+   * Rejects if the lock is lost.
+   */
   async #record(lock: HeldLock, records: readonly (readonly [tick: number, TickRecord])[]): Promise<void> {
     lock.assertHeld();
     const writes = records.map(([tick, record]) => {
@@ -367,7 +392,10 @@ class Runner implements ScheduledJob {
   }
 }
 
-/** Older nodes do not return completions from `inspect`. Does nothing while the level is unknown. */
+/**
+ * Throws LOCKD_UNSUPPORTED below cluster level 3, where `inspect` does not return the records of finished jobs. Does
+ * nothing while the level is unknown.
+ */
 function checkLevel(core: ClientCore): void {
   const error = core.calls.levelError([3, '`schedule`']);
   if (error !== undefined) throw error;
@@ -378,7 +406,10 @@ function isTransient(error: unknown): boolean {
   return LOSSES.includes(error.code) || (error.retryable && error.code !== 'LOCKD_OVERLOADED');
 }
 
-/** Whether `close()` can cause this error in a function whose own signal has not aborted. */
+/**
+ * Whether `close()` can cause this error in a scheduled callback, even though the callback's own signal has not
+ * aborted.
+ */
 function isOfClose(error: unknown): boolean {
   return error instanceof LockdError && (error.code === 'LOCKD_CLOSED' || error.code === 'LOCKD_LOST');
 }

@@ -107,7 +107,7 @@ export class Semaphore {
     try {
       await calls.call('set-limit', [names, limit], { ...checkCallOptions(options, isStrict), names });
     } catch (error) {
-      // The name is not in use, so the next request sets the limit.
+      // LOCKD_CONFLICT means that the semaphore has no holders or waiters. The next acquire then sets the limit.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CONFLICT')) throw error;
     }
     this.#limit = limit;

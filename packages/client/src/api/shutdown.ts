@@ -27,30 +27,31 @@ export interface CloseOptions {
 }
 
 /**
- * While `draining`, bodies continue, and only they can make new calls. While `stopping`, all signals have aborted, and
- * locks are released as their bodies return. While `closing`, all bodies have returned or were abandoned.
+ * The stages of `close()`. While `draining`, callbacks that run under locks continue, and only they can make new calls.
+ * While `stopping`, all signals have aborted, and each lock is released when its callback returns. While `closing`, all
+ * callbacks have returned or were abandoned.
  */
 type Stage = 'open' | 'draining' | 'stopping' | 'closing';
 
-/** An error shows at most this many names of locks. */
+/** The most lock names that the error for unfinished work lists. */
 const MAX_NAMES_SHOWN = 10;
 
-/** Graceful shutdown: closes the client without releasing locks whose bodies still run. */
+/** Graceful shutdown: closes the client without releasing locks whose callbacks are still running. */
 export class Shutdown {
   readonly #core: ClientCore;
   readonly #sections: CriticalSections;
   readonly #done: Deferred<void> = new Deferred<void>();
   #stage: Stage = 'open';
-  /** Ends the current stage at its deadline. */
+  /** The timer that ends the current shutdown stage at its deadline. */
   #alarm: Alarm | undefined;
   #cancelStandstill: (() => void) | undefined;
-  /** Closes the connection that was kept open for abandoned bodies. */
+  /** Closes the connection, if `close()` timed out and left it open for callbacks that are still running. */
   #disconnect: (() => void) | undefined;
   #stoppedAtMs = 0;
   #isForced = false;
   /**
-   * Whether `close` was called with `drain`. Locks without a body are then waited for too, because only their holder
-   * knows when it is done.
+   * Whether `close()` was called with `drain`. It then also waits for locks from a plain `acquire`, because only the
+   * application knows when their work is done.
    */
   #isDrained = false;
 
@@ -66,12 +67,18 @@ export class Shutdown {
     return this.#stage !== 'open';
   }
 
-  /** Throws LOCKD_CLOSED if the client is closing and the current call does not come from a running body. */
+  /**
+   * Throws LOCKD_CLOSED if the client is closing and the current call does not come from a callback that is running
+   * under a lock.
+   */
   refuseFromOutside(): void {
     if (this.hasBegun && !this.#sections.isInside) throw closedError('not-applied');
   }
 
-  /** Lets bodies run for `drainMs`, then aborts them and closes the client. A later call can only shorten the time. */
+  /**
+   * Lets callbacks under locks run for `drainMs`, then aborts their signals and closes the client. A later call can
+   * only shorten the time.
+   */
   close(drainMs: number, isForced: boolean): Promise<void> {
     const enclosing = this.#sections.enclosing();
     const now = this.#core.timers.now();
@@ -84,7 +91,8 @@ export class Shutdown {
       else this.#stop(now);
       this.#check();
     }
-    // A body must not wait for itself, or for another body that also waits here.
+    // If a callback under a lock calls `close()`, it must not wait for itself, or for another callback that is also
+    // waiting in `close()`.
     return enclosing.length === 0 || this.#stage === 'closing'
       ? this.#done.promise
       : Promise.race([this.#done.promise, this.#sections.othersReturned(enclosing)]);
@@ -96,11 +104,11 @@ export class Shutdown {
       if (!request.spec.isInside && !(isDrained && request.isReentry))
         request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     this.#core.calls.drain();
-    // Leaders run until they are asked to stop, so waiting for them would use up the whole drain time.
+    // Ask election leaders to stop now. They run until asked, so waiting for them would use up the whole drain time.
     this.#sections.jobs.stopTerms(this.#sections.leading, isDrained);
   }
 
-  /** Sets the deadline of the current stage. A later call can only bring it forward. */
+  /** Sets the deadline of the current shutdown stage. A later call can only bring it forward. */
   #endStageIn(ms: number, now: Instant, action: (now: Instant) => void): void {
     const { timers } = this.#core;
     if (this.#alarm !== undefined) {
@@ -128,7 +136,8 @@ export class Shutdown {
       this.#finish(now);
       return;
     }
-    // Before the signals abort: a listener may call `close()` or release the last lock, which ends this stage.
+    // Set the deadline before aborting the signals, because an abort listener may end this stage by calling `close()`
+    // or releasing the last lock.
     this.#endStageIn(this.#core.releaseTimeoutMs, now, () => this.#abandon());
     const roots = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock).root));
     for (const hold of [...this.#core.holds(now)]) {
@@ -145,7 +154,10 @@ export class Shutdown {
     return this.#sections.size > 0 || (this.#isDrained && this.#core.holds(now).next().done !== true);
   }
 
-  /** Called when a body or a lock has ended. Starts the next stage if the current one has nothing left to wait for. */
+  /**
+   * Called when a callback has returned or a lock has ended. Starts the next shutdown stage if the current one has
+   * nothing left to wait for.
+   */
   #check(): void {
     if (this.#sections.size === 0) this.#disconnect?.();
     if (this.#stage !== 'draining' && this.#stage !== 'stopping') return;
@@ -163,8 +175,8 @@ export class Shutdown {
   }
 
   /**
-   * Closes the client while bodies still run. Their locks are kept until the session expires, because releasing them
-   * could run the work twice.
+   * Closes the client while callbacks are still running under locks. Their locks are kept until the session expires,
+   * because releasing them could run the work twice.
    */
   #abandon(): void {
     this.#endStage();
@@ -176,7 +188,8 @@ export class Shutdown {
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );
-    // For a drained lock without a body, the end of the work cannot be detected.
+    // Disconnect when the last callback returns. That is not possible if `drain` waited for a lock from a plain
+    // `acquire`, because the end of its work cannot be detected.
     if (!this.#isDrained || held.every((hold) => hold.hasBody)) this.#disconnect = disconnect;
     this.#done.resolve();
   }

@@ -43,7 +43,7 @@ export function targetOf(options: TargetOptions): Target {
   const isOverridden = options.tls !== undefined || (isGiven && variables.isSecretVariable === true);
   const secret = options.secret ?? (isOverridden ? undefined : variables.secret);
   const tls = options.tls ?? (options.secret === undefined ? variables.tls : undefined);
-  // Other transports have addresses of their own kind.
+  // Only WebSocket endpoints are parsed as URLs. A custom transport may use another address format.
   const isUrl =
     options.transport === undefined || (options.endpoints !== undefined && options.transport.takesUrls === true);
   const parsed = parseEndpoints(options.endpoints ?? defaults?.endpoints ?? variables.endpoints, {

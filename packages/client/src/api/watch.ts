@@ -17,7 +17,7 @@ export interface WatchOptions {
 
 export interface WatchParts<Value> {
   readonly core: ClientCore;
-  /** In its wire form. */
+  /** The lock name as it is sent to the server: escaped, and with the client's `prefix`. */
   readonly name: string;
   readonly scope: WatchScope;
   readonly signal: AbortSignal | undefined;
@@ -29,7 +29,7 @@ const DONE = { done: true, value: undefined } as const;
 
 /**
  * Iterates over the states of a name. It requests a state only while a call of `next` is pending, so an idle iterator
- * holds no resources. It is no async generator, because `return` of a generator would wait for the next change.
+ * holds no resources. It is not an async generator, because a generator's `return()` would wait for the next change.
  */
 export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   readonly #parts: WatchParts<Value>;
@@ -37,9 +37,14 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   readonly #calls: (Deferred<IteratorResult<Value, undefined>> & { interruptJobs(): void })[] = [];
   #version: string | null = null;
   #cancelRequest: (() => void) | undefined;
-  /** Whether `close()` had ended such watches when the iterator was created. */
+  /**
+   * Whether the iterator was created after `close()` had ended the client's watches. It then rejects with LOCKD_CLOSED.
+   */
   readonly #isTooLate: boolean;
-  /** Whether the latest call of `next` may continue while the client drains. */
+  /**
+   * Whether the latest `next()` came from a callback under a lock, and so may continue during the `drain` time of
+   * `close()`.
+   */
   #isInside = false;
   #isOver = false;
 
@@ -70,7 +75,8 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
 
   #request(): void {
     const { core, name, scope, signal } = this.#parts;
-    // As in `Election.run`: a catch-and-retry loop must not starve timers and sockets.
+    // Reject only at the end of the event loop iteration, so that a caller's catch-and-retry loop cannot starve timers
+    // and sockets.
     if (this.#isTooLate && signal?.aborted !== true) {
       realClock.endOfTurn(() => this.#fail(closedError('not-applied')));
       return;
@@ -87,7 +93,8 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
     const { version, state } = (value ?? {}) as Partial<WatchResult>;
     if (typeof version !== 'string' || state === undefined || !Number.isSafeInteger(state?.index))
       throw new Error('the response to `watch` has no version or no index');
-    // The client then rejects a cluster that lacks this entry, so that no later state is older.
+    // Record the log index. The client rejects a cluster whose log lacks it, so the watch never yields an older state
+    // later.
     this.#parts.core.connector.saw(state.index);
   }
 

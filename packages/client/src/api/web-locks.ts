@@ -14,7 +14,10 @@ import { LOCK, TRY } from './results.ts';
 const PREFIX = 'web-locks:';
 
 const MAX_NAMES_SHOWN = 100_000;
-/** How long a release waits for responses to earlier requests. After that, the cluster is assumed to be unreachable. */
+/**
+ * How long a release waits for the responses to earlier requests for the same lock. After that, the cluster is assumed
+ * to be unreachable.
+ */
 const LONGEST_STEP_MS = 1000;
 
 /** Options of `locks.request`. */
@@ -62,7 +65,7 @@ export interface WebLockInfo {
   clientId: string;
 }
 
-/** What web locks need of their client. */
+/** The parts of the client that `WebLocks` uses. */
 export interface WebLockParts extends ClientParts {
   list(prefix: string, options: { readonly limit: number }): Promise<readonly NameInfo[]>;
   inspect(name: string): Promise<NameInfo>;
@@ -81,8 +84,8 @@ type Callback<Value> = (lock: WebLock) => Value;
 export class WebLocks {
   readonly #parts: WebLockParts;
   /**
-   * Unanswered requests and releases, by name. The standard processes them in one queue, but the server may reorder
-   * different calls.
+   * Unanswered requests and releases, by lock name. The Web Locks standard processes them in call order, but the server
+   * may reorder them, so releases and `query()` wait for earlier ones.
    */
   readonly #underWay = new Map<string, Set<Deferred<void>>>();
 
@@ -134,7 +137,7 @@ export class WebLocks {
     const held = await this.#acquire(clusterName, options);
     if (held === undefined) return await callback(null as never);
     if (options.signal?.aborted === true) {
-      // Aborted after the grant, but before the callback started.
+      // The signal aborted after the lock was granted but before the callback started, so release the lock unused.
       void HeldLock.dispose(held);
       throw options.signal.reason;
     }
@@ -151,7 +154,8 @@ export class WebLocks {
       try {
         return await callback(lock);
       } finally {
-        // Earlier requests must find the lock still held.
+        // Delay the release until earlier requests for this name have been answered. By the standard, they must find
+        // the lock still held.
         const before = this.#before(clusterName);
         this.#begin(clusterName, release);
         if (before !== undefined) await Promise.race([before, this.#parts.core.pause(LONGEST_STEP_MS)]);
@@ -170,7 +174,7 @@ export class WebLocks {
    */
   async query(): Promise<{ held: WebLockInfo[]; pending: WebLockInfo[] }> {
     const before = this.#before();
-    // This read times out if the cluster does not respond.
+    // Wait for earlier requests. The `list` call only bounds that wait: it rejects if the cluster does not respond.
     if (before !== undefined) await Promise.race([before, this.#parts.list(PREFIX, { limit: 1 }).then(() => before)]);
     const held: WebLockInfo[] = [];
     const pending: WebLockInfo[] = [];
@@ -188,14 +192,17 @@ export class WebLocks {
     return { held, pending };
   }
 
-  /** Returns undefined if the lock is not available. */
+  /**
+   * Acquires the cluster lock behind a Web Lock. Resolves with undefined if `ifAvailable` is set and the lock is busy.
+   */
   async #acquire(name: string, { mode, ifAvailable, steal, signal }: Converted): Promise<HeldLock | undefined> {
     const { acquiring } = this.#parts;
     const step = new Deferred<void>();
     this.#begin(name, step);
     try {
       if (!ifAvailable) {
-        // The standard never rejects a request as a deadlock.
+        // `background` turns off self-deadlock detection, because the Web Locks standard never rejects a request as a
+        // deadlock.
         const options = { mode, steal, signal, wait: Infinity, background: true };
         return await acquiring.acquire(LOCK, name, options, undefined, { onWaiting: () => this.#end(name, step) });
       }
@@ -211,7 +218,8 @@ export class WebLocks {
   }
 
   /**
-   * Returns a promise for the responses to all pending steps, or to those of one name. Undefined if none is pending.
+   * Returns a promise that resolves when all pending requests and releases, or those of one name, have been answered.
+   * Undefined if none is pending.
    */
   #before(name?: string): Promise<unknown> | undefined {
     const steps =
@@ -270,9 +278,13 @@ function problemOf(clusterName: string, { mode, ifAvailable, steal, signal }: Co
   return undefined;
 }
 
-/** Settles like `action` after the release, or rejects with an AbortError as soon as the lock is lost. */
+/**
+ * Runs `action`, releases the lock, and resolves with the result. Rejects with an AbortError as soon as the lock is
+ * lost.
+ */
 async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Awaited<Value>> {
-  // Avoid the lock's getter, which would mark the holder as notified.
+  // Read the signal from the internal state. The public `lock.signal` getter would record that the application is
+  // following the signal.
   const hold = HeldLock.holdOf(lock);
   const { signal } = hold;
   if (signal.aborted && !lock.held) throw abortError(signal.reason as LockLost);

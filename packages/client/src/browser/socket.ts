@@ -25,12 +25,12 @@ export function openSocket(
   socket.onmessage = (event: MessageEvent<string | ArrayBuffer>) => {
     handler.onFrame(typeof event.data === 'string' ? event.data : new Uint8Array(event.data));
   };
-  // Browsers do not expose the cause.
+  // The reason may be empty, because browsers do not expose why a connection failed.
   socket.onclose = (event) =>
     handler.onClose(event.reason === '' ? `the connection was closed (${event.code})` : event.reason);
   return {
     send(frame) {
-      // Frames are never backed by shared memory; the type of `send` cannot know.
+      // The cast is safe: `send` does not accept shared memory, and frames never use it.
       if (socket.readyState === WebSocket.OPEN) socket.send(frame as string | Uint8Array<ArrayBuffer>);
     },
     close() {

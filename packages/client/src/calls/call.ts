@@ -14,78 +14,93 @@ export interface CallBounds {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a single call adds to its row in the table. */
+/** The settings of a single call, in addition to the `CallPolicy` of its request type. */
 export interface CallSpec extends CallBounds {
-  /** The names for `after: 'own-names'`. */
+  /**
+   * The lock names that the call concerns. With the policy `after: 'own-names'`, it waits for pending releases of these
+   * names.
+   */
   readonly names?: WireNames;
-  /** How long the node may take to respond, because the call waits for a keyed lock. It may be infinite. */
+  /**
+   * For a keyed acquire, how long it waits for the lock, and so how long the node may take to respond. May be infinite.
+   */
   readonly waitMs?: number;
-  /** Whether no caller waits for the call, so that it does not keep the process alive. */
+  /** Whether the call is a background cleanup that no caller awaits. Such a call does not keep the process alive. */
   readonly isCleanup?: boolean;
-  /** For a watch: whether it continues while the client drains. */
+  /** For a watch: whether it was started under a lock, and so continues during the `drain` time of `close()`. */
   readonly isInside?: boolean;
-  /** While this returns true, no request is sent under a request ID, not even a repeat. */
+  /** While this returns true, the request is neither sent nor resent. It has no effect on session operations. */
   isHeldBack?(): boolean;
   /**
-   * Receives the response first, with the time from the call to the sending of its request. Returns `more` to send the
-   * request again. If it throws, the connection is closed as faulty.
+   * Called with the response before the call resolves. `sentAfterMs` is the time from the start of the call until its
+   * request was sent. Return `more` to send the request again. If this function throws, the connection is closed as
+   * faulty.
    */
   onResponse?(value: unknown, sentAfterMs: number): 'more' | undefined;
-  /** Receives the response to an operation whose call has already failed. */
+  /** Called with a response that arrives after the call has already failed, for example by a timeout. */
   onLateResponse?(value: unknown): void;
   /** Called before the call fails, if a request that it sent may take effect anyway. */
   onUncertain?(operation: CallOperation | undefined): void;
 }
 
-/** Receives the result of a call. Exactly one method is called, unless the call is dropped. */
+/** Receives the result of a call. Exactly one method is called, unless the caller cancels a watch first. */
 export interface CallResult {
   resolve(value: unknown): void;
   fail(error: unknown): void;
 }
 
-/** A call in the pipeline. */
+/** The state of one pending API call in the `CallPipeline`. */
 export interface Call extends AbortTarget {
-  /** Ascends in the order of the calls. */
+  /** A sequence number that increases with each call of the client. */
   readonly number: number;
   readonly type: CallType;
   readonly policy: CallPolicy;
   readonly spec: CallSpec;
-  /** Returns the request's fields, given the rest of its wait. In the `lock` lane, sends it and returns its promise. */
+  /**
+   * Returns the request's fields, given the remaining wait time. For a call on a held lock, it instead sends the
+   * request and returns its promise.
+   */
   readonly request: (waitMs: number) => readonly unknown[] | Promise<unknown>;
   readonly result: CallResult;
   readonly startMs: number;
-  /** Whether the call continues while the client drains. */
+  /** Whether the call was made by a callback under a lock, and so continues during the `drain` time of `close()`. */
   readonly isInside: boolean;
-  /** The call is held until these have passed. */
+  /** The earlier writes that must be acknowledged before this call is sent. */
   barriers: readonly (Barrier<Call> | undefined)[];
-  /** For an acquire: the earlier background releases of any name, whose locks still count towards the quota. */
+  /**
+   * For a keyed acquire: all earlier unacknowledged releases. Their locks still count towards the client's quota, so an
+   * acquire that exceeds it is retried after them.
+   */
   quotaBarrier: Barrier<Call> | undefined;
-  /** Its number among the ordered operations, or 0. */
+  /** The call's position among the writes that must be applied in order (the Redis commands), or 0 for other calls. */
   orderNumber: number;
-  /** The latest operation, in the `session` lane. */
+  /** The latest attempt, if the call is sent as a numbered operation of the session. */
   operation: CallOperation | undefined;
   /** The ID of the latest request, or 0. Responses to earlier ones are ignored. */
   id: number;
   sentMs: number;
   sentWaitMs: number;
-  /** Requests that may have taken effect, not counting `operation`. */
+  /** How many attempts of this call may have taken effect, not counting the current `operation`. */
   uncertainCount: number;
-  /** Why the latest request was refused, until the next one is sent. */
+  /** The server's error for the latest attempt. Cleared when the next attempt is sent. */
   lastRefusal: Refusal | undefined;
   deadline: Alarm | undefined;
   repeat: Alarm | undefined;
 }
 
-/** The outcome of a call that ends now, without a response. */
+/**
+ * Returns the `outcome` for a call that fails now without a response: `unknown` if one of its writes may have been
+ * applied.
+ */
 export function outcomeOf({ policy, uncertainCount, operation }: Call): Outcome {
   if (policy.lane === 'read' || policy.lane === 'watch') return 'not-applied';
   return uncertainCount > 0 || (operation?.seq ?? 0) !== 0 ? 'unknown' : 'not-applied';
 }
 
-/** A call in the queue of a session. */
+/** One attempt of a call that is sent through the session's operation queue, which applies it at most once. */
 export class CallOperation extends Operation {
   readonly session: Session;
-  /** Whether it has its final response, even if its call failed before that. */
+  /** Whether the server has sent the final response to this operation, even if the call had already failed by then. */
   isAnswered = false;
   readonly #call: Call;
   readonly #pipeline: CallPipeline;
@@ -117,8 +132,8 @@ export class CallOperation extends Operation {
   }
 }
 
-/** Builds the request of a call. `header` is its request ID or its session numbers. */
+/** Builds the request message of a call. `header` is the request ID, or the session ID and sequence numbers. */
 export function messageOf(call: Call, header: readonly number[]): ClientMessage {
-  // `CallPipeline` has checked the fields against the type.
+  // The cast is safe, because the signature of `CallPipeline.call` checks the fields against the request type.
   return [call.type, ...header, ...(call.request(call.sentWaitMs) as readonly unknown[])] as unknown as ClientMessage;
 }

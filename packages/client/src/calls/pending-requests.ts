@@ -8,11 +8,14 @@ import { type Call, messageOf } from './call.ts';
  */
 const MAX_UNANSWERED_READS = 200;
 /**
- * A long wait is repeated at this interval, which keeps its place. The node adds a sixth of a request's wait to the
- * lease, so short requests keep the lease close to what was asked for.
+ * A keyed acquire with a long wait is resent at this interval, and keeps its place in the queue. The node adds a sixth
+ * of a request's wait to the lease, so short requests keep the lease close to the requested one.
  */
 const REPEAT_WAIT_MS = 50_000;
-/** Each request waits this long at most, so that its repeat arrives in time even during a failover. */
+/**
+ * The longest wait of a single keyed acquire request. It exceeds the resend interval, so that the next request arrives
+ * in time even during a failover.
+ */
 const LONGEST_WAIT_MS = 60_000;
 
 export type RequestLane = 'read' | 'keyed' | 'watch';
@@ -23,21 +26,24 @@ export interface RequestsHost {
   flushSoon(): void;
 }
 
-/** The calls that are sent under a request ID. Without a response, each is sent again on the next connection. */
+/**
+ * Tracks the calls that are identified by a request ID instead of a session: reads, watches and keyed locks. An
+ * unanswered request is sent again on the next connection.
+ */
 export class PendingRequests {
   readonly #host: RequestsHost;
   readonly #unsent: Readonly<Record<RequestLane, Set<Call>>> = { read: new Set(), keyed: new Set(), watch: new Set() };
-  /** The calls whose request the current connection's node has, by request ID. */
+  /** The unanswered calls that were sent on the current connection, by request ID. */
   readonly #sent = new Map<number, Call>();
   #sentReadCount = 0;
-  /** IDs of the watches that the node must drop. */
+  /** The request IDs of cancelled watches for which an `unwatch` message has yet to be sent. */
   #unwatched: number[] = [];
 
   constructor(host: RequestsHost) {
     this.#host = host;
   }
 
-  /** Whether `take` could append something. */
+  /** Whether any message is ready to be sent. */
   get hasWork(): boolean {
     const { read, keyed, watch } = this.#unsent;
     return (read.size > 0 && this.#hasRoomForRead) || keyed.size + watch.size + this.#unwatched.length > 0;
@@ -47,7 +53,10 @@ export class PendingRequests {
     return this.#sentReadCount < MAX_UNANSWERED_READS;
   }
 
-  /** Sends the call's request at the end of the turn, or as soon as its lane allows. */
+  /**
+   * Queues the call's request. It is sent at the end of the event loop iteration, or later if too many reads are
+   * unanswered.
+   */
   add(call: Call): void {
     this.#unsent[call.policy.lane as RequestLane].add(call);
     this.#host.flushSoon();
@@ -70,7 +79,7 @@ export class PendingRequests {
     call.repeat = undefined;
   }
 
-  /** Sends nothing more for the call, except the `unwatch` of a watch without a response. */
+  /** Stops sending the call's request. For an unanswered watch, queues an `unwatch` message. */
   remove(call: Call): void {
     if (call.policy.lane === 'watch' && call.id !== 0) {
       this.#unwatched.push(call.id);
@@ -80,22 +89,22 @@ export class PendingRequests {
     this.#unsent[call.policy.lane as RequestLane].delete(call);
   }
 
-  /** Called when there is a new connection. */
+  /** Queues all unanswered requests to be sent again. Called when there is a new connection. */
   repeatAll(): void {
     this.#unwatched = [];
     for (const call of [...this.#sent.values()]) {
       this.forget(call);
       this.#unsent[call.policy.lane as RequestLane].add(call);
     }
-    // Reads that have waited longest go first, because not all may fit.
+    // Send the oldest reads first, because only a limited number of reads may be in flight.
     const reads = [...this.#unsent.read].sort((one, other) => one.number - other.number);
     this.#unsent.read.clear();
     for (const call of reads) this.#unsent.read.add(call);
   }
 
-  /** Appends the requests of a lane that may be sent now. */
+  /** Appends to `out` the queued requests of one kind (`lane`) that may be sent now. */
   take(lane: RequestLane, nowMs: number, out: ClientMessage[]): void {
-    // Cancellations come first, because they make room.
+    // Send `unwatch` messages first, so that new watches do not exceed the node's limit.
     if (lane === 'watch' && this.#unwatched.length > 0)
       for (const id of this.#unwatched.splice(0)) out.push(['unwatch', id]);
     const unsent = this.#unsent[lane];
@@ -108,7 +117,8 @@ export class PendingRequests {
       out.push(this.#nextRequest(call, nowMs));
       hasWait ||= call.sentWaitMs > 0;
     }
-    // A wait has no response until it ends, and the connector gives up a node that leaves a frame without any.
+    // A waiting acquire gets no response until its wait ends, and the client disconnects from a node that sends nothing
+    // back. So add a `status` request, which is answered immediately.
     if (hasWait) out.push(['status', this.#host.nextId()]);
   }
 

@@ -1,7 +1,7 @@
-/** A canonical name, or several. */
+/** One or more lock names, in the escaped form that is sent to the server. */
 export type WireNames = string | readonly string[];
 
-/** Passes when a write and all earlier ones have settled. */
+/** Blocks its waiters until one write and all earlier writes have been acknowledged or have failed. */
 export interface Barrier<Waiter> {
   isPassed: boolean;
   readonly waiters: Set<Waiter>;
@@ -14,9 +14,9 @@ export interface Barrier<Waiter> {
  */
 export class PendingWrites<Waiter> {
   readonly #woken: Set<Waiter>;
-  /** The names of each unsettled write, by its number. */
+  /** The lock names of each unacknowledged write, by the write's sequence number. */
   readonly #pending = new Map<number, WireNames>();
-  /** The names of the writes that have settled before an earlier one. */
+  /** The lock names of the writes that were acknowledged while an earlier write was still pending. */
   readonly #settledEarly = new Map<number, WireNames>();
   readonly #lastByName = new Map<string, number>();
   readonly #barriers = new Map<number, Barrier<Waiter>>();
@@ -33,7 +33,7 @@ export class PendingWrites<Waiter> {
     return this.#pending.size === 0;
   }
 
-  /** Returns the number to pass to `settled`. */
+  /** Registers a pending write on these names. Returns its sequence number, to pass to `settled`. */
   add(names: WireNames): number {
     const number = ++this.#lastNumber;
     this.#pending.set(number, names);
@@ -63,7 +63,10 @@ export class PendingWrites<Waiter> {
     for (const waiter of barrier.waiters) this.#woken.add(waiter);
   }
 
-  /** Returns the barrier of the latest write, or of the latest one on `names`. Undefined if that has passed. */
+  /**
+   * Returns a barrier that passes when the latest write, or the latest write on `names`, is acknowledged. Undefined if
+   * there is nothing to wait for.
+   */
   barrier(names?: WireNames): Barrier<Waiter> | undefined {
     if (this.isEmpty) return undefined;
     const number =

@@ -27,10 +27,15 @@ import {
   INTERNAL_READ,
 } from './table.ts';
 
-/** Delay before a request is repeated after a transient refusal. Operations use the delays of their session. */
+/**
+ * Delay before a request is resent after a retryable error. Session operations use the session's own backoff instead.
+ */
 const RETRY_MS = 100;
 const WATCH_RETRY_MS = 250;
-/** The node ends a wait. The client allows this much longer for that response, or `requestTimeout` if it is shorter. */
+/**
+ * The node times out a waiting keyed acquire. The client allows this much extra time for that response, or
+ * `requestTimeout` if it is shorter.
+ */
 const END_OF_WAIT_MS = 1000;
 
 /** The pipeline's interface to its client. */
@@ -38,16 +43,19 @@ export interface PipelineHost extends RequestsHost {
   readonly session: Session;
   readonly requestTimeoutMs: number;
   readonly maxPending: number;
-  /** The cluster level, as far as the client knows it. */
+  /** The cluster's feature level, as far as the client knows it. */
   readonly level: number;
   /** False until a client that connects in the background has a session, and has checked its endpoints. */
   readonly isReady: boolean;
   /** Whether the endpoints are known to belong to one cluster. */
   readonly isOneCluster: boolean;
-  /** Its `refusal` is set if they belong to two. */
+  /** The check that all endpoints report one cluster ID. Its `refusal` is set if they report different IDs. */
   readonly clusterIdCheck: ClusterIdCheck | undefined;
   readonly isClosing: boolean;
-  /** Whether an operation would be sent before the end of the session. This stays true while `close` is delayed. */
+  /**
+   * Whether a new operation would still be sent before the session is closed. This stays true while `close()` waits for
+   * pending work.
+   */
   readonly acceptsOperations: boolean;
   /** Makes `close` keep the session open until `work` has settled, within its timeout. */
   delayClose(work: Promise<unknown>): void;
@@ -55,33 +63,39 @@ export interface PipelineHost extends RequestsHost {
 }
 
 /**
- * The path of every call. Its row in `table.ts` decides what each stage does:
+ * Takes every API call through five stages. The `CallPolicy` of its request type in `table.ts` configures them:
  *
  * 1. Admit it, unless the client is closing, its signal has aborted, or too many calls are pending.
- * 2. Hold it until the cluster is known and earlier writes are acknowledged. Then check the cluster level. A held call
- *    is in no queue, so it cannot block the write that it waits for.
+ * 2. Hold it back until the cluster is known and earlier writes are acknowledged. Then check the cluster level. A held
+ * call is in no queue, so it cannot block the write that it waits for.
  * 3. Send it under a request ID, or as an operation of the session.
  * 4. Repeat it after a transient failure.
- * 5. Settle it with the response, or at its deadline, its signal or `close()`. Nothing is sent for it afterwards: an
- *    operation that was queued during an outage could undo what other clients have done since.
+ * 5. Settle it with the response, or fail it on a timeout, an abort or `close()`. Nothing is sent for it afterwards: an
+ * operation that was queued during an outage could undo what other clients have done since.
  */
 export class CallPipeline {
   readonly backgroundReleases: PendingWrites<Call>;
   readonly requests: PendingRequests;
-  /** Throws LOCKD_CLOSED if only running bodies may call, and the caller is none. Returns whether it is one. */
+  /**
+   * Returns whether the caller is a callback that runs under a lock. Throws LOCKD_CLOSED if it is not and the client is
+   * closing.
+   */
   checkCaller: () => boolean = () => false;
 
   readonly #host: PipelineHost;
   readonly #pending = new Set<Call>();
   readonly #held = new Set<Call>();
-  /** The held calls that `resume` checks. The others wait at a barrier, which adds them when it passes. */
+  /**
+   * The delayed calls that `resume` checks next. Other delayed calls wait for an earlier write, and are added here when
+   * it is acknowledged.
+   */
   readonly #due = new Set<Call>();
   readonly #orderedOperations = new PendingWrites(this.#due);
   readonly #counts = new Map<CallKind | undefined, number>();
   #cleanupCount = 0;
   #lastNumber = 0;
   #watches: 'open' | 'draining' | 'ended' = 'open';
-  /** Resolves when no call is left that `close` waits for. */
+  /** Resolves when all calls that `close()` waits for have finished. */
   #finished: Deferred<void> | undefined;
   readonly #finishing = new Set<Call>();
 
@@ -96,7 +110,10 @@ export class CallPipeline {
     return this.#pending.size > this.#cleanupCount;
   }
 
-  /** Resolves with the response. `fields` may be a function of the rest of `spec.waitMs`. */
+  /**
+   * Makes a call and resolves with its response. `fields` may be a function, which receives the remaining time of
+   * `spec.waitMs`.
+   */
   call<Type extends CallType>(
     type: Type,
     fields: Fields<Type> | ((waitMs: number) => Fields<Type>),
@@ -105,17 +122,20 @@ export class CallPipeline {
     return this.#promised(type, CALLS[type], typeof fields === 'function' ? fields : () => fields, spec);
   }
 
-  /** A read that the client makes for itself. It is never held. */
+  /** Makes a read for the client's internal use. It does not wait for the cluster ID check or for earlier writes. */
   read<Type extends 'inspect' | 'status'>(type: Type, fields: Fields<Type>): Promise<unknown> {
     return this.#promised(type, INTERNAL_READ, () => fields, {});
   }
 
-  /** A call on a held lock. `send` submits its operation, which continues if the call times out or is aborted. */
+  /**
+   * Makes a call on a held lock, such as `extend`. `send` submits the operation, which continues even if the call times
+   * out or is aborted.
+   */
   onHeldLock(type: CallType, send: () => Promise<void>, spec: CallSpec): Promise<void> {
     return this.#promised(type, CALLS[type], send, spec) as Promise<void>;
   }
 
-  /** Starts a watch, and returns a function that drops it. May call `result` before it returns. */
+  /** Starts a watch, and returns a function that cancels it. May call `result` before it returns. */
   watch(fields: Fields<'watch'>, spec: CallSpec, result: CallResult): () => void {
     try {
       const call = this.#begin('watch', CALLS.watch, () => fields, spec, result);
@@ -183,21 +203,22 @@ export class CallPipeline {
       call.deadline = timers.alarmIn(timeoutMs, now, () => this.#timeOut(call, timeoutMs));
     if (spec.signal !== undefined) onAbort(spec.signal, call);
     if (this.#host.isClosing && policy.close === 'await') this.#finishBeforeClose(call);
-    // A watch fails no sooner than the end of the turn, so that a catch-and-retry loop cannot starve timers and sockets.
+    // A watch is always deferred to the end of the event loop iteration. If it failed immediately, a caller's
+    // catch-and-retry loop would starve timers and sockets.
     const isWatch = policy.lane === 'watch';
-    // An operation must not overtake one whose barrier has just passed.
+    // Preserve call order: a new operation must not overtake a delayed one that is about to be sent.
     const mustQueue = this.#due.size > 0 && (isOrdered || (policy.lane === 'session' && policy.after !== 'nothing'));
     if (isWatch || mustQueue || this.#waitsForCluster(policy) || barrierOf(call) !== undefined) this.#hold(call);
     else this.#send(call);
     return call;
   }
 
-  // Admit.
+  // Stage 1: admit or reject a new call.
 
   /** Throws unless a new call may begin. `count` is the number of pending calls of its kind. */
   admit(policy: CallPolicy, signal: AbortSignal | undefined, count: number = this.#countOf(policy)): void {
     const host = this.#host;
-    // A lock of a closed client is lost, and the call reports that.
+    // Admit a call on a held lock even after `close()`, so that it reports the lost lock instead of LOCKD_CLOSED.
     const isOnHeldLock = policy.lane === 'lock' && policy.close === 'send';
     if (host.isClosing && !isOnHeldLock && !(policy.close === 'await' && host.acceptsOperations))
       throw closedError('not-applied');
@@ -229,14 +250,17 @@ export class CallPipeline {
     const { timeoutMs, waitMs = 0, isCleanup } = spec;
     if (timeoutMs !== undefined) return timeoutMs;
     if (waitMs > 0) return waitMs + Math.min(requestTimeoutMs, END_OF_WAIT_MS);
-    // The end of its session bounds an operation without a timeout, but the first session may never open.
+    // An operation without a timeout normally fails when its session expires. Before the first session has opened there
+    // is no such bound, so `requestTimeout` applies.
     const isBounded = policy.timeout === 'requestTimeout' || (policy.lane === 'session' && !isReady);
     return isBounded && isCleanup !== true ? requestTimeoutMs : Number.POSITIVE_INFINITY;
   }
 
-  // Hold.
+  // Stage 2: hold a call back until it may be sent.
 
-  /** Returns the barrier behind which a call observes the background releases that are pending now. */
+  /**
+   * Returns the barrier at which a call waits for the currently unacknowledged releases that it must observe, if any.
+   */
   releaseBarrier({ after }: CallPolicy, names: WireNames | undefined): Barrier<Call> | undefined {
     return after === 'nothing' ? undefined : this.backgroundReleases.barrier(after === 'own-names' ? names : undefined);
   }
@@ -260,7 +284,7 @@ export class CallPipeline {
     this.#host.flushSoon();
   }
 
-  /** Sends the held calls that may go on, in the order in which they were made. */
+  /** Sends the delayed calls that are no longer blocked, in the order in which they were made. */
   resume(): void {
     if (this.#due.size === 0) return;
     const free: Call[] = [];
@@ -275,7 +299,7 @@ export class CallPipeline {
       if (this.#held.delete(call)) this.#send(call);
   }
 
-  // Send.
+  // Stage 3: send the request.
 
   #send(call: Call): void {
     const host = this.#host;
@@ -297,16 +321,16 @@ export class CallPipeline {
     }
   }
 
-  // Repeat.
+  // Stage 4: retry after a transient failure.
 
-  /** Handles the refusal of a request ID. Returns whether it belongs to a call. */
+  /** Handles an error response to the request with this ID. Returns false if no pending call has that ID. */
   requestRefused(id: number, refusal: Refusal): boolean {
     const call = this.requests.find(id);
     if (call === undefined) return false;
     this.requests.forget(call);
     if (refusal.outcome === 'not-applied') call.uncertainCount--;
     if (refusal.code === 'LOCKD_OVERLOADED' && refusal.retryable && call.quotaBarrier !== undefined) {
-      // The releases may make room. Once is enough.
+      // The quota is exceeded, but pending releases may free some of it. Wait for them, and retry once.
       call.barriers = [call.quotaBarrier];
       call.quotaBarrier = undefined;
       this.#hold(call);
@@ -317,7 +341,8 @@ export class CallPipeline {
 
   refused(call: Call, refusal: Refusal): 'retry' | undefined {
     if (this.#pending.has(call) && isRepeatedAfter(call, refusal)) {
-      // The session does not report when it sends an operation again.
+      // Remember the error for the timeout message, except for a session operation: the session resends those without
+      // notice, so the error could be stale.
       if (call.operation === undefined) call.lastRefusal = refusal;
       return 'retry';
     }
@@ -333,7 +358,7 @@ export class CallPipeline {
     else this.#fail(call, expiredError(outcome));
   }
 
-  /** Sends a call again as a new operation. It is held first, because its session may be ending right now. */
+  /** Resends a call. It is deferred first, because its session may be in the middle of ending. */
   #sendAgain(call: Call): void {
     if (!this.#pending.has(call)) return;
     if (outcomeOf(call) === 'unknown') call.uncertainCount++;
@@ -341,7 +366,7 @@ export class CallPipeline {
     this.#hold(call);
   }
 
-  // Settle.
+  // Stage 5: resolve or reject the call.
 
   /** Handles the response to a request ID. */
   requestAnswered(id: number, value: unknown): void {
@@ -371,12 +396,13 @@ export class CallPipeline {
   }
 
   #fail(call: Call, error: unknown): void {
-    // First, so that `close` waits for the release that this may add.
+    // Call `onUncertain` before removing the call. It may start a cleanup release, and `close()` must wait for that
+    // too.
     if (this.#pending.has(call) && outcomeOf(call) === 'unknown') call.spec.onUncertain?.(call.operation);
     if (this.#remove(call)) call.result.fail(error);
   }
 
-  /** Returns whether the call was pending. */
+  /** Removes a call from all queues and timers. Returns whether the call was pending. */
   #remove(call: Call): boolean {
     if (!this.#pending.delete(call)) return false;
     const { policy, operation, deadline } = call;
@@ -393,9 +419,12 @@ export class CallPipeline {
     return true;
   }
 
-  // Events that end many calls.
+  // Events that fail many calls at once.
 
-  /** Fails each call for which `errorOf` returns an error. An operation that was sent is left to its session. */
+  /**
+   * Fails each call for which `errorOf` returns an error. Skips session operations that were already sent, because the
+   * session settles those.
+   */
   #failWhere(errorOf: (call: Call) => LockdError | false | undefined): void {
     for (const call of [...this.#pending]) {
       const isSent = call.policy.lane === 'lock' ? !this.#held.has(call) : (call.operation?.seq ?? 0) !== 0;
@@ -404,7 +433,10 @@ export class CallPipeline {
     }
   }
 
-  /** Called when the level is known for the first time, or may have fallen because of a successor cluster. */
+  /**
+   * Fails the calls that need a higher cluster level. Called when the level first becomes known, and when it may have
+   * dropped because the client switched to a recovered (successor) cluster.
+   */
   failUnsupported(): void {
     this.#failWhere(({ policy }) => this.levelError(policy.feature));
   }
@@ -413,24 +445,33 @@ export class CallPipeline {
     this.#failWhere(({ policy }) => this.#waitsForCluster(policy) && error);
   }
 
-  /** Begins the drain: cancels the acquires and watches, except those of running bodies. */
+  /**
+   * Begins the `drain` of `close()`: cancels pending acquires and watches, except those made by callbacks that are
+   * running under a lock.
+   */
   drain(): void {
     if (this.#watches === 'open') this.#watches = 'draining';
     this.#failAsClosed((call) => call.policy.close === 'cancel' && !call.isInside);
   }
 
-  /** Ends all watches, and all later ones. */
+  /** Ends all current watches, and makes later ones fail. */
   endWatches(): void {
     this.#watches = 'ended';
     this.#failAsClosed(({ policy }) => policy.lane === 'watch');
   }
 
-  /** Whether `close()` has ended the watches with this `isInside`. */
+  /**
+   * Whether `close()` has ended watches. `isInside` is true for a watch under a lock, which continues until the end of
+   * the drain.
+   */
   endsWatch(isInside: boolean): boolean {
     return this.#watches === 'ended' || (this.#watches === 'draining' && !isInside);
   }
 
-  /** Ends the calls that a closing client does not finish, and delays the end of the session for the others. */
+  /**
+   * Fails pending acquires and reads with LOCKD_CLOSED, and keeps the session open until the other calls have been sent
+   * or answered.
+   */
   close(): void {
     this.endWatches();
     this.#failAsClosed(({ policy }) => policy.close === 'cancel' || policy.close === 'fail');
@@ -448,7 +489,10 @@ export class CallPipeline {
     this.#finishing.add(call);
   }
 
-  /** Called when the client has stopped, after its session has abandoned its operations. */
+  /**
+   * Fails the remaining calls with LOCKD_CLOSED. Called when the client has stopped, after the session has failed its
+   * own operations.
+   */
   stop(): void {
     this.endWatches();
     this.#failAsClosed(() => true);
@@ -459,7 +503,7 @@ export class CallPipeline {
   }
 }
 
-/** The first barrier of a call that has not passed. */
+/** Returns the first barrier (a pending earlier write) that still blocks the call, if any. */
 function barrierOf({ barriers }: Call): Barrier<Call> | undefined {
   return barriers.find((barrier) => barrier?.isPassed === false);
 }
@@ -471,10 +515,11 @@ function repeatOf({ policy, spec }: Call): CallPolicy['repeat'] {
 function isRepeatedAfter(call: Call, refusal: Refusal): boolean {
   const { policy, spec } = call;
   if (policy.lane === 'watch') return refusal.retryable;
-  // The node has ended one part of a longer wait.
+  // A long wait is split into several shorter requests. Retry if only one of those has timed out.
   if (refusal.code === 'LOCKD_BUSY')
     return call.sentWaitMs > 0 && call.sentMs + call.sentWaitMs < call.startMs + (spec.waitMs ?? 0) - 1;
-  // An acquire that may be queued already keeps its place.
+  // Fail a new acquire that exceeds a quota. If an earlier attempt may already be queued, retry instead, so that it
+  // keeps its place.
   if (refusal.code === 'LOCKD_OVERLOADED' && policy.failsAtOverload === true && call.uncertainCount === 0) return false;
   return repeatOf(call) !== 'never' && isWorthRetrying(refusal);
 }

@@ -1,4 +1,4 @@
-/** The rules of every call, by the request that it sends. `pipeline.ts` applies them. */
+/** How calls of one request type are queued, sent, retried and ended. `pipeline.ts` applies these rules. */
 import type { ClientMessage } from '../protocol/index.ts';
 
 export interface CallPolicy {
@@ -13,57 +13,72 @@ export interface CallPolicy {
   /** The cluster level that the call needs, and the feature's name for the error. Undefined for level 1. */
   readonly feature?: Feature;
   /**
-   * What the call is held for. With its `first-session`, a client that connects in the background knows the cluster
-   * level. `one-cluster` also waits for the check that all endpoints belong to one cluster.
+   * What must be known before the call is sent. `first-session` waits until a client that connects in the background
+   * has a session, and so knows the cluster level. `one-cluster` also waits for the check that all endpoints belong to
+   * one cluster.
    */
   readonly needs: 'nothing' | 'first-session' | 'one-cluster';
-  /** The earlier background releases that the call is held for, so that it observes them. */
+  /** Which earlier unacknowledged releases the call waits for, so that it observes their effect. */
   readonly after: 'nothing' | 'own-names' | 'all-releases';
-  /** Calls with this flag observe the earlier ones: operations are sent in order, and reads wait for their responses. */
+  /**
+   * Calls with this flag take effect in call order: writes are sent in order, and a read waits for the responses to
+   * earlier writes.
+   */
   readonly isOrdered?: true;
   /**
    * When the request is sent again.
    *
-   * - `never`: a refusal is final, so that the call fails fast without a leader.
-   * - `same-session`: after a transient refusal.
+   * - `never`: an error response is final, so that the call fails fast without a leader.
+   * - `same-session`: after a retryable error.
    * - `if-not-applied`: also in the next session, if it certainly had no effect.
    * - `always`: even if it may have had an effect, because it is idempotent.
    *
    * A caller's `timeout` raises the first two to `if-not-applied`.
    */
   readonly repeat: 'never' | 'same-session' | 'if-not-applied' | 'always';
-  /** Whether LOCKD_OVERLOADED is final for a new request, as it is for an acquire at its quota. */
+  /**
+   * Whether a first attempt fails on LOCKD_OVERLOADED instead of being retried, as an acquire does when the quota is
+   * exceeded.
+   */
   readonly failsAtOverload?: true;
   /** The timeout of a call without the `timeout` option. */
   readonly timeout: 'requestTimeout' | 'none';
-  /** Who may make the call once `close()` has been called: only running bodies, or anyone. */
+  /**
+   * Who may make the call once `close()` has been called: only callbacks that are running under a lock (`bodies`), or
+   * anyone.
+   */
   readonly drain: 'bodies' | 'anyone';
   /**
    * What `close()` does with a pending call.
    *
-   * - `cancel`: the call asks for a lock or waits. It fails at once, or after the drain if a running body made it.
+   * - `cancel`: the call asks for a lock or waits. It fails at once, or after the drain if a callback under a lock made
+   *   it.
    * - `fail`: it fails after the drain.
    * - `send`: it is sent before the end of the session.
    * - `await`: the session stays open for its response. A new call is admitted until the session ends.
    */
   readonly close: 'cancel' | 'fail' | 'send' | 'await';
-  /** The kind of calls among which it counts towards a limit. Each kind has the limit to itself. */
+  /** The group in which the call counts towards the limit on pending calls. Each group is limited separately. */
   readonly counts?: CallKind;
 }
 
 export type Feature = readonly [level: number, name: string];
 
-/** `early operations` are limited only until the first session is open. */
+/**
+ * The groups of calls that are limited separately. `early operations` are limited only until the first session is open.
+ */
 export type CallKind = 'acquires' | 'reads' | 'keyed acquires' | 'Redis commands' | 'early operations' | 'watches';
 
-/** Messages that the client sends by itself, and those that only the CLI sends. */
+/**
+ * Message types that no API call maps to: those that the client sends internally, and those that only the CLI sends.
+ */
 type NoCall =
   | ('hello' | 'open' | 'attach' | 'renew' | 'ask' | 'close' | 'goodbye' | 'cancel' | 'confirm' | 'unwatch')
   | ('sessions' | 'end-session' | 'top' | 'history' | 'search-history' | 'admin');
 
 export type CallType = Exclude<ClientMessage[0], NoCall | 'acquire-all'>;
 
-/** The fields of a request after its session numbers or its request ID. */
+/** The fields of a request message after its header, which is the request ID or the session ID and sequence numbers. */
 export type Fields<Type extends CallType> = AfterHeader<Extract<ClientMessage, readonly [Type, ...unknown[]]>>;
 
 type AfterHeader<Message> = Message extends readonly [string, number, number, number, ...infer Rest]
@@ -127,8 +142,8 @@ const REDIS: CallPolicy = {
 };
 
 export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
-  // Also for `acquire-all`. The pipeline only admits it: it is held in its session's queue, which keeps the order of
-  // acquires, and its level depends on its options.
+  // Also applies to `acquire-all`. The pipeline only admits an acquire. The request then waits in the session's queue,
+  // which keeps acquires in order, and the cluster level that it needs depends on its options.
   acquire: { ...OPERATION, lane: 'lock', after: 'own-names', close: 'cancel', counts: 'acquires' },
   release: ON_HELD_LOCK,
   extend: ON_HELD_LOCK,
@@ -152,7 +167,8 @@ export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
   'set-limit': { ...OPERATION, after: 'own-names', timeout: 'none' },
   'count-down': { ...OPERATION, feature: [2, 'a latch'], repeat: 'always' },
   unreserve: { ...OPERATION, feature: [2, 'unreserve'], after: 'own-names', repeat: 'always' },
-  // These are not idempotent: a second reset could remove a newer completion.
+  // These calls are not retried in a new session, because they are not idempotent: a second reset could remove the
+  // record of a newer job.
   'reset-completion': { ...OPERATION, feature: [3, 'resetting a completion'] },
   'reset-latch': { ...OPERATION, feature: [3, 'resetting a latch'] },
   'revoke-permit': { ...OPERATION, feature: [3, 'revoking a permit'], after: 'own-names' },
@@ -175,5 +191,5 @@ export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
   'redis-get': { ...REDIS, lane: 'read', repeat: 'never', close: 'fail', counts: 'reads' },
 };
 
-/** The rules of a read that the client makes for itself. */
+/** The policy for reads that the client makes for its internal use. */
 export const INTERNAL_READ: CallPolicy = { ...READ, needs: 'nothing', after: 'nothing', drain: 'anyone' };

@@ -6,19 +6,22 @@ import type { Transport } from './transport.ts';
 
 /** Maximum number of concurrent connections. */
 const MAX_AT_ONCE = 4;
-/** After this time without a response, an endpoint no longer delays locks or the check of other endpoints. */
+/** After this time without a response, an endpoint no longer delays lock requests or the check of other endpoints. */
 const ANSWER_MS = 500;
 /** A slow endpoint's response is still accepted for this long. */
 const SILENCE_MS = 2000;
-/** The check delays the first lock by at most this long. The remaining endpoints are still checked afterwards. */
+/**
+ * The cluster ID check delays the first lock request by at most this long. The remaining endpoints are still checked
+ * afterwards.
+ */
 const TIMEOUT_MS = 2000;
 
 export interface ClusterIdCheckOwner {
   /** Called when lock requests may be sent, because no endpoint is known to belong to another cluster. */
   onOneCluster(): void;
   /**
-   * Called if the endpoints belong to two clusters, which is final. A slow endpoint can cause this after
-   * `onOneCluster`.
+   * Called if the endpoints belong to two clusters, which is a permanent error. A slow endpoint's response can cause
+   * this even after `onOneCluster`.
    */
   onTwoClusters(error: LockdError): void;
   /** Called when `dueMs` may have changed, so that the timer is set again. */
@@ -43,7 +46,7 @@ export class ClusterIdCheck implements LinkOwner {
   #endpoints: readonly string[];
   #unasked: readonly string[];
   #asked: readonly Link[] = [];
-  /** Links whose node has not responded for `ANSWER_MS`. */
+  /** Connections whose node has not responded for `ANSWER_MS`. */
   readonly #slow = new Set<Link>();
   /** Endpoints whose nodes had no cluster ID yet. They are checked again when the session is open. */
   #undecided: readonly string[] = [];
@@ -122,9 +125,9 @@ export class ClusterIdCheck implements LinkOwner {
     this.#asked = [];
   }
 
-  // Time.
+  // Timer handling.
 
-  /** When `onTime` should be called next; infinity where nothing is due. */
+  /** Returns when `onTime` should be called next, or infinity if nothing is due. */
   dueMs(): number {
     const dues = this.#asked.map((link) => link.startedMs + (this.#slow.has(link) ? SILENCE_MS : ANSWER_MS));
     if (this.#state === 'asking' && this.#timeoutAtMs !== undefined) dues.push(this.#timeoutAtMs);
@@ -152,7 +155,8 @@ export class ClusterIdCheck implements LinkOwner {
       this.#owner.arm(now);
       return;
     }
-    // Later responses prove nothing about the endpoints, because a cluster may be wiped and bootstrapped again.
+    // End the check for good. A different cluster ID later on would not prove a wrong endpoint, because a cluster may
+    // be wiped and bootstrapped again.
     this.#state = 'over';
   }
 
@@ -162,7 +166,7 @@ export class ClusterIdCheck implements LinkOwner {
     this.#owner.onOneCluster();
   }
 
-  // Link events.
+  // Connection events.
 
   helloOf(): Hello {
     const { clientName, credentials } = this.#options;
@@ -185,7 +189,8 @@ export class ClusterIdCheck implements LinkOwner {
   onFrameBegin(): void {}
 
   onMessage(link: Link): void {
-    // An error instead of a welcome: wrong credentials, or another version.
+    // The node answered the handshake with an error, for example because of wrong credentials or another protocol
+    // version.
     link.fail('no welcome');
   }
 

@@ -1,16 +1,21 @@
 import { type Succession, type Welcome, withoutSecrets } from '../protocol/index.ts';
 
-/** The cluster that the client belongs to. The first reported ID applies until a successor of that cluster responds. */
+/**
+ * Tracks which cluster the client belongs to. The first cluster ID that a node reports applies until the client
+ * switches to a successor: a cluster that was recovered to replace that one.
+ */
 export class ClusterIdentity {
   /** The configured cluster ID, if any. */
   readonly #wanted: string | undefined;
   #id: string | null = null;
-  /** The ID that the cluster shares with its successors. */
+  /** The family ID, which the cluster shares with the clusters that are recovered to replace it (its successors). */
   #family: string | undefined;
-  /** Another family that a successor may have, according to a node of the cluster. */
+  /** A second family ID that a replacement of this cluster may have, as announced by one of its nodes. */
   #nextFamily: string | undefined;
   #highestIndex = 0;
-  /** Set once the cluster has turned out to have lost log entries: the highest index that this client had seen. */
+  /**
+   * Set once the client detects that the cluster's log was rolled back: the highest log index that the client had seen.
+   */
   #lostIndex: number | undefined;
   /** The cluster IDs of endpoints that belong to other clusters. */
   readonly #foreignEndpoints = new Map<string, string>();
@@ -38,15 +43,18 @@ export class ClusterIdentity {
   }
 
   /**
-   * Why this client rejects its own cluster, or undefined. The rejection is permanent for that cluster ID, because a
-   * rolled-back log soon grows past the lost index. Only a successor cluster lifts it.
+   * The error message if the cluster's log was rolled back, or undefined. The client then rejects that cluster ID for
+   * good, because a rolled-back log soon grows past the lost index. It accepts only a recovered (successor) cluster.
    */
   get rollback(): string | undefined {
     if (this.#lostIndex === undefined) return undefined;
     return `this cluster runs with an older copy of its data, or was bootstrapped again: it lacks log entry ${this.#lostIndex}, which this client has seen, so it would reissue fencing tokens. An operator must start a new cluster with lockd recover --successor. If an embedded cluster has set a copied disk aside, restart this process instead`;
   }
 
-  /** Records that the cluster has committed an entry below an index that this client had already seen. */
+  /**
+   * Records that the cluster's log was rolled back: it committed a new entry below an index that this client had
+   * already seen.
+   */
   noteRollback(): void {
     this.#lostIndex ??= this.#highestIndex;
   }
@@ -65,17 +73,22 @@ export class ClusterIdentity {
   }
 
   /**
-   * Whether the client may switch to this successor. Not while it has a session, because the old cluster may be alive,
-   * and not if the successor starts below an index already seen, because it would reissue fencing tokens.
+   * Whether the client may switch to a cluster that replaces the expected one. It may not while it has a session,
+   * because the old cluster may be alive. Nor may it if the new log starts below an index already seen, because the new
+   * cluster would reissue fencing tokens.
    */
   #mayFollow(expected: string, succession: Succession | undefined, hasSession: boolean): boolean {
     if (succession === undefined || hasSession) return false;
-    // If no node knew the family of the replaced cluster, that cluster's ID has become the family.
+    // The expected cluster ID also counts as a family ID: a recovery uses it as such if no node knew the replaced
+    // cluster's family.
     const isOfFamily = [this.#family, expected, this.#nextFamily].includes(succession.family);
     return isOfFamily && succession.firstIndex > this.#highestIndex;
   }
 
-  /** Returns advice for operators if a successor starts below an index already seen, and otherwise an empty string. */
+  /**
+   * Returns advice for operators if a recovered cluster's log starts below an index that this client has seen, and
+   * otherwise an empty string.
+   */
   remedyFor(succession: Succession | undefined): string {
     const isBelow =
       succession !== undefined &&
@@ -84,7 +97,7 @@ export class ClusterIdentity {
     return isBelow ? `. That cluster would reissue fencing tokens: recover it with --above ${this.#highestIndex}` : '';
   }
 
-  /** Records that an endpoint belongs to another cluster. Returns whether that was unknown. */
+  /** Records that an endpoint belongs to another cluster. Returns true the first time for each endpoint. */
   noteForeignEndpoint(endpoint: string, clusterId: string): boolean {
     const isNew = !this.#foreignEndpoints.has(endpoint);
     this.#foreignEndpoints.set(endpoint, clusterId);

@@ -13,7 +13,10 @@ import type { Transport } from './transport.ts';
 /** The connector's interface to its client. */
 export interface ConnectorOwner {
   readonly sessions: {
-    /** Returns the sessions to resume in a hello, each with its next epoch. Not called again until it is answered. */
+    /**
+     * Returns the sessions to resume in the `hello` handshake, each with its next epoch. Not called again until that
+     * handshake is answered.
+     */
     claim(): readonly (readonly [session: number, nonce: string, epoch: number])[];
     /** Whether the client has an open session. Its locks belong to the cluster in which it was opened. */
     readonly hasSession: boolean;
@@ -21,13 +24,16 @@ export interface ConnectorOwner {
   /** Receives the cluster IDs that nodes report, and the endpoints that were resolved. */
   readonly clusterIdCheck: ClusterIdCheck | undefined;
   /**
-   * Called when a link becomes the active one. `isAttaching` means that its node is already attaching the sessions of
-   * the hello.
+   * Called when a connection becomes the active one. `isAttaching` means that its node is already resuming the sessions
+   * that the handshake named.
    */
   onLink(link: Link, isAttaching: boolean, now: Instant): void;
-  /** Called when a link is no longer the active one. The connector then searches for another. */
+  /** Called when a connection is no longer the active one. The connector then searches for another. */
   onUnlinked(link: Link, reason: string, now: Instant): void;
-  /** Whether the client can switch to a better link without losing anything. */
+  /**
+   * Whether the client can switch to another connection without losing locks. With `onDisconnect: 'release'`, it may
+   * not be able to.
+   */
   readonly mayMove: boolean;
   /** Called if no endpoint belongs to the configured cluster. */
   onWrongCluster(message: string): void;
@@ -38,7 +44,9 @@ export interface ConnectorOwner {
 }
 
 export interface ConnectorOptions {
-  /** Id of the cluster to connect to. If undefined, it is that of the first node that answers. */
+  /**
+   * The ID of the cluster to connect to. If undefined, the client uses the cluster ID of the first node that responds.
+   */
   readonly clusterId: string | undefined;
   readonly credentials: string | null;
   readonly clientName: string;
@@ -48,30 +56,32 @@ export interface ConnectorOptions {
 }
 
 /**
- * Time to wait for a welcome after a node has accepted the connection, or as long as the last dial took, if that is
- * longer. Accepting the connection may take twice that. If no node has answered in time, the time doubles with each
- * round through the endpoints.
+ * How long to wait for the handshake response (`welcome`) once a node has accepted the connection. If the last
+ * successful dial took longer, that time applies instead. Establishing the connection may take twice as long. While no
+ * node responds in time, the timeout doubles with each round through the endpoints.
  */
 const DIAL_TIMEOUT_MS = 2000;
 const MAX_DIAL_TIMEOUT_MS = 8000;
 /**
- * If the link's node is a follower, the client tries to move to the leader after this time. The time doubles with each
- * try.
+ * If the client is connected to a follower, it tries to connect to the leader after this time. The time doubles with
+ * each attempt.
  */
 const MOVE_BASE_MS = 5000;
 const MOVE_MAX_MS = 60_000;
 /**
- * Time before the client dials a new leader, while its node forwards requests. The handshakes of all clients would
- * otherwise delay the leader's first commits, and the move would interrupt the operations that were just resent.
+ * Delay before the client connects to a newly elected leader. Meanwhile its current node forwards requests. The
+ * handshakes of all clients would otherwise delay the leader's first commits, and the move would interrupt the
+ * operations that were just resent.
  */
 const MOVE_AFTER_ELECTION_MS = 100;
-/** Dials that may be pending at once. */
+/** The maximum number of concurrent connection attempts. */
 const MAX_DIALS = 3;
-/** Longest chain of nodes that each name another one as leader. */
+/** The maximum number of leader redirects that the client follows in a row. */
 const MAX_HOPS = 4;
 
 /**
- * Maintains the active link: to the leader if it is reachable, otherwise to a follower that forwards requests.
+ * Maintains the active connection (the link): to the leader if it is reachable, otherwise to a follower that forwards
+ * requests.
  *
  * The connector never depends on a single node. If a dial is slow, it also dials another node. If the link's node is
  * silent or has no leader, it probes other nodes on separate connections. A probe that reaches the leader becomes the
@@ -90,13 +100,16 @@ export class Connector implements LinkOwner {
   readonly #failureDetector: FailureDetector;
   readonly #resolver: EndpointResolver | undefined;
 
-  /** The active link, which carries the sessions. */
+  /** The active connection, on which the sessions send their requests. */
   #link: Link | undefined;
-  /** Connections without a welcome yet, oldest first. */
+  /** Connections whose handshake has not completed yet, oldest first. */
   #dials: Link[] = [];
-  /** A connection to a follower, kept while the leader is being dialled or the link is suspect. */
+  /**
+   * A spare connection to a follower. It is kept while the client is dialing the leader, or while the active connection
+   * may have failed.
+   */
   #standby: Link | undefined;
-  /** The connection whose hello names the sessions, until its welcome arrives. */
+  /** The connection whose handshake asks to resume the sessions, until the node responds. */
   #claim: Link | undefined;
   #hops = 0;
   #dialAtMs: number | undefined;
@@ -104,7 +117,7 @@ export class Connector implements LinkOwner {
   #dialTimeoutMs = DIAL_TIMEOUT_MS;
   /** Dials that timed out since the last successful one. */
   #timeouts = 0;
-  /** When to try next to get from a follower to the leader it names. */
+  /** If connected to a follower: the time of the next attempt to connect to the leader. */
   #moveAtMs = Number.POSITIVE_INFINITY;
   #moveDelayMs = MOVE_BASE_MS;
   #isStopped = false;
@@ -129,7 +142,7 @@ export class Connector implements LinkOwner {
     return this.#link;
   }
 
-  /** Whether the link goes to the leader itself. */
+  /** Whether the client is connected directly to the leader. */
   get isAtLeader(): boolean {
     return this.#link?.welcome?.isLeader === true;
   }
@@ -144,12 +157,12 @@ export class Connector implements LinkOwner {
   }
 
   /**
-   * The link's node has answered an `open` or `attach` from a log that lacks entries which this client has seen. Only
-   * such committed results are evidence: the welcome of a lagging follower also has a low index.
+   * Called when the result of a session `open` or `attach` shows that the log lacks entries which this client has seen.
+   * Only such committed results prove a rollback: a lagging follower also reports a low index in its handshake.
    */
   sawRollback(now: Instant): void {
     const link = this.#link;
-    // A node that did not know its cluster at the welcome may belong to another one.
+    // Ignore a node that did not report our cluster ID in its handshake. It may belong to another cluster.
     if (link === undefined || link.welcome?.clusterId !== this.#identity.id) return;
     this.#identity.noteRollback();
     if (this.#standby !== undefined) this.#leave(this.#standby);
@@ -161,7 +174,7 @@ export class Connector implements LinkOwner {
     return this.#knownCause ?? this.#lastFailure.text(this.#link);
   }
 
-  /** The message of a node that rejected the client's credentials. Undefined while there is a link. */
+  /** The message of a node that rejected the client's credentials. Undefined while the client is connected. */
   get authFailure(): string | undefined {
     return this.#lastFailure.authFailure(this.#link);
   }
@@ -176,7 +189,8 @@ export class Connector implements LinkOwner {
   }
 
   /**
-   * The link is closed after a sixth of the TTL without a response, or after a third if closing it would lose locks.
+   * The session TTL sets the silence timeout. The connection is closed after a sixth of the TTL without a response, or
+   * after a third if closing it would lose locks.
    */
   set ttlMs(ttlMs: number) {
     this.#failureDetector.ttlMs = ttlMs;
@@ -194,19 +208,19 @@ export class Connector implements LinkOwner {
     this.#link = undefined;
   }
 
-  /** Clears a node's failures, because it has attached or opened a session. */
+  /** Resets the failure history of a node, because a session was opened or resumed on it. */
   succeeded(link: Link): void {
     this.#lastFailure.accepted();
     this.#routing.succeeded(link.endpoint);
   }
 
-  /** Closes a link that does not work, and marks its endpoint as failed. */
+  /** Closes a connection that does not work, and marks its endpoint as failed. */
   giveUp(link: Link, reason: string, now: Instant): void {
     this.#routing.failed(link.endpoint, now.monotonicMs);
     link.fail(reason);
   }
 
-  /** Closes a link whose node rejected the credentials. Another node may accept them. */
+  /** Closes a connection whose node rejected the credentials. Another node may accept them. */
   rejectUnauthorized(link: Link, text: string): void {
     link.fail(text);
     if (this.#link === undefined) this.#lastFailure.recordAuthFailure(link, text);
@@ -217,9 +231,9 @@ export class Connector implements LinkOwner {
     this.#lastFailure.refused(this.#link, text);
   }
 
-  // Time.
+  // Timer handling.
 
-  /** When `onTime` should be called next; infinity where nothing is due. */
+  /** Returns when `onTime` should be called next, or infinity if nothing is due. */
   dueMs(now: Instant): number {
     const nowMs = now.monotonicMs;
     let due = this.#dialAtMs ?? Number.POSITIVE_INFINITY;
@@ -236,7 +250,8 @@ export class Connector implements LinkOwner {
   onTime(now: Instant): void {
     const nowMs = now.monotonicMs;
     for (const dial of this.#dials.filter((each) => this.#dialEndMs(each) <= nowMs)) {
-      // Count this only without a link. If there is one, the node cannot be reached, but the network is not slow.
+      // Timeouts lengthen the dial timeout only while the client is disconnected. If another connection works, this
+      // node is unreachable but the network is not slow.
       if (this.#link === undefined) this.#timeouts++;
       dial.fail(`${dial.address} did not respond within ${Math.round(nowMs - dial.startedMs)} ms`);
     }
@@ -255,19 +270,22 @@ export class Connector implements LinkOwner {
     }
   }
 
-  /** When a dial is given up. Opening takes two round trips, and four with TLS; the welcome takes one more. */
+  /**
+   * Returns when a connection attempt times out. Opening takes two round trips (four with TLS) and the handshake only
+   * one, so opening gets twice the time.
+   */
   #dialEndMs(dial: Link): number {
     const rounds = Math.floor(this.#timeouts / this.#routing.endpoints.length);
     const timeoutMs = Math.min(MAX_DIAL_TIMEOUT_MS, this.#dialTimeoutMs * 2 ** rounds);
     return dial.hello === undefined ? dial.startedMs + 2 * timeoutMs : dial.openedMs + timeoutMs;
   }
 
-  /** Whether the link's node has been silent for a while, or knows no leader. */
+  /** Whether the connected node has not responded for a while, or knows no leader. */
   #isSuspect(link: Link, now: Instant): boolean {
     return this.#failureDetector.isSuspect(link, this.#owner.mayMove, now.monotonicMs);
   }
 
-  /** Asks another node on a separate connection, and keeps the link. */
+  /** Opens a separate connection to another node to look for the leader, and keeps the active connection open. */
   #probe(link: Link, now: Instant): void {
     if (!this.#failureDetector.takeProbe(now.monotonicMs)) return;
     this.#resolver?.refresh(now.monotonicMs);
@@ -280,7 +298,7 @@ export class Connector implements LinkOwner {
     this.#dial(endpoint, now, true);
   }
 
-  /** Dials the leader that the link's node, a follower, names. */
+  /** Dials the leader that the connected follower has reported. */
   #move(link: Link, now: Instant): void {
     this.#moveAtMs = now.monotonicMs + this.#moveDelayMs;
     this.#moveDelayMs = Math.min(MOVE_MAX_MS, this.#moveDelayMs * 2);
@@ -295,7 +313,7 @@ export class Connector implements LinkOwner {
     this.#moveAtMs = isWanted ? now.monotonicMs + MOVE_BASE_MS : Number.POSITIVE_INFINITY;
   }
 
-  /** Closes the probes and the standby connection, because the link has recovered. */
+  /** Closes the probe and standby connections, because the active connection has recovered. */
   #stopProbing(): void {
     this.#failureDetector.resetProbes();
     this.#standby?.leave();
@@ -307,13 +325,15 @@ export class Connector implements LinkOwner {
   }
 
   /**
-   * Without a link, dials another node if the newest dial is slow. A powered-off host does not even refuse connections.
+   * While the client is disconnected, dials another node if the newest dial is slow. A powered-off host does not even
+   * refuse connections.
    */
   #hedgeDial(now: Instant): void {
     const newest = this.#dials.at(-1);
     if (newest === undefined || now.monotonicMs - newest.startedMs < SUSPECT_MS) return;
     if (this.#standby !== undefined) {
-      // Use the standby, which forwards requests. The client moves to the leader if it responds later.
+      // Use the standby connection to a follower, which forwards requests. The client switches to the leader if that
+      // responds later.
       this.#adopt(this.#standby, now);
       const leader = this.#routing.leaderToTry(now.monotonicMs);
       if (leader !== undefined && !this.#busy().has(leader)) this.#dial(leader, now, false);
@@ -323,9 +343,9 @@ export class Connector implements LinkOwner {
     }
   }
 
-  // Dialling.
+  // Opening connections.
 
-  /** If there is no link, uses the standby connection or dials the next endpoint. */
+  /** If there is no active connection, uses the standby connection or dials the next endpoint. */
   #search(now: Instant): void {
     if (this.#isStopped || this.#link !== undefined) return;
     this.#resolver?.refresh(now.monotonicMs);
@@ -335,7 +355,7 @@ export class Connector implements LinkOwner {
     if (standby !== undefined) this.#consider(standby, now);
     if (this.#link !== undefined) return;
     if (this.#dials.length > 0) {
-      // These dials may have begun when there was still a link, and may be slow already.
+      // These dials may have begun before the active connection was lost, so they may already be slow.
       this.#hedgeDial(now);
       return;
     }
@@ -367,7 +387,7 @@ export class Connector implements LinkOwner {
     this.#owner.arm(now);
   }
 
-  /** Endpoints that have a connection. */
+  /** Returns the endpoints to which a connection is open or being opened. */
   #busy(): ReadonlySet<string> {
     const busy = new Set<string>();
     for (const link of [...this.#dials, this.#standby, this.#link]) if (link !== undefined) busy.add(link.endpoint);
@@ -376,14 +396,14 @@ export class Connector implements LinkOwner {
 
   #leave(link: Link): void {
     if (link === this.#claim) this.#claim = undefined;
-    // Otherwise the client would return to this closed connection, and wait forever.
+    // Forget a closed standby connection. Otherwise the client would later switch to it and wait forever.
     if (link === this.#standby) this.#standby = undefined;
     link.leave();
   }
 
   /**
-   * The hello names the sessions only if no other connection carries or claims them. So only one node is asked to
-   * attach them.
+   * Builds the handshake message. It asks to resume the sessions only if no other connection has them or has asked for
+   * them, so that only one node resumes them.
    */
   helloOf(link: Link): Hello {
     const mayClaim = this.#link === undefined && this.#claim === undefined;
@@ -395,8 +415,9 @@ export class Connector implements LinkOwner {
       client: this.#options.clientName,
       ...(this.#options.identity && { identity: this.#options.identity }),
       credentials: this.#options.credentials,
-      // Send the learned ID, not the configured one: for a wrong configured ID, a welcome gives a better error than a
-      // rejection. Without a session, a successor cluster is acceptable too.
+      // Send the cluster ID that nodes have reported, not the configured one: if the configured ID is wrong, the node's
+      // normal response allows a better error message than a rejection. Without a session, send no ID, because a
+      // recovered (successor) cluster is acceptable too.
       clusterId: this.#owner.sessions.hasSession ? this.#identity.id : null,
       sessions,
       onlyLeader: true,
@@ -410,7 +431,7 @@ export class Connector implements LinkOwner {
     this.#timeouts = 0;
     this.#lastFailure.welcomed();
     this.#dialTimeoutMs = Math.max(DIAL_TIMEOUT_MS, Math.ceil(now.monotonicMs - link.startedMs));
-    // A pause of this process makes the round trip look longer than it was.
+    // Cap the measurement, because a pause of this process makes the round trip look longer than it was.
     link.roundTripMs = Math.min(DIAL_TIMEOUT_MS, now.monotonicMs - link.openedMs);
     this.#routing.answered(link.endpoint);
     if (welcome.version !== PROTOCOL_VERSION) {
@@ -425,14 +446,15 @@ export class Connector implements LinkOwner {
     this.#identity.noteNextFamily(welcome);
     this.#routing.learnMembers(welcome.members, welcome.leader !== null);
     this.#dials.splice(position, 1);
-    // This node may lead and not serve yet. It will answer when it serves.
+    // A node that names itself as the leader may not be serving yet. Treat it as the leader: it responds once it is
+    // ready.
     const isLeader = welcome.isLeader || welcome.leader?.name === welcome.node;
     link.welcome = { ...welcome, leader: this.#reachable(welcome.leader), isLeader };
     if (link === this.#claim && !welcome.attaching) this.#claim = undefined;
     this.#consider(link, now);
   }
 
-  /** Checks a node's cluster id. Links to other clusters are given up. */
+  /** Checks a node's cluster ID. Closes the connection and returns false if the node belongs to another cluster. */
   #isOfCluster(link: Link, clusterId: string, succession?: Succession): boolean {
     this.#owner.clusterIdCheck?.record(link.endpoint, clusterId);
     if (this.#isStopped) return false;
@@ -450,14 +472,14 @@ export class Connector implements LinkOwner {
     const foreignEndpoints = this.#identity.describeIfAllForeign(this.#routing.endpoints);
     if (foreignEndpoints !== undefined)
       this.#owner.onWrongCluster(`no endpoint belongs to cluster ${expected}: ${foreignEndpoints}`);
-    // The node has answered, so there is no need to wait before the next dial.
+    // The node responded, only for the wrong cluster, so dial the next endpoint without a backoff.
     else if (isNew) this.#search(this.#timers.now());
     return false;
   }
 
   /**
-   * The link's node has learned its cluster's id, which it did not know at the welcome. Returns false if the link was
-   * given up.
+   * Called when the connected node reports a cluster ID that it did not know yet during the handshake. Returns false if
+   * the connection was closed because of that ID.
    */
   learnClusterId(link: Link, clusterId: string, succession?: Succession): boolean {
     if (!this.#isOfCluster(link, clusterId, succession)) return false;
@@ -465,12 +487,16 @@ export class Connector implements LinkOwner {
     return true;
   }
 
-  /** Decides what to do with a connection, other than the active link, whose node has reported the leader. */
+  /**
+   * Decides whether to switch to a connection, keep it as a standby or close it, based on the leader that its node has
+   * reported.
+   */
   #consider(link: Link, now: Instant): void {
     const { leader, isLeader } = link.welcome as Welcome;
     const held = this.#link;
     if (isLeader) {
-      // If the link works again, a probe may have found an old leader that does not know yet that it was replaced.
+      // Keep an active connection that has recovered. The probe may have found a deposed leader that does not know
+      // about the new one yet.
       const isWanted = !link.isProbe && this.#owner.mayMove;
       if (held !== undefined && !isWanted && !this.#isSuspect(held, now)) this.#leave(link);
       else this.#adopt(link, now);
@@ -478,7 +504,8 @@ export class Connector implements LinkOwner {
     }
     const named = leader?.client ?? undefined;
     if (held !== undefined && (leader === null || leader.name === held.welcome?.node)) {
-      // This node knows no other leader, and will announce one. A second connection to the link's own node is useless.
+      // This node knows no other leader, but will announce the next one, so keep it as a standby. A second connection
+      // to the currently connected node is useless.
       if (link.welcome?.node === held.welcome?.node) this.#leave(link);
       else this.#keepAsStandby(link, now);
       return;
@@ -491,14 +518,16 @@ export class Connector implements LinkOwner {
       if (!this.#dials.some((dial) => dial.endpoint === endpoint)) this.#dial(endpoint, now, link.isProbe);
       else if (held === undefined) this.#hedgeDial(now);
     } else if (held === undefined || this.#isSuspect(held, now)) {
-      // The leader cannot be reached from here. This node forwards.
+      // The client cannot reach the leader directly, so use this follower, which forwards requests.
       this.#adopt(link, now);
     } else {
       this.#leave(link);
     }
   }
 
-  /** Keeps the connection as the standby if the link is missing or suspect. Otherwise closes it. */
+  /**
+   * Keeps the connection as the standby if the active connection is missing or may have failed. Otherwise closes it.
+   */
   #keepAsStandby(link: Link, now: Instant): void {
     if (this.#link !== undefined && !this.#isSuspect(this.#link, now)) {
       this.#leave(link);
@@ -508,7 +537,7 @@ export class Connector implements LinkOwner {
     }
   }
 
-  /** Makes this link the one that carries the sessions. */
+  /** Makes this connection the active one, on which the sessions send their requests. */
   #adopt(link: Link, now: Instant): void {
     const isAttaching = link === this.#claim;
     const former = this.#link;
@@ -516,7 +545,7 @@ export class Connector implements LinkOwner {
       former.leave();
       this.#link = undefined;
       this.#owner.onUnlinked(former, 'moved to another node', now);
-      // A listener of that event may have closed the client.
+      // A listener for the disconnect event may have closed the client.
       if (this.#isStopped) {
         link.leave();
         return;
@@ -526,13 +555,13 @@ export class Connector implements LinkOwner {
     this.#standby = undefined;
     const welcome = link.welcome as Welcome;
     if (welcome.isLeader) this.#routing.learnLeader(link.endpoint);
-    // Keep a dial to the leader that this node names. But not if its hello named the sessions, because they are
-    // attached here now.
+    // Close the other dials, except one to the leader that this node reports. Close that one too if its handshake asked
+    // to resume the sessions, because they are resumed on this connection now.
     this.#dials = this.#dials.filter((dial) => {
       const isUseful = !welcome.isLeader && dial.endpoint === welcome.leader?.client && dial !== this.#claim;
       if (isUseful) dial.isProbe = false;
       else {
-        // That node was dialled before this one, and has not answered.
+        // Mark a node as failed if it was dialed before the chosen one and still has not responded.
         if (dial.startedMs < link.startedMs) this.#routing.failed(dial.endpoint, now.monotonicMs);
         dial.leave();
       }
@@ -560,7 +589,8 @@ export class Connector implements LinkOwner {
     if (position >= 0) {
       this.#dials.splice(position, 1);
       this.#routing.failed(link.endpoint, now.monotonicMs);
-      // If that dial was to the leader that the standby reported, the standby must forward requests.
+      // The failed dial may have been to the leader that the standby follower reported. The client must then use that
+      // follower.
       if (this.#standby !== undefined) this.#consider(this.#standby, now);
       // Resolved lists may be long and partly stale, so each address is tried once before the backoff applies.
       const hasUntried = this.#resolver !== undefined && this.#routing.hasAnother(link.endpoint, now.monotonicMs);
@@ -593,7 +623,6 @@ export class Connector implements LinkOwner {
     this.#owner.onFrameEnd();
   }
 
-  /** Called when a node announces a leader change. */
   leaderChanged(link: Link, named: Welcome['leader']): void {
     const { welcome } = link;
     if (welcome === undefined) return;
@@ -604,7 +633,7 @@ export class Connector implements LinkOwner {
     if (link !== this.#link) return;
     this.#failureDetector.leaderChanged(leader !== null, now.monotonicMs);
     this.#moveLater(leader !== null && !link.welcome.isLeader, now);
-    // Dials that began before this change may find an earlier leader.
+    // Treat dials that began before this leader change as mere probes, because they may reach a former leader.
     for (const dial of this.#dials) dial.isProbe = true;
     if (leader === null || link.welcome.isLeader) {
       this.#routing.learnLeader(leader === null ? undefined : link.endpoint);
@@ -615,14 +644,17 @@ export class Connector implements LinkOwner {
     const endpoint = this.#routing.leaderToTry(now.monotonicMs);
     if (endpoint === undefined || endpoint === link.endpoint || !this.#owner.mayMove) return;
     this.#hops = 0;
-    // The sessions stay here until the new leader has answered, and are attached there then.
+    // The sessions stay on the current connection until the new leader has answered the handshake.
     const dial = this.#dials.find((candidate) => candidate.endpoint === endpoint);
     if (dial === undefined) this.#moveAtMs = now.monotonicMs + MOVE_AFTER_ELECTION_MS;
     else dial.isProbe = false;
     this.#owner.arm(now);
   }
 
-  /** Removes the leader's address if it may not be used. The node that names it then forwards. */
+  /**
+   * Removes the leader's advertised address if the client may not use it, for example because it lacks TLS. The
+   * follower then forwards requests.
+   */
   #reachable(leader: Welcome['leader']): Welcome['leader'] {
     if (leader === null || leader.client === null || this.#routing.isAllowed(leader.client)) return leader;
     return { ...leader, client: null };

@@ -1,6 +1,9 @@
-/** Minimum time between two resolutions. */
+/** Minimum time between two lookups of the endpoints. */
 export const RESOLVE_INTERVAL_MS = 500;
-/** A resolution that takes longer no longer delays the next one. Its result still counts, unless a newer one has arrived. */
+/**
+ * An endpoint lookup that takes longer than this no longer delays the next one. Its result is still used, unless a
+ * newer one has arrived.
+ */
 const RESOLVE_TIMEOUT_MS = 5000;
 
 export interface EndpointResolverOwner {
@@ -22,7 +25,7 @@ export class EndpointResolver {
     this.#resolve = resolve;
   }
 
-  /** Starts a resolution, unless one is running or has just run. Never calls the owner synchronously. */
+  /** Starts an endpoint lookup, unless one is running or has just run. Never calls the owner synchronously. */
   refresh(nowMs: number): void {
     if (nowMs < this.#nextAtMs) return;
     this.#nextAtMs = nowMs + RESOLVE_TIMEOUT_MS;

@@ -1,36 +1,39 @@
 import type { Link } from './link.ts';
 
-/** Bounds of the silence timeout, which is a sixth of the TTL. One round trip is added to it. */
+/**
+ * Bounds of the time without a response after which a connection is closed. That time is a sixth of the session TTL,
+ * plus one round trip.
+ */
 const MIN_SILENCE_MS = 500;
 const MAX_SILENCE_MS = 5000;
 /**
- * After this time without a response, the client probes another node but keeps the link. It is one election timeout; up
- * to 20% of jitter is added.
+ * After this time without a response, the client probes another node but keeps its connection. The time is one election
+ * timeout; up to 20% of jitter is added.
  */
 export const SUSPECT_MS = 500;
 /**
- * The client does the same if the link's node knows no leader for this long, because perhaps only that node is cut off.
- * Longer than an election.
+ * The client probes another node if the connected node knows no leader for this long, because perhaps only that node is
+ * partitioned. The time is longer than an election.
  */
 const LEADERLESS_MS = 1500;
 /**
- * While the link's node knows no leader, every third probe dials the link's own address again. Behind a load balancer
- * it may reach another node.
+ * While the connected node knows no leader, every third probe dials the same address again. Behind a load balancer,
+ * that may reach another node.
  */
 const OWN_TURN = 3;
-/** Longest time between two probes. The time doubles up to this. */
+/** The upper bound of the exponential backoff between two probes. */
 const PROBE_MAX_MS = 4000;
 
 /**
- * Decides when a silent or leaderless link is suspect, when to probe other nodes, and when to close it. `mayMove` means
- * that closing the link would lose nothing.
+ * Decides when a connection whose node is silent or has no leader is suspected of failure, when to probe other nodes,
+ * and when to close it. `mayMove` means that closing the connection would lose no locks.
  */
 export class FailureDetector {
   readonly #random: () => number;
   #silenceMs = MAX_SILENCE_MS;
   #suspectMs = SUSPECT_MS;
   #leaderlessSinceMs: number | undefined;
-  /** Probes since the link became suspect, and when the next one is due. */
+  /** The number of probes since the connection was first suspected of failure, and when the next probe is due. */
   #probeCount = 0;
   #probeAtMs = 0;
 
@@ -42,26 +45,26 @@ export class FailureDetector {
     this.#silenceMs = Math.min(MAX_SILENCE_MS, Math.max(MIN_SILENCE_MS, ttlMs / 6));
   }
 
-  /** There is a new link. */
+  /** Resets the detector for a new active connection. */
   begin(knowsLeader: boolean, nowMs: number): void {
     this.resetProbes();
     this.#suspectMs = SUSPECT_MS * (1 + this.#random() / 5);
     this.#leaderlessSinceMs = knowsLeader ? undefined : nowMs;
   }
 
-  /** Called when the link's node announces a leader change. */
+  /** Called when the connected node announces a leader change. */
   leaderChanged(knowsLeader: boolean, nowMs: number): void {
     this.#leaderlessSinceMs = knowsLeader ? undefined : (this.#leaderlessSinceMs ?? nowMs);
   }
 
-  /** When a silent link is given up. */
+  /** Returns the time at which the connection is closed if its node stays silent. */
   givenUpAtMs(link: Link, mayMove: boolean): number {
     return link.answerDueMs + this.#timeoutMs(mayMove);
   }
 
   /**
-   * Twice as long if something would be lost with the link, because it may recover. Not longer, because the lease runs
-   * on.
+   * The silence timeout doubles if closing the connection would lose locks, because the connection may recover. It
+   * cannot be longer, because the session's lease keeps running.
    */
   #timeoutMs(mayMove: boolean): number {
     return mayMove ? this.#silenceMs : 2 * this.#silenceMs;
@@ -79,7 +82,10 @@ export class FailureDetector {
     );
   }
 
-  /** When the link is next closed, suspected or probed. */
+  /**
+   * Returns the next time at which the connection must be closed, be suspected of failure, or cause a probe of another
+   * node.
+   */
   dueMs(link: Link, mayMove: boolean, nowMs: number): number {
     const suspectAtMs = this.#suspectAtMs(link, mayMove);
     const nextMs = suspectAtMs > nowMs || !this.isProbing ? suspectAtMs : this.#probeAtMs;
@@ -95,7 +101,7 @@ export class FailureDetector {
     this.#probeCount = 0;
   }
 
-  /** Whether a probe is due. If so, the next one is due later. */
+  /** Returns whether a probe is due. If so, schedules the next probe with exponential backoff. */
   takeProbe(nowMs: number): boolean {
     if (this.isProbing && this.#probeAtMs > nowMs) return false;
     this.#probeCount++;
@@ -103,7 +109,7 @@ export class FailureDetector {
     return true;
   }
 
-  /** Whether the current probe goes to the link's own address. */
+  /** Whether the current probe dials the active connection's own address. */
   get isOwnTurn(): boolean {
     return this.#leaderlessSinceMs !== undefined && this.#probeCount % OWN_TURN === 0;
   }

@@ -3,24 +3,27 @@ import type { Link } from './link.ts';
 /** The last failure between the client and the cluster, for error messages. */
 export class LastFailure {
   #text = 'no endpoint has responded yet';
-  /** Set if a node rejected the credentials. Cleared by a welcome, or by another kind of failure at that endpoint. */
+  /**
+   * Set if a node rejected the credentials. Cleared by a successful handshake, or by another kind of failure at that
+   * endpoint.
+   */
   #authFailure: { readonly link: Link; readonly text: string } | undefined;
-  /** Whether the last failure is a refusal of the session by the link's node, which has not accepted it since. */
+  /** Whether the last failure is that the connected node rejected the session, and has not accepted it since. */
   #isRefused = false;
 
-  /** A connection has ended. */
+  /** Records that a connection has closed. */
   closed(link: Link, reason: string): void {
     this.#text = `${link.address}: ${reason}`;
     this.#isRefused = false;
     if (link.endpoint === this.#authFailure?.link.endpoint) this.#authFailure = undefined;
   }
 
-  /** DNS or the application's function has returned no endpoints. */
+  /** Records that DNS or the application's `endpoints` function returned no addresses. */
   unresolved(reason: string): void {
     this.#text = `cannot resolve the endpoints: ${reason}`;
   }
 
-  /** The link's node has refused something, which will be tried again. */
+  /** Records that the connected node rejected a request, which will be retried. */
   refused(link: Link | undefined, text: string): void {
     this.#text = `${link?.address ?? ''}: ${text}`;
     this.#isRefused = true;
@@ -36,12 +39,14 @@ export class LastFailure {
     this.#authFailure = undefined;
   }
 
-  /** The sessions have another link, or its node has accepted one. */
+  /**
+   * Clears a recorded session rejection. Called when the client switches connections, or the node accepts the session.
+   */
   accepted(): void {
     this.#isRefused = false;
   }
 
-  /** The message of a node that rejected the credentials. Undefined while there is a link. */
+  /** The message of a node that rejected the credentials. Undefined while the client is connected. */
   authFailure(link: Link | undefined): string | undefined {
     if (link !== undefined || this.#authFailure === undefined) return undefined;
     return `${this.#authFailure.link.address}: ${this.#authFailure.text}`;
@@ -51,7 +56,7 @@ export class LastFailure {
     return this.authFailure(link) ?? this.#text;
   }
 
-  /** Why requests get no response. */
+  /** Returns why requests get no response, for error messages. */
   silence(link: Link | undefined): string {
     return link === undefined || this.#isRefused
       ? this.text(link)

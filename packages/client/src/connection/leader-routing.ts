@@ -2,14 +2,19 @@ import { allowedBeside, type Member } from '../protocol/index.ts';
 
 const BACKOFF_BASE_MS = 50;
 const BACKOFF_MAX_MS = 2000;
-/** An address that could not be reached is not tried again for this long, even if a node names it as the leader's. */
+/**
+ * An address that could not be reached is not tried again for this long, even if a node reports it as the leader's
+ * address.
+ */
 const UNREACHABLE_MS = 5000;
 /**
- * An address that has never answered is not tried again for this long. Nodes behind a load balancer may name addresses
- * that cannot be reached from here.
+ * An address that has never answered is not tried again for this long. Nodes behind a load balancer may advertise
+ * addresses that the client cannot reach.
  */
 const FOREIGN_MS = 60_000;
-/** A connection that ends sooner was of no use, even if a session was attached. */
+/**
+ * A connection that closes within this time counts as a failure for the backoff, even if a session was resumed on it.
+ */
 const SHORT_LIFE_MS = 1000;
 const MAX_ENDPOINTS = 256;
 const NONE: ReadonlySet<string> = new Set();
@@ -20,22 +25,24 @@ const NONE: ReadonlySet<string> = new Set();
  */
 export class LeaderRouting {
   #configured: readonly string[];
-  /** For each member's name, the address that nodes have given. */
+  /** The advertised client address of each member, by member name. */
   #learnt: ReadonlyMap<string, string> = new Map();
   #leader: string | undefined;
-  /** The leader's address as a node named it last, even if the connection to that node is lost by now. */
+  /** The leader's address as last reported by any node. It is kept after the connection to that node is lost. */
   #named: string | undefined;
   readonly #failedMs = new Map<string, number>();
   readonly #answered = new Set<string>();
-  /** The endpoint of the connection that ended last. Not a failure: its node may well be alive. */
+  /**
+   * The endpoint of the last connection that was lost. It is not marked as failed, because its node may well be alive.
+   */
   #lastLost: string | undefined;
   #failures = 0;
-  /** Connections in a row that worked and had a short life. */
+  /** The number of consecutive connections that worked but closed within `SHORT_LIFE_MS`. */
   #shortLives = 0;
   #cursor = 0;
   readonly #random: () => number;
 
-  /** `random`: uniform in [0, 1). Clients start at different endpoints. */
+  /** `random` returns uniform numbers in [0, 1). It spreads the first connections of clients over the endpoints. */
   constructor(configured: readonly string[], random: () => number) {
     this.#configured = configured;
     this.#random = random;
@@ -61,15 +68,16 @@ export class LeaderRouting {
   }
 
   /**
-   * `isCurrent` says whether the node knows a leader. A node that knows none may have left the cluster long ago, or
-   * have an empty or damaged disk. So its list only adds to what is known.
+   * Updates the known addresses from a node's member list. `isCurrent` is false if the node knows no leader. Such a
+   * node may have left the cluster long ago, or have an empty or damaged disk, so its list can add addresses but not
+   * replace them.
    */
   learnMembers(members: readonly Member[], isCurrent: boolean): void {
     const known = this.#learnt;
     const learnt = new Map(isCurrent ? [] : known);
     for (const { name, client } of members) {
       const named = client !== null && this.isAllowed(client) ? client : undefined;
-      // A node that was just started does not know all addresses.
+      // Keep a known address if the list has none, because a node that has just started does not know all addresses.
       const endpoint = isCurrent ? (named ?? known.get(name)) : (known.get(name) ?? named);
       if (endpoint !== undefined && learnt.size < MAX_ENDPOINTS) learnt.set(name, endpoint);
     }
@@ -78,14 +86,14 @@ export class LeaderRouting {
 
   /** Records the leader's address. `endpoint` is undefined if the leader or its address is unknown. */
   learnLeader(endpoint: string | undefined): void {
-    // This leader is new. It may have refused a connection because it was starting, so try it again. A leader that was
-    // named before may still be dead.
+    // Forget earlier failures of a newly reported leader: it may have refused a connection because it was still
+    // starting. A leader that was already reported keeps its failures, because it may be dead.
     if (endpoint !== undefined && endpoint !== this.#named) this.#failedMs.delete(endpoint);
     this.#named = endpoint;
     this.#leader = endpoint;
   }
 
-  /** The leader's address, if trying it makes sense now. */
+  /** Returns the leader's address, unless it is unknown or has failed recently. */
   leaderToTry(nowMs: number): string | undefined {
     const leader = this.#leader;
     return leader !== undefined && this.#isReachable(leader, nowMs) ? leader : undefined;
@@ -103,7 +111,7 @@ export class LeaderRouting {
     this.#answered.add(endpoint);
   }
 
-  /** Forgets what went wrong at this address, because a session was attached or opened there. */
+  /** Resets the backoff and the failures of this address, because a session was opened or resumed there. */
   succeeded(endpoint: string): void {
     this.#failures = 0;
     this.#failedMs.delete(endpoint);
@@ -116,9 +124,9 @@ export class LeaderRouting {
   }
 
   /**
-   * A connection that worked has ended. The next dial has no delay and goes to another node. If that node still names
-   * this one as the leader, it is tried again. If connections end one after the other as soon as they work, there is a
-   * delay.
+   * Records that a working connection has closed. The client dials another node without delay, and returns to this one
+   * if that node reports it as the leader. A backoff applies only if several connections in a row close soon after
+   * opening.
    */
   lost(endpoint: string, livedMs: number): void {
     if (this.#leader === endpoint) this.#leader = undefined;
@@ -127,7 +135,10 @@ export class LeaderRouting {
     this.#failures = Math.max(0, this.#shortLives - 1);
   }
 
-  /** Milliseconds to wait before the next dial: none for the first, then exponential with full jitter above half. */
+  /**
+   * Milliseconds to wait before the next dial: 0 for the first, then an exponential backoff, randomized between half
+   * and all of its value.
+   */
   backoffMs(): number {
     if (this.#failures === 0) return 0;
     const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_BASE_MS * 2 ** Math.min(this.#failures - 1, 16));

@@ -14,33 +14,42 @@ import {
 } from '../protocol/index.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
-/** A link's interface to its owner. Each call passes the link, because the owner may have several. */
+/**
+ * The callbacks through which a connection (`Link`) reports to its owner. Each receives the connection, because the
+ * owner may have several.
+ */
 export interface LinkOwner {
-  /** Called when the connection is open. Returns the hello to send first. */
+  /** Called when the connection is open. Returns the `hello` handshake message, which is sent first. */
   helloOf(link: Link): Hello;
   onWelcome(link: Link, welcome: Welcome): void;
   /** Called when a frame has arrived, before its messages. */
   onFrameBegin(link: Link): void;
   onMessage(link: Link, message: ServerMessage): void;
   onFrameEnd(link: Link): void;
-  /** Called once, as the last call. */
+  /** Called once when the connection has closed. No other callback follows. */
   onLinkClosed(link: Link, reason: string): void;
 }
 
-/** One connection: it sends the hello, then encodes and decodes frames. It knows nothing about sessions. */
+/**
+ * One connection to a node. It sends the `hello` handshake, then encodes and decodes frames. It does not deal with
+ * sessions.
+ */
 export class Link implements ConnectionHandler {
   readonly endpoint: string;
-  /** `endpoint` as messages show it. */
+  /** `endpoint` without credentials, for error messages. */
   readonly address: string;
   readonly startedMs: number;
-  /** The hello as it was sent; undefined until the connection is open. */
+  /** The handshake message as it was sent. Undefined until the connection is open. */
   hello: Hello | undefined;
-  /** Whether the link was dialled because the active one is suspect. It is closed when that one recovers. */
+  /**
+   * Whether this connection was opened because the active one may have failed. If the active one recovers, this one is
+   * closed.
+   */
   isProbe = false;
   welcome: Welcome | undefined;
-  /** The node's latest `leaseGrace`. */
+  /** Whether all members, when they lead, add a grace period of one sixth to each lease, as the node last reported. */
   hasLeaseGrace = false;
-  /** When the hello was sent, and how long the welcome took: no response comes sooner. */
+  /** When the handshake was sent, and how long its response took. No later response is expected to be faster. */
   openedMs = 0;
   roundTripMs = 0;
   /** When the first unanswered message was sent, if no frame has arrived since. */
@@ -61,7 +70,7 @@ export class Link implements ConnectionHandler {
     this.#connection = transport.open(endpoint, this);
   }
 
-  /** When the node counts as silent; infinity if no response is awaited. */
+  /** The time from which a response is overdue, or infinity if none is expected. */
   get answerDueMs(): number {
     return this.silentSinceMs === undefined ? Number.POSITIVE_INFINITY : this.silentSinceMs + this.roundTripMs;
   }
@@ -149,8 +158,8 @@ export class Link implements ConnectionHandler {
         if (this.isClosed) return;
       }
     } catch (error) {
-      // Bad input ends the connection, never the process. An error that is no ProtocolError is a bug, and also ends
-      // only the connection.
+      // Bad input from a node closes the connection, and never crashes the process. The same applies to any error other
+      // than a ProtocolError, which would be a bug.
       this.fail(error instanceof Error ? error.message : String(error));
       return;
     }
@@ -165,10 +174,12 @@ export class Link implements ConnectionHandler {
   }
 }
 
-/** More than a small message needs. It also keeps the number of map keys in a frame below the nodes' limit. */
+/**
+ * A generous size estimate for a small message. It also keeps the number of map keys in a frame below the nodes' limit.
+ */
 const BASE_BYTES = 256 + LIMITS.maxNameBytes * 3;
 
-/** Upper bound of the encoded size. */
+/** Returns an upper bound of the message's encoded size. */
 function estimatedBytes(message: ClientMessage): number {
   switch (message[TYPE]) {
     case 'acquire':
@@ -183,7 +194,7 @@ function estimatedBytes(message: ClientMessage): number {
     case 'hello':
     case 'open':
       return 128 * 1024;
-    // These have only numbers, and are too frequent to serialize here.
+    // These messages contain only numbers, and are too frequent to serialize just for a size estimate.
     case 'release':
     case 'cancel':
     case 'confirm':

@@ -27,11 +27,14 @@ export interface TransportDefaults {
 
 export interface Connection {
   /**
-   * Sends a frame. Called only after `onOpen`. The frame belongs to the transport from here on. Frames arrive in the
-   * order sent or not at all.
+   * Sends a frame. Called only after `onOpen`. The transport takes ownership of the frame's buffer. Frames arrive in
+   * the order sent or not at all.
    */
   send(frame: Uint8Array | string): void;
-  /** Closes the connection. What has been sent is still delivered if that is possible. `onClose` follows, once. */
+  /**
+   * Closes the connection. Frames that were already sent are still delivered if possible. The handler's `onClose` is
+   * then called once.
+   */
   close(): void;
   /** Lets the process exit although the connection is open. May be called before `onOpen`. */
   unref?(): void;
@@ -39,16 +42,17 @@ export interface Connection {
 
 export interface ConnectionHandler {
   /**
-   * Called once, before anything else. `subprotocol` is `lockd.v1.msgpack` or `lockd.v1.json`, which decides the codec.
+   * Called once when the connection is open, before any frame. `subprotocol` is `lockd.v1.msgpack` or `lockd.v1.json`,
+   * and selects the codec.
    */
   onOpen(subprotocol: string): void;
   onFrame(frame: Uint8Array | string): void;
-  /** Called once, as the last call; also if the connection never opened. */
+  /** Called once when the connection has closed, or has failed to open. No other call follows. */
   onClose(reason: string): void;
 }
 
 /**
- * The key of a client's function that returns whether it could change its connection now without losing a lock. `embed`
- * needs it, because it closes connections.
+ * The property under which a client exposes a function that returns whether it could switch connections now without
+ * losing a lock. `embed()` calls that function before it closes a client's connection.
  */
 export const MAY_MOVE: symbol = Symbol.for('lockd.mayMove');

@@ -75,7 +75,9 @@ export class ClientCore implements RequestHost {
   readonly connector: Connector;
   readonly sessions: SessionManager;
   readonly incoming: IncomingMessages;
-  /** Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is one endpoint. */
+  /**
+   * Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is only one endpoint.
+   */
   readonly clusterIdCheck: ClusterIdCheck | undefined;
   readonly random: Random;
   readonly calls: CallPipeline = new CallPipeline(this);
@@ -84,18 +86,20 @@ export class ClientCore implements RequestHost {
   /** False until a client that connects in the background has a session, and has checked its endpoints. */
   isReady = true;
   isClosing = false;
-  /** The cluster level that a node has reported last. */
+  /** The cluster's feature level, as last reported by a node. */
   level = 1;
 
   readonly #options: CoreOptions;
   readonly #transport: UnrefTransport;
   readonly #clock: Clock;
-  /** Called when locks may have been released. */
+  /** Called when locks may have been released, so that a pending `close()` can continue. */
   onProgress: () => void = () => {};
-  /** Whether the client has schedules, which keep the process alive unless it is unreferenced. */
+  /** Whether the client has schedules, which keep the process alive unless `unref()` was called. */
   hasSchedules: () => boolean = () => false;
   onSignalRead: RequestHost['onSignalRead'] = () => {};
-  /** Messages that belong to the connection. They are sent before the sessions' operations. */
+  /**
+   * Queued messages that are not session operations, such as `open` and `attach`. They are sent before the operations.
+   */
   readonly #control: ClientMessage[] = [];
   #nextId = 1;
   #isFlushScheduled = false;
@@ -106,7 +110,7 @@ export class ClientCore implements RequestHost {
   readonly #closeDelays = new Set<Promise<unknown>>();
   #isStopped = false;
   #cancelConnectWarning: (() => void) | undefined;
-  /** Whether work of the program keeps an unreferenced client alive. */
+  /** Whether callbacks are running under locks. They keep the process alive even after `client.unref()`. */
   #hasRunningBodies: () => boolean = () => false;
   readonly #forgetPage: () => void = onPageHide((mayReturn) => this.#leavePage(mayReturn));
 
@@ -142,16 +146,16 @@ export class ClientCore implements RequestHost {
     return this.sessions.current;
   }
 
-  /** Resolves after `ms`. Keeps the process alive, because the caller waits for what comes next. */
+  /** Resolves after `ms`. The timer keeps the process alive, because the caller has more work to do afterwards. */
   pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.#clock.after(ms, resolve, true);
     });
   }
 
-  // Calls from the API.
+  // Methods that the public API calls.
 
-  /** Resolves when the first session is open. */
+  /** Starts connecting, and resolves when the first session is open. */
   connect(): Promise<void> {
     const opening = new Deferred<void>();
     this.#opening = opening;
@@ -166,7 +170,8 @@ export class ClientCore implements RequestHost {
   /** Starts to connect, and never gives up. Calls wait until the client is ready, each within its own deadline. */
   connectInBackground(): void {
     this.isReady = false;
-    // A client that only campaigns in an election has no call that would report a wrong address.
+    // Warn if no session opens in time. A client that only waits in an election has no call that would fail and reveal
+    // a wrong address.
     const warn = (): void => warnOf(this.#noSession(), 'The client keeps trying.');
     if (this.isOnRealTime) this.#cancelConnectWarning = this.#clock.after(this.#options.connectTimeoutMs, warn, false);
     this.connector.start(this.timers.now());
@@ -185,7 +190,10 @@ export class ClientCore implements RequestHost {
     this.#failUnsupported();
   }
 
-  /** Fails the calls that were made before the level of this cluster was known, and need a higher one. */
+  /**
+   * Fails the calls that need a higher cluster level than this cluster has. They were accepted before its level was
+   * known.
+   */
   #failUnsupported(): void {
     for (const request of this.requests()) {
       const error = this.calls.levelError(newestFeature(request.spec));
@@ -194,7 +202,10 @@ export class ClientCore implements RequestHost {
     this.calls.failUnsupported();
   }
 
-  /** Stops the connections from keeping the process alive. The timer does so while anything is pending. */
+  /**
+   * Stops the connections from keeping the process alive. The client's timer still keeps it alive while any work is
+   * pending.
+   */
   unref(hasRunningBodies: () => boolean): void {
     this.#hasRunningBodies = hasRunningBodies;
     this.#transport.unref();
@@ -202,8 +213,8 @@ export class ClientCore implements RequestHost {
   }
 
   /**
-   * Sends an acquire. Resolves with undefined if `once` was done already. Rejects with LOCKD_CLOSED, LOCKD_OVERLOADED or
-   * the signal's reason without sending.
+   * Sends an acquire request. Resolves with undefined if it is for a `once` job that has already run. May reject
+   * without sending anything, with LOCKD_CLOSED, LOCKD_OVERLOADED or the signal's reason.
    */
   request<Answer>(spec: RequestSpec, answers: Answers<Answer>): Promise<Answer | undefined> {
     const { session } = this;
@@ -232,7 +243,10 @@ export class ClientCore implements RequestHost {
     work.then(forget, forget);
   }
 
-  /** Whether an operation would be sent before the end of the session. This stays true while `close` is delayed. */
+  /**
+   * Whether a new operation would still be sent before the session is closed. This stays true while `close()` waits for
+   * pending work.
+   */
   get acceptsOperations(): boolean {
     return !this.isClosing || !(this.#isStopped || this.session.isOver || this.session.closing !== undefined);
   }
@@ -264,11 +278,13 @@ export class ClientCore implements RequestHost {
   }
 
   /**
-   * Stops renewing and leaves the session to its TTL. `why` goes to `onReleaseError`. If closing the connection would
-   * release the locks (`onDisconnect: 'release'`), it stays open for the TTL, or until the returned function is called.
+   * Stops the client without releasing its locks, which then expire with the session TTL. `why` is passed to
+   * `onReleaseError`. If closing the connection would release the locks (`onDisconnect: 'release'`), it stays open for
+   * the TTL, or until the returned function is called.
    */
   leave(why: LockdError): () => void {
-    // A wait that stayed in its queue could be granted to nobody, or make another client's wait look like a deadlock.
+    // Cancel all waiting requests. One that stayed queued could be granted to this stopped client, or make another
+    // client's wait look like a deadlock.
     this.calls.close();
     for (const request of this.requests()) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     this.#flush();
@@ -293,7 +309,7 @@ export class ClientCore implements RequestHost {
     }
   }
 
-  /** See `Clock.afterStandstill`. */
+  /** Calls `callback` if a test stops advancing its virtual clock. See `Clock.afterStandstill`. */
   afterStandstill(callback: () => void): (() => void) | undefined {
     return this.#clock.afterStandstill?.(callback);
   }
@@ -305,7 +321,7 @@ export class ClientCore implements RequestHost {
   }
 
   async #close(timeoutMs: number): Promise<void> {
-    // First, because this may add releases.
+    // Close the call pipeline first, because cancelling a call may add a cleanup release that must still be sent.
     this.calls.close();
     this.isClosing = true;
     const now = this.timers.now();
@@ -314,7 +330,7 @@ export class ClientCore implements RequestHost {
     this.sessions.dropRequests();
     let ended = this.sessions.closeEnding();
     if (session.id !== 0 && !session.isOver) {
-      // Queued after pending releases, so that their callers get the real outcome.
+      // The session's `close` is queued after pending releases, so that their callers get the real outcome.
       const finish = (): Promise<void> => (this.session.isOver ? Promise.resolve() : this.sessions.finish());
       const own = this.#closeDelays.size === 0 ? finish() : this.#whenIdle().then(finish);
       ended = ended?.then(() => own) ?? own;
@@ -322,7 +338,10 @@ export class ClientCore implements RequestHost {
     this.#stop(ended === undefined || (await this.#isEndedIn(ended, timeoutMs, now)));
   }
 
-  /** Resolves with whether the session has `ended` in time, and reports it if not. */
+  /**
+   * Resolves with whether the end of the session was acknowledged within `timeoutMs`. Reports a timeout to
+   * `onReleaseError`.
+   */
   #isEndedIn(ended: Promise<void>, timeoutMs: number, now: Instant): Promise<boolean> {
     return new Promise((resolve) => {
       const alarm = this.timers.alarmIn(timeoutMs, now, () => {
@@ -341,7 +360,10 @@ export class ClientCore implements RequestHost {
     while (this.#closeDelays.size > 0) await Promise.allSettled(this.#closeDelays);
   }
 
-  /** Frees the locks when the page is left. Sends at once, because an unloading page runs no later task. */
+  /**
+   * Releases the locks when the user leaves the browser page. Sends immediately, because an unloading page runs no
+   * further tasks.
+   */
   #leavePage(mayReturn: boolean): void {
     if (mayReturn) this.sessions.startAnew(this.timers.now());
     else void this.close(this.releaseTimeoutMs);
@@ -372,7 +394,7 @@ export class ClientCore implements RequestHost {
     this.clusterIdCheck?.stop();
   }
 
-  // Time.
+  // Timer handling.
 
   enforce(now: Instant): void {
     this.sessions.enforce(now);
@@ -414,7 +436,7 @@ export class ClientCore implements RequestHost {
     if (dueMs !== Number.POSITIVE_INFINITY) this.timers.wakeAt(dueMs);
   }
 
-  // Sending.
+  // Sending requests.
 
   nextId(): number {
     return this.#nextId++;
@@ -437,7 +459,7 @@ export class ClientCore implements RequestHost {
   }
 
   readonly #flush = (): void => {
-    // While the flush still counts as scheduled, so that the calls which this sends do not schedule another.
+    // Resume delayed calls before clearing the flag, so that they do not schedule a second flush.
     this.calls.resume();
     this.#isFlushScheduled = false;
     const { link } = this.connector;
@@ -448,15 +470,17 @@ export class ClientCore implements RequestHost {
     const out = this.#control.splice(0);
     const { requests } = this.calls;
     requests.take('read', now.monotonicMs, out);
-    // An attached session shows that this node belongs to the right cluster.
+    // Send keyed requests and watches only once the session is attached, which proves that this node belongs to the
+    // right cluster.
     const isVerified = this.mayAcquire && this.session.isAttached;
     if (isVerified) requests.take('keyed', now.monotonicMs, out);
     this.sessions.take(now, out);
-    // Before the watches are added, because a node that does not respond to those is not silent.
+    // Start the silence timer before adding the watches. A watch gets no response until the lock changes, so it must
+    // not make the node look unresponsive.
     if (out.length > 0) link.silentSinceMs ??= now.monotonicMs;
     if (isVerified) requests.take('watch', now.monotonicMs, out);
     if (out.length === 0) {
-      // An operation that cannot be sent yet must keep the process alive too.
+      // After `unref()`, set the timer: an operation that cannot be sent yet must also keep the process alive.
       if (this.#transport.isUnreferenced) this.arm(now);
       return;
     }
@@ -481,7 +505,7 @@ export class ClientCore implements RequestHost {
     this.calls.failForTwoClusters(error);
   }
 
-  // From the connector.
+  // Callbacks of the `Connector`.
 
   onWrongCluster(message: string): void {
     if (this.#opening !== undefined) this.failOpening(finalError('LOCKD_PROTOCOL', message));
@@ -511,20 +535,20 @@ export class ClientCore implements RequestHost {
   }
 
   onFrameEnd(): void {
-    // Responses end holds and make room in the window, and repeats may be due.
+    // The responses may have unblocked delayed calls, or made room for more requests in flight, so send those now.
     this.calls.resume();
     if (this.sessions.hasWork || this.calls.requests.hasWork) this.flushSoon();
     if (this.isClosing) this.sessions.checkAllReleased();
     this.onProgress();
   }
 
-  // From the messages.
+  // Callbacks of `IncomingMessages`.
 
   onOpened(now: Instant): void {
     this.#opening?.resolve();
     this.#opening = undefined;
     this.#cancelConnectWarning?.();
-    // The session may be the first one in a successor cluster.
+    // The session may be the first one in a recovered (successor) cluster, whose level may be lower.
     if (this.isReady) this.#failUnsupported();
     this.clusterIdCheck?.sessionOpened(now);
     this.#checkReady();
@@ -532,15 +556,20 @@ export class ClientCore implements RequestHost {
 
   // Events of the session manager.
 
-  /** Fails `connect` if a retry cannot help. After the first session, the client always retries. */
+  /**
+   * Handles a rejected attempt to open a session. Fails `connect` and returns true if a retry cannot help. After the
+   * first session, the client always retries.
+   */
   onOpenRefused(refusal: Refusal): boolean {
-    // Too old an `openedAfter`: only the welcome of another connection has a newer index.
+    // The log index that the `open` request carried (`openedAfter`) is too old. Reconnect, because only a new handshake
+    // supplies a newer one.
     if (refusal.code === 'LOCKD_SESSION_EXPIRED') this.connector.link?.fail(refusal.message);
     const isFinal = refusal.code === 'LOCKD_UNAUTHORIZED' || refusal.code === 'LOCKD_INVALID';
     if (!isFinal) return false;
     if (this.#opening === undefined) {
-      // The same `open` was valid before, so the log has lost the entry that it names. Only the message text
-      // distinguishes this from a gateway's rejection. That text is replicated state and never changes.
+      // An `open` with this log index was valid before, so the cluster's log was rolled back. Only the message text
+      // distinguishes this case from other invalid requests. That text comes from the replicated state machine, and
+      // never changes.
       if (refusal.code === 'LOCKD_INVALID' && /^openedAfter \d+ is not an index/.test(refusal.message))
         this.connector.sawRollback(this.timers.now());
       return false;
@@ -561,8 +590,8 @@ interface PageHide {
 }
 
 /**
- * Calls `leave` when the page is left, the last moment at which it can still send; returns a function that ends this. Other runtimes have
- * neither pages nor this event.
+ * Calls `leave` when the user leaves the browser page, which is the last moment at which it can send. Returns a
+ * function that removes the listener. Does nothing outside a browser page.
  */
 function onPageHide(leave: (mayReturn: boolean) => void): () => void {
   const page = globalThis as unknown as Page;

@@ -17,7 +17,7 @@ import type { ClientCore } from './client-core.ts';
 export class IncomingMessages {
   readonly #core: ClientCore;
   readonly #routing: LeaderRouting;
-  /** The link for which `connected` was emitted. */
+  /** The connection for which the `connected` event was last emitted. */
   #announced: Link | undefined;
   /** The cluster in which the latest session was opened. */
   #clusterId: string | undefined;
@@ -27,15 +27,15 @@ export class IncomingMessages {
     this.#routing = routing;
   }
 
-  /** Called when this link carries the sessions no more. */
+  /** Called when this connection is no longer the active one. */
   unlinked(link: Link, reason: string): void {
-    // `connected` was emitted only if a session was attached to this link.
+    // Emit `disconnected` only if `connected` was emitted, which happens once a session is attached to the connection.
     if (link === this.#announced)
       this.#core.events.emit('disconnected', { endpoint: link.endpoint, reason: printable(reason) });
   }
 
   onMessage(link: Link, message: ServerMessage): void {
-    // Session messages are valid only on the active link.
+    // Session messages are valid only on the active connection.
     if (link !== this.#core.connector.link) {
       this.#onNodeMessage(link, message);
       return;
@@ -152,8 +152,8 @@ export class IncomingMessages {
   }
 
   /**
-   * The cluster was not bootstrapped at the welcome, but is now. Reads its ID, and uses the session only if it is the
-   * expected cluster, because another one would reissue fencing tokens.
+   * Reads the ID of a cluster that was bootstrapped only after this connection's handshake. Calls `next`, which uses
+   * the new session, only if it is the expected cluster, because another one would reissue fencing tokens.
    */
   #askCluster(link: Link, next: () => void): void {
     this.#core.calls.read('status', []).then(
@@ -162,7 +162,7 @@ export class IncomingMessages {
         if (link !== this.#core.connector.link) return;
         if (typeof clusterId !== 'string' || this.#core.connector.learnClusterId(link, clusterId, succession)) next();
       },
-      // Then the open counts as not answered.
+      // If the read fails, the request to open the session is treated as unanswered.
       () => {},
     );
   }
@@ -170,7 +170,8 @@ export class IncomingMessages {
   #opened(link: Link, requestId: number, id: number, ttlMs: number): void {
     const now = this.#core.timers.now();
     if (!this.#core.sessions.opened(requestId, id, ttlMs, now)) return;
-    // The level of a cluster only rises, but a successor that was recovered from an older backup may have a lower one.
+    // Reset the known level if the cluster has changed. A cluster's level only rises, but a replacement that was
+    // recovered from an older backup may have a lower one.
     if (this.#clusterId !== undefined && this.#clusterId !== link.welcome?.clusterId)
       this.#core.level = link.welcome?.level ?? 1;
     this.#clusterId = link.welcome?.clusterId;
@@ -194,7 +195,7 @@ export class IncomingMessages {
   }
 
   #emitConnected(link: Link): void {
-    // A session may be attached again, or another one opened, on the same connection.
+    // Emit only once per connection, even if a session is attached again or a new one is opened on it.
     if (link === this.#announced) return;
     this.#announced = link;
     this.#core.events.emit('connected', {
@@ -223,7 +224,8 @@ export class IncomingMessages {
 
   #refusedByNode(link: Link, code: string, text: string): void {
     const isFinal = code === 'LOCKD_UNAUTHORIZED' || code === 'LOCKD_PROTOCOL';
-    // Credentials and versions change node by node, so another node may accept the client.
+    // Fail `connect` only after all endpoints were tried. Credentials and versions are rolled out node by node, so
+    // another node may accept the client.
     const isLast = !this.#routing.hasAnother(link.endpoint, this.#core.timers.now().monotonicMs);
     if (isFinal && isLast && this.#core.isOpening) {
       const message = `${link.address}: ${text}`;

@@ -4,8 +4,8 @@ export interface AbortTarget {
 }
 
 /**
- * The one listener of a signal, for all requests that use it. Node warns of a leak if a signal has eleven listeners,
- * and one that ends everything at shutdown may have many more.
+ * The single `abort` listener of a signal, shared by all requests that use the signal. Node warns of a leak above ten
+ * listeners, and an application's shutdown signal may be passed to many more requests.
  */
 class AbortRelay {
   readonly targets = new Set<AbortTarget>();

@@ -1,8 +1,10 @@
 /** An aborted signal is kept for this long, because signals that were combined with it may still be in use. */
 const KEPT_MS = 3_600_000;
-/** This many of the newest signals are kept without a time limit. */
+/** This many of the most recently aborted signals are kept without a time limit. */
 const ALWAYS_KEPT = 10_000;
-/** No more signals are kept than this: as many as the locks that a client can hold, and lose at once. */
+/**
+ * The most aborted signals that are kept. It equals the number of locks that a client can hold, and so lose at once.
+ */
 const MAX_KEPT = 200_000;
 
 interface Aborted {
@@ -37,5 +39,5 @@ export class AbortedSignals {
   }
 }
 
-/** The kept signals of all clients: a signal outlives the client whose lock was lost. */
+/** Shared by all clients, because the signal of a lost lock outlives its client. */
 export const abortedSignals: AbortedSignals = new AbortedSignals();

@@ -9,7 +9,10 @@ export function markExpected<Failure extends object>(error: Failure): Failure {
   return error;
 }
 
-/** Whether `error` or its cause is expected. An AbortError has the abort reason as its cause. */
+/**
+ * Whether `error` or its cause was marked with `markExpected`. The cause counts because an AbortError wraps the abort
+ * reason.
+ */
 export function isExpected(error: unknown): boolean {
   if (typeof error !== 'object' || error === null) return false;
   return expected.has(error) || (error instanceof Error && isExpected(error.cause));
@@ -24,7 +27,8 @@ function ignore(): void {}
 type Resolve<Value> = (value: Value) => void;
 type Reject = (reason: unknown) => void;
 
-// One function for all promises instead of a closure for each: the executor runs inside `new Promise`, nothing in between.
+// All promises share one executor function, `capture`, which avoids a closure for each. These variables are safe to
+// share, because the executor runs synchronously inside `new Promise`.
 let capturedResolve: Resolve<never> | undefined;
 let capturedReject: Reject | undefined;
 
@@ -33,7 +37,7 @@ function capture(resolve: Resolve<never>, reject: Reject): void {
   capturedReject = reject;
 }
 
-/** A promise and what settles it. */
+/** A promise together with its `resolve` and `reject` functions. */
 export class Deferred<Value> {
   readonly promise: Promise<Value>;
   readonly resolve: Resolve<Value>;
@@ -48,14 +52,14 @@ export class Deferred<Value> {
     capturedReject = undefined;
   }
 
-  /** Rejects the promise. It counts as handled if the error is expected; see `expected`. */
+  /** Rejects the promise. An error that was marked with `markExpected` does not cause an unhandled rejection. */
   fail(error: unknown): void {
     if (isExpected(error)) countAsHandled(this.promise);
     this.reject(error);
   }
 }
 
-/** Returns a rejected promise. It counts as handled if the error is expected. */
+/** Returns a rejected promise. An error that was marked with `markExpected` does not cause an unhandled rejection. */
 export function rejection(error: unknown): Promise<never> {
   const rejected = new Deferred<never>();
   rejected.fail(error);
@@ -63,15 +67,15 @@ export function rejection(error: unknown): Promise<never> {
 }
 
 /**
- * Returns a promise that settles like `result`. It counts as handled if it rejects with the reason of a signal in
- * `args`; see `expected`. `onError` is called first.
+ * Returns a promise that settles like `result`, but causes no unhandled rejection for an expected error, or for the
+ * abort reason of a `signal` option in `args`. `onError` is called before it rejects.
  */
 export function settledAs<Value>(
   result: Promise<Value>,
   args: readonly unknown[],
   onError?: (error: unknown) => void,
 ): Promise<Value> {
-  // The stack of an error shows callers only through promises that follow one another, and not through a Deferred.
+  // Chain with `then` instead of using a Deferred: V8's async stack traces follow only chained promises.
   const settled: Promise<Value> = result.then(undefined, (error: unknown) => {
     onError?.(error);
     if (isExpected(error) || args.some((given) => isReasonOf(given, error))) countAsHandled(settled);
@@ -80,7 +84,7 @@ export function settledAs<Value>(
   return settled;
 }
 
-/** Whether `error` is the reason of an aborted signal among the options. */
+/** Whether `options.signal` has aborted with `error` as its reason. */
 export function isReasonOf(options: unknown, error: unknown): boolean {
   const signal = (options as { readonly signal?: Partial<AbortSignal> | null } | null | undefined)?.signal;
   return signal?.aborted === true && signal.reason === error;

@@ -47,7 +47,7 @@ export class LockdError extends Error {
   readonly cycle: readonly string[] | undefined;
 
   constructor(code: ErrorCode, message: string, options: LockdErrorOptions) {
-    // It may quote servers, proxies and other clients.
+    // Escape the message, because it may quote untrusted text from servers, proxies and other clients.
     super(printable(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'LockdError';
     this.code = code;
@@ -93,7 +93,7 @@ const LOSS_TEXT: Readonly<Record<LossReason, string>> = {
   unknown: 'the cluster has no record of the grant',
 };
 
-/** Explains a loss that an interruption of this process has caused. */
+/** Returns the error text for a lock that expired because this process was paused, or because the clock jumped. */
 function interruptedText(reason: LossReason, { kind, ms }: Interruption): string {
   const isSession = reason === 'session-expired';
   const option = isSession ? '`sessionTtl`' : reason === 'max-hold' ? '`maxHold`' : '`lease`';
@@ -153,9 +153,10 @@ export class LockLost extends LockdError {
 
 shareInstanceof(LockLost, 'LockLost');
 
-/** Makes an error cheaply: its `stack` is only its message. */
+/** Creates an error without capturing a stack trace, which is expensive. */
 export function withoutStack<Failure extends Error>(make: () => Failure): Failure {
-  // Only V8 has it, and a program may have frozen `Error`: then it stays as it is.
+  // Only V8 has `stackTraceLimit`, and a program may have frozen `Error`. In those cases the error gets its usual
+  // stack.
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
   if (typeof limit !== 'number' || !Reflect.set(Error, 'stackTraceLimit', 0)) return make();
   try {
@@ -165,7 +166,10 @@ export function withoutStack<Failure extends Error>(make: () => Failure): Failur
   }
 }
 
-/** Many requests may fail with the same error of these kinds, and it cannot show the caller of each. */
+/**
+ * One error object with these codes may reject many requests, so its stack cannot be rewritten to show the caller of
+ * each.
+ */
 const SHARED: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_SESSION_EXPIRED',
   'LOCKD_CLOSED',
@@ -219,7 +223,7 @@ export function noQuorumError(message: string, outcome: Outcome): LockdError {
   return new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome });
 }
 
-/** The error for a call that had no effect, and that a retry cannot help. */
+/** Creates a non-retryable error for a call that had no effect. */
 export function finalError(code: ErrorCode, message: string): LockdError {
   return new LockdError(code, message, { retryable: false, outcome: 'not-applied' });
 }
@@ -229,7 +233,8 @@ export function invalid(message: string): LockdError {
 }
 
 /**
- * The error for calls that a closed client refuses or has cut short. `outcome` is `not-applied` if nothing was sent.
+ * Creates the error for a call that was made on a closed client, or was interrupted by `close()`. `outcome` is
+ * `not-applied` if nothing was sent.
  */
 export function closedError(outcome: Outcome = 'unknown'): LockdError {
   return markExpected(new LockdError('LOCKD_CLOSED', 'the client is closed', { retryable: false, outcome }));
@@ -240,13 +245,16 @@ export function unacknowledgedError(): LockdError {
   return markExpected(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
 }
 
-/** The error for a release that has taken too long. */
+/** Creates the error for a release that was not acknowledged in time. */
 export function releaseTimeoutError(what: string, consequence: string, timeoutMs: number): LockdError {
   const message = `${what} within ${timeoutMs} ms; ${consequence}`;
   return new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' });
 }
 
-/** The error for calls that the end of the session has cut short. `outcome` is `not-applied` if nothing was sent. */
+/**
+ * Creates the error for a call whose session ended before the response arrived. `outcome` is `not-applied` if nothing
+ * was sent.
+ */
 export function expiredError(outcome: Outcome = 'unknown'): LockdError {
   const message =
     'the session ended before the response arrived, and its locks are lost; the client opens a new session, so try again';
@@ -267,14 +275,15 @@ export function unsupportedError(what: string, needed: number, level: number): L
   return finalError('LOCKD_UNSUPPORTED', message);
 }
 
-/** The error for a request that this client refuses itself, before anything was sent. */
+/** Creates the error for a request that the client rejects without sending it, because too many are pending. */
 export function overloadedError(message: string): LockdError {
   return new LockdError('LOCKD_OVERLOADED', message, { retryable: true, outcome: 'not-applied' });
 }
 
 /**
- * Makes `instanceof` true for objects of the same class from another copy of this package. `lockd` carries the SDK, and
- * `@lockd/client` may be installed beside it. Subclasses that applications derive keep the ordinary `instanceof`.
+ * Makes `instanceof` true for objects of the same class from another copy of this package. The `lockd` package bundles
+ * the SDK, and `@lockd/client` may be installed beside it. Subclasses that applications derive keep the ordinary
+ * `instanceof`.
  */
 function shareInstanceof(kind: abstract new (...args: never[]) => object, name: string): void {
   const mark = Symbol.for(`@lockd/client ${name}`);

@@ -15,14 +15,14 @@ import {
 type Metadata = Readonly<Record<string, string>>;
 
 /**
- * Returns the metadata in the form in which it is sent. This is the same object if nothing must change, which is nearly
- * always.
+ * Returns the metadata in its escaped wire form. Returns the same object if nothing needs escaping, which is the usual
+ * case.
  */
 export function canonicalMetadata(metadata: Metadata): Metadata {
   return mapped(metadata, canonicalKey, canonicalName);
 }
 
-/** Returns the name as a program with this `prefix` writes it. */
+/** Returns a lock name as the application wrote it: unescaped, and without the client's `prefix`. */
 export function ownName(wireName: string, prefix: string): string {
   return originalName(wireName).slice(prefix.length);
 }
@@ -53,7 +53,10 @@ function shownCompletion(completion: CompletionInfo): CompletionInfo {
   return { ...completion, key: originalName(completion.key) };
 }
 
-/** Takes the known fields from `value`, which the parser of messages has not checked. Returns undefined if there are none. */
+/**
+ * Returns the known fields of a server message's `forcedBy`, unescaped, or undefined if there are none. It checks their
+ * types, because the message parser does not.
+ */
 export function shownForcedBy(value: ForcedBy | undefined): ForcedBy | undefined {
   const entries = (['credential', 'by', 'reason'] as const).flatMap((key) => {
     const text = value?.[key];

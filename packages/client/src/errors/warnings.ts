@@ -8,7 +8,9 @@ interface Runtime {
   };
 }
 
-/** The default for `onReleaseError`. Warns only of losses, which the program hears of in no other way. */
+/**
+ * The default for `onReleaseError`. Warns only of lost locks, because nothing else reports those to the application.
+ */
 export function warnOfLoss(error: unknown): void {
   if (!(error instanceof LockLost)) return;
   warnOf(error, 'Another holder may have run at the same time.');
@@ -29,7 +31,7 @@ export function warnOfError(what: string, error: unknown): void {
   else process.emitWarning(message, { type: 'LockdWarning' });
 }
 
-/** The stack of an error has several lines. */
+/** Escapes unprintable characters line by line, so that a stack trace keeps its line breaks. */
 function printableLines(text: string): string {
   return text.replace(/[^\n]+/g, (line) => printable(line));
 }

@@ -25,8 +25,8 @@ export class StaleToken extends LockdError {
 }
 
 /**
- * The guard conflicted with another transaction: a deadlock, a serialization failure or a lock timeout. Roll back, and
- * retry the whole transaction with the same lock. `cause` is the driver's error.
+ * `fence.guard` conflicted with another transaction: a deadlock, a serialization failure or a lock timeout. Roll back,
+ * and retry the whole transaction with the same lock. `cause` is the driver's error.
  */
 export class FenceConflict extends Error {
   readonly lockName: string;
@@ -61,7 +61,10 @@ const PASSING_CODES: ReadonlySet<unknown> = new Set([
   'P2034',
 ]);
 
-/** Where libraries keep the error of the driver beneath: Drizzle, Sequelize, TypeORM, Prisma (the last two). */
+/**
+ * The properties in which ORMs wrap the database driver's error: Drizzle, Sequelize, TypeORM, and Prisma (the last
+ * two).
+ */
 const INNER_ERRORS = ['cause', 'original', 'driverError', 'meta', 'driverAdapterError'] as const;
 const INNER_ERRORS_MAX = 5;
 
@@ -76,7 +79,10 @@ export function isRetryable(error: unknown): boolean {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Returns `error`, or the error inside it that has the database's code, if the transaction is worth repeating. */
+/**
+ * If `error` is retryable, returns the error that has the database's code: `error` itself or one wrapped in it.
+ * Otherwise returns undefined.
+ */
 function passingError(error: unknown): Fields | undefined {
   return nestedErrors(error).find((fields) => {
     const codes = [fields['code'], fields['errno'], fields['originalCode']];
@@ -102,8 +108,9 @@ function isClosedPg({ code, message }: Fields): boolean {
 /** Whether the error is SQLITE_BUSY (5) or SQLITE_LOCKED (6), or one of their extended forms. */
 function isBusySqlite({ code, errcode, message }: Fields): boolean {
   if (typeof code === 'string' && /^SQLITE_(BUSY|LOCKED)/.test(code)) return true;
-  // node:sqlite has one `code` for everything, and the number in `errcode`; its low byte is the primary code.
+  // node:sqlite uses the same `code` for all errors. SQLite's own number is in `errcode`, whose low byte is the primary
+  // result code.
   if (typeof errcode === 'number') return [5, 6].includes(errcode & 0xff);
-  // SQLite in WebAssembly gives no code at all. SQLite does not translate its texts.
+  // WebAssembly builds of SQLite give no error code, so match the message. SQLite does not translate its messages.
   return code === undefined && typeof message === 'string' && /^database (table )?is locked/.test(message);
 }

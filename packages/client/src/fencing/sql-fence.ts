@@ -106,12 +106,16 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
     } finally {
       if (!isAwaited()) warn(lock, 'await', 'was not awaited, so it cannot stop a former holder in time: add `await`');
     }
-    // Without `await` the transaction may be over by now, and its connection in use elsewhere.
+    // Skip the transaction check if the guard was not awaited: the transaction may be over by now, and its connection
+    // in use elsewhere.
     if (transactionId !== undefined && raised?.txid !== undefined && (isAwaited() || requireTransaction))
       yield* checkTransaction(lock, transactionId, raised.txid);
   }
 
-  /** Outside a transaction, each statement has its own transaction id. */
+  /**
+   * Detects a guard that ran outside a transaction. In that case, this second statement gets a different transaction ID
+   * than the guard's.
+   */
   function* checkTransaction(lock: FencedLock, statement: Statement, raisedIn: unknown): Steps<void> {
     let problem =
       "ran outside a transaction, so it protects no write: run it on the transaction's connection, not on the pool";
@@ -120,8 +124,9 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
     } catch (error) {
       if (isRetryable(error)) throw new FenceConflict(lock.name, error);
       if (requireTransaction) throw error;
-      // The fence is raised, and the program's next statement reports a lost connection. Failing here would crash a
-      // program that calls the guard through a function which it does not await.
+      // Only warn. The fencing token is already recorded, and the application's next statement will report a lost
+      // connection. Failing here would crash an application that calls the guard from a function which it does not
+      // await.
       problem = `outlasted its transaction or connection (${String(error)}): await it before the next statement`;
     }
     if (requireTransaction) throw invalid(`the guard of lock ${JSON.stringify(lock.name)} ${problem}`);
@@ -145,7 +150,7 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
   };
 }
 
-/** Yields statements, and receives the result or the error of each. */
+/** A generator that yields SQL statements, and receives the result or the error of each. */
 type Steps<Value> = Generator<Statement, Value, unknown>;
 
 /** A row of the fence table, with the name of its lock for errors. */
@@ -191,7 +196,8 @@ function run(steps: Steps<void>, query: Query, first: IteratorResult<Statement>)
     }
     if (isPromise(result)) {
       const pending = result;
-      // Many libraries send a statement only when `then` is called. It must be sent before the program's next one.
+      // Call `then` immediately. Many libraries send a statement only at that point, and it must be sent before the
+      // application's next statement.
       return new Promise((resolve, reject) => void pending.then(resolve, reject)).then(
         (value) => run(steps, query, steps.next(value)),
         (error: unknown) => run(steps, query, steps.throw(error)),
@@ -221,8 +227,8 @@ function firstRow(result: unknown): ResultRow | undefined {
 }
 
 /**
- * Returns the rows of a lock, sorted so that two guards cannot deadlock. A name with a prefix has two rows: clients
- * without the prefix use the full name, and clients before 0.3 only the short one.
+ * Returns the fence table rows of a lock, sorted so that two guards cannot deadlock. A name with a prefix has two rows:
+ * clients without the prefix use the full name, and clients before 0.3 only the short one.
  */
 function rowsOf({ name, names, prefix, slot, slots = [] }: FencedLock): readonly FenceRow[] {
   const rows = new Map<string, FenceRow>();
@@ -236,11 +242,12 @@ function rowsOf({ name, names, prefix, slot, slots = [] }: FencedLock): readonly
 }
 
 /**
- * The key of a lock's row: its name in visible ASCII, so that every collation, character set and driver keeps two names apart and
- * finds one name again. `%`, spaces and everything beyond ASCII are percent-encoded: `seat 12` is `seat%2012`. A permit has a row for
- * its slot, `pool 3`. At most 1,543 characters, which fit in an index of each database.
+ * Returns the key of a lock's row in the fence table. It is the name in printable ASCII, so that names compare the same
+ * under every collation, character set and driver. `%`, spaces and everything beyond ASCII are percent-encoded: `seat
+ * 12` is `seat%2012`. A permit has a row for its slot, `pool 3`. At most 1,543 characters, which fit in an index of
+ * each database.
  *
- * Rows outlive programs: another form would let old holders write.
+ * This format must never change: a new key would miss the recorded token, and so let a former holder write.
  */
 function rowName(name: string, slot: number | undefined): string {
   const canonical = canonicalName(name);

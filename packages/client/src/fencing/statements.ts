@@ -1,6 +1,9 @@
-/** The SQL of each database. Parameters are strings: drivers round large numbers, and disagree on their types. */
+/**
+ * The SQL statements of the fence for each database. All parameters are strings, because drivers round large numbers
+ * and disagree on their types.
+ */
 
-/** `mysql` is for MariaDB, too. */
+/** Use `mysql` for MariaDB too. */
 export type SqlDialect = 'postgresql' | 'mysql' | 'sqlite';
 
 export interface Statement {
@@ -8,20 +11,21 @@ export interface Statement {
   readonly values: string[];
 }
 
-/** One statement of a guard. */
+/** One SQL statement of `fence.guard`, which records or reads fencing tokens. */
 export interface Raise extends Statement {
-  /** Index of the row that the statement is about. For several rows, that of the first. */
+  /** The index, in the list passed to `raise`, of the first fence table row that the statement concerns. */
   readonly rowIndex: number;
-  /** Whether the result has the highest fencing token of those rows, as text in the column `token`. */
+  /** Whether the result has the highest fencing token of the statement's rows, as text in the column `token`. */
   readonly returnsToken: boolean;
 }
 
 export interface Statements {
   readonly createTable: string;
   /**
-   * Raises each row to `token` unless it is higher, in the given order. The rows stay locked until the transaction ends.
-   * Every row is written even if its token stays the same. This makes the database detect a transaction whose snapshot
-   * is too old (REPEATABLE READ and SERIALIZABLE), or that runs on another writable server.
+   * Returns the statements that store `token` in each row of the fence table, in the given order, unless the row has a
+   * higher one. The rows stay locked until the transaction ends. Every row is written even if its token stays the same.
+   * This makes the database detect a transaction whose snapshot is too old (REPEATABLE READ and SERIALIZABLE), or that
+   * runs on another writable server.
    */
   readonly raise: (rows: readonly string[], token: string) => readonly Raise[];
   /** Returns the id of the current transaction in the column `txid`, as `raise` does. Absent if the database has none. */
@@ -39,10 +43,10 @@ export const STATEMENTS: Readonly<Record<SqlDialect, (table: string) => Statemen
   used_at timestamptz NOT NULL
 );`,
     // A single statement covers all rows, and fails for a stale token. The transaction then cannot commit, even if the
-    // program does not await the guard. Plain SQL has no RAISE, so an invalid cast produces the error.
-    // By default PostgreSQL waits for a row lock forever. `timeout` sets a limit for this statement, unless one is set.
-    // Parameters are cast from text, or some drivers send them in another type's binary form. Each appears once and in
-    // order, because the documented lines for Knex and Drizzle replace them by position.
+    // program does not await the guard. Plain SQL has no RAISE, so an invalid cast produces the error. By default
+    // PostgreSQL waits for a row lock forever. `timeout` sets a limit for this statement, unless one is set. Parameters
+    // are cast from text, or some drivers send them in another type's binary form. Each appears once and in order,
+    // because the documented snippets for Knex and Drizzle replace them by position.
     raise: (rows, token) => [
       {
         sql: `WITH timeout AS (
@@ -87,7 +91,8 @@ ON DUPLICATE KEY UPDATE token = greatest(token, CAST(? AS SIGNED)),
           returnsToken: false,
         },
         {
-          // FOR UPDATE reads the newest row at every isolation level. Proxies send other reads to replicas, which may lag.
+          // FOR UPDATE reads the newest row at every isolation level. It also keeps a proxy from sending the read to a
+          // lagging replica.
           sql: `SELECT CAST(token AS CHAR) AS token FROM ${table} WHERE name = ? FOR UPDATE`,
           values: [row],
           rowIndex,

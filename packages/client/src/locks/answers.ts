@@ -17,11 +17,11 @@ export interface Busy {
   readonly retryAfterMs: number | undefined;
 }
 
-/** Builds the result of a request for its caller. */
+/** Converts the outcome of an acquire request to the result type of the API call that made it. */
 export interface Answers<Answer> {
   held(hold: Hold): Answer;
-  /** Set only for tries. For other requests a busy lock is an error. */
+  /** Builds the result for a busy lock. Set only for `tryAcquire`: other calls reject if the lock is busy. */
   readonly busy?: (busy: Busy) => Answer;
-  /** The result of a job that is skipped because another key runs. */
+  /** The result for a job that `skipIfRunning` skips, because a job with another key is running. */
   readonly skipped?: Answer;
 }

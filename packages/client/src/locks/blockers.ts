@@ -14,20 +14,20 @@ type BlockerInfo = Pick<ErrorDetail, 'because' | 'holder' | 'retryAfterMs'> & {
 export interface Blocker extends BlockerInfo, Pick<ErrorDetail, 'cycle'> {
   /** The state of the name that is blocked. */
   readonly info: NameInfo;
-  /** The end of an error message. */
+  /** Text that describes what blocks the request. It is appended to an error message. */
   readonly description: string;
 }
 
-/** An `acquireAll` asks about its first names only. */
+/** For an `acquireAll`, only this many of its names are inspected to find what blocks it. */
 const MAX_NAMES = 10;
 /** Maximum number of concurrent lookups, so that an overloaded leader gets no extra work. */
 const MAX_ASKED = 100;
-/** The search for a cycle reads at most this many names. */
+/** The search for a deadlock cycle inspects at most this many locks. */
 const MAX_CYCLE_READS = 8;
-/** An error shows at most so much of a holder's metadata. */
+/** The most characters of a holder's metadata that an error message shows. */
 const MAX_METADATA_SHOWN = 200;
 
-/** The causes of a reservation, for error messages. */
+/** For error messages: why a lock without a holder is still unavailable. */
 const RESERVED_BY: Readonly<Partial<Record<NonNullable<ErrorDetail['because']>, string>>> = {
   minHold: '`minHold`',
   delay: '`lockDelay`',
@@ -64,14 +64,16 @@ export class Blockers {
   }
 
   /**
-   * Adds the cycle to `blocker` if its holder waits, directly or through others, for a lock of `ownSession`. The cluster
-   * cannot break such a cycle unless the requests declare what their callers hold: they may belong to unrelated tasks.
+   * Adds a possible deadlock cycle to `blocker`, if its holder waits, directly or through others, for a lock of
+   * `ownSession`. The cluster breaks such a cycle only if each request reports the locks that its caller holds.
+   * Otherwise the holding and the waiting may belong to unrelated tasks.
    */
   async withCycle(blocker: Blocker, ownSession: number, prefix: string): Promise<Blocker> {
     const isOwn = ({ holders }: NameInfo): boolean => holders.some(({ session }) => session === ownSession);
     const first = blocker.info;
     const seen = new Set([first.name]);
-    // A client that contends with itself for many names would find a cycle everywhere.
+    // Skip the search if this client holds the lock itself and waits for many others. Its unrelated tasks would always
+    // seem to form a cycle.
     if (isOwn(first) && awaitedByHolders(first).length > 2) return blocker;
     const paths = [{ last: first, names: [first.name] }];
     for (const { last, names } of paths) {
@@ -101,7 +103,10 @@ export class Blockers {
   }
 }
 
-/** Returns the distinct locks for which the holders' sessions wait. A candidacy in an election delays no holder. */
+/**
+ * Returns the distinct locks for which the holders' sessions wait. Standby waits, such as those of election candidates,
+ * are left out because they do not delay the holder.
+ */
 function awaitedByHolders({ holders }: NameInfo): readonly string[] {
   const waits = holders
     .flatMap(({ waitsFor = [] }) => waitsFor)
@@ -118,7 +123,10 @@ function quoted(wireName: string, prefix: string): string {
   return JSON.stringify(ownName(wireName, wireName.startsWith(prefix) ? prefix : ''));
 }
 
-/** Names the causes that the first holder does not explain: another's lower limit, or the needs of the next waiter. */
+/**
+ * Returns further causes of a blocked request, for its error message: a lower semaphore limit that another client set,
+ * or what the first waiter in the queue needs.
+ */
 function detailOf(info: NameInfo, ownSession: number, prefix: string): string {
   const { limit, semaphore, holders, waiters, waiterCount } = info;
   const next = waiters.find(({ isSkipped }) => isSkipped !== true);
@@ -148,17 +156,21 @@ function detailOf(info: NameInfo, ownSession: number, prefix: string): string {
 function blockerIn(info: NameInfo): BlockerInfo | undefined {
   const [first] = info.holders;
   if (first !== undefined) {
-    // Only `inspect` reports these. Errors often reach an application's users, who must not see host names.
+    // Remove the fields that only `inspect` should report. Errors often reach an application's users, who must not see
+    // host names.
     const { waitsFor: _waitsFor, identity: _identity, ...holder } = first;
     return { because: 'holder', holder: shownHolder(holder), moreCount: info.holderCount - 1 };
   }
   const [reservation] = info.reservations ?? [];
   if (reservation !== undefined) return { because: reservation.why, retryAfterMs: reservation.restMs };
-  // One of them is the request itself.
+  // One of the waiters is the blocked request itself, so others block it only if there are more.
   return info.waiterCount > 1 ? { because: 'waiter' } : undefined;
 }
 
-/** Returns the end of an error message. `ownSession` is the session of the client that gets the error. */
+/**
+ * Describes what blocks a request, for the end of an error message. `ownSession` is the session of the client that gets
+ * the error.
+ */
 export function describeBlocker(
   { because, holder, retryAfterMs, moreCount = 0 }: BlockerInfo,
   ownSession: number,

@@ -52,7 +52,10 @@ interface TracedRequest {
   readonly hold: { readonly root: { readonly token: number } } | undefined;
 }
 
-/** Settles as the request does, and publishes how it ended. `since` is when it began. */
+/**
+ * Returns a promise that settles like the acquire request, and publishes its outcome on `lockd:waited`. `since` is when
+ * the request began.
+ */
 export function traceWait(request: TracedRequest, since: Instant, clock: Pick<Clock, 'now'>): Promise<unknown> {
   const { spec, deferred } = request;
   if (waited?.hasSubscribers !== true) return deferred.promise;
@@ -75,18 +78,24 @@ export function traceWait(request: TracedRequest, since: Instant, clock: Pick<Cl
   return settledAs(traced, [spec]);
 }
 
-/** A wait that timed out because the cluster did not respond has a `cause`. */
+/**
+ * Whether the request failed because the lock was busy. A wait timeout with a `cause` means instead that the cluster
+ * did not respond.
+ */
 function isBusy(error: unknown): boolean {
   if (!(error instanceof LockdError)) return false;
   return error.code === 'LOCKD_BUSY' || (error.code === 'LOCKD_WAIT_TIMEOUT' && error.cause === undefined);
 }
 
-/** Returns the start time of a hold for `publishHoldEnd`, or undefined if there are no subscribers. */
+/**
+ * Returns the time at which a lock was acquired, to compute `heldMs` later. Undefined if the channels have no
+ * subscribers.
+ */
 export function traceHoldStart(clock: Pick<Clock, 'now'>): number | undefined {
   return held?.hasSubscribers === true || lost?.hasSubscribers === true ? clock.now().monotonicMs : undefined;
 }
 
-/** Publishes the end of a hold. `reason` is undefined after a release. */
+/** Publishes that a lock was released or lost. `reason` is undefined after a release. */
 export function publishHoldEnd({ name, token, heldMs }: HeldMessage, reason: LossReason | undefined): void {
   const message: HeldMessage = { name, heldMs, token };
   held?.publish(message);

@@ -25,14 +25,17 @@ export class ForgottenLocks {
     this.#warn = warn;
   }
 
-  /** `lock` is the program's object for this hold. */
+  /** Starts watching for the garbage collection of `lock`, the application's `HeldLock` object. */
   track(lock: object, hold: Hold): void {
     if (this.#collected === undefined || this.#trackedCount >= MAX_TRACKED) return;
     this.#trackedCount += 1;
     this.#collected.register(lock, hold);
   }
 
-  /** Called if the hold blocks a request of its own client. */
+  /**
+   * Called when a held lock blocks another request of the same client. Warns if the application has dropped the lock's
+   * object.
+   */
   isInTheWay(hold: Hold): void {
     if (!this.#forgotten.has(hold)) return;
     this.#warn(

@@ -6,11 +6,14 @@ import { elapsedMs } from '../time/lease-clock.ts';
 export interface Extension {
   readonly operation: Operation;
   readonly leaseMs: number;
-  /** The new lease counts from this moment, which is no later than any sending of the operation. */
+  /** The extended lease counts from this moment, which is no later than the first time the request is sent. */
   readonly since: Instant;
 }
 
-/** The deadline of a grant independent of its session: its own lease, which extensions restart, or its `maxHold`. */
+/**
+ * Computes when a lock expires regardless of its session: at the end of its own `lease`, which `extend` restarts, or of
+ * its `maxHold`.
+ */
 export class GrantDeadline {
   readonly #maxHoldMs: number | undefined;
   readonly #maxHoldSince: Instant;
@@ -18,14 +21,19 @@ export class GrantDeadline {
   #leaseSince: Instant;
   /** Whether leaders add a grace period to leases; see `usableMs`. */
   #hasGrace: boolean;
-  /** Number of the last extension that was answered. */
+  /** The sequence number of the latest `extend` request that was acknowledged. */
   #leaseSeq = 0;
-  /** Extensions without a response. The server may already count by any of them. */
+  /** Unanswered `extend` requests. The server may already have applied any of them. */
   #extensions: readonly Extension[] = [];
-  /** Extensions that were put off, and answered after a later one. The server may count by any of them. */
+  /**
+   * `extend` requests that were retried, and acknowledged after a newer one. The server's lease may follow any of them.
+   */
   #late: readonly Extension[] = [];
 
-  /** Each length counts from a moment before the server began to count. Undefined means that there is no such end. */
+  /**
+   * `leaseMs` and `maxHoldMs` each count from a moment before the server began to count them. Undefined means that the
+   * lock has no such limit.
+   */
   constructor(
     leaseMs: number | undefined,
     leaseSince: Instant,
@@ -44,23 +52,26 @@ export class GrantDeadline {
     return this.#leaseMs !== undefined;
   }
 
-  /** The lease was restarted at `since`. It keeps its length, unless it is a lease that only this client keeps. */
+  /**
+   * Restarts the lease at `since`. `leaseMs` is passed only for the lease of a re-entrant acquire, which the client
+   * alone enforces.
+   */
   restarted(since: Instant, leaseMs: number | undefined = this.#leaseMs): void {
     this.#leaseMs = leaseMs;
     this.#leaseSince = since;
   }
 
   /**
-   * An extension is about to be sent. If it makes the lease shorter, that counts at once: the server may end the grant
-   * by it, even if the response is lost.
+   * Records an `extend` request that is about to be sent. If it shortens the lease, that applies immediately, because
+   * the server may apply it even if the response is lost.
    */
   extending(extension: Extension): void {
     if (this.#leaseMs !== undefined) this.#extensions = [...this.#extensions, extension];
   }
 
   /**
-   * An extension was answered. If there are several, the latest one counts. An extension that was refused for a while
-   * keeps its number, and may be carried out after later ones.
+   * Records an acknowledged `extend` request. The newest one sets the lease. But a retried request keeps its sequence
+   * number, and the server may have applied it after newer ones, so it still bounds the lease.
    */
   extended(extension: Extension, hasGrace: boolean): void {
     const { seq, firstSentAt } = extension.operation;

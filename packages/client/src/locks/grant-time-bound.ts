@@ -7,9 +7,11 @@ import type { LockRequest } from './lock-request.ts';
 import { firstWireName } from './request-spec.ts';
 
 /**
- * Keeps a recent lower bound on the grant time of a waiting request with `maxHold`, which counts from that bound. On a
- * connection to the leader, each acknowledged renewal gives one. A follower learns of grants late, so there a
- * linearizable read must find the request still waiting.
+ * Tracks a time before which a waiting request with `maxHold` was certainly not granted. The client counts `maxHold`
+ * from that time, so that it gives the lock up before the server does.
+ *
+ * On a connection to the leader, each acknowledged session renewal advances the time. A follower learns of grants late,
+ * so there the client polls with a linearizable read.
  */
 export class GrantTimeBound {
   readonly #request: LockRequest;
@@ -31,15 +33,15 @@ export class GrantTimeBound {
     timers.schedule(this.#alarm, now.monotonicMs + this.#intervalMs);
   }
 
-  /** Called when the request has left the queue. */
+  /** Stops tracking. Called when the request is no longer waiting for the lock. */
   stop(): void {
     this.#renewer.withdrawInterval(this.#intervalMs);
     this.#request.host.timers.waits.remove(this.#alarm);
   }
 
   /**
-   * Returns the latest known moment before the grant, but none before `since`. `isLeadersPush` means that the leader
-   * itself has pushed the grant.
+   * Returns the latest time that is known to precede the grant, at least `since`. `isLeadersPush` means that the leader
+   * itself sent the grant, so it is later than the last acknowledged renewal.
    */
   notBefore(since: Instant, isLeadersPush: boolean): Instant {
     return laterOf(laterOf(since, this.#since), isLeadersPush ? this.#renewer.since : undefined);

@@ -1,6 +1,6 @@
 /**
- * Operations that change a grant, or end a wait or a grant. The latter are retried until they are acknowledged or the
- * session ends, so that no lock leaks.
+ * Session operations on a lock request: extend, upgrade, downgrade, cancel and release. Cancels and releases are
+ * retried until they are acknowledged or the session ends, so that no lock leaks.
  */
 
 import { type LockdError, type Refusal, refusalError, releaseTimeoutError } from '../errors/errors.ts';
@@ -15,7 +15,10 @@ interface Change {
   onRefused?(): void;
 }
 
-/** An extension, upgrade or downgrade. It rejects with the loss if the lock is lost before its response. */
+/**
+ * An extend, upgrade or downgrade of a held lock. It rejects with a `LockLost` if the lock is lost before the response
+ * arrives.
+ */
 export class HoldOperation extends AwaitedOperation<void> {
   readonly #hold: Hold;
   readonly #change: Change;
@@ -39,7 +42,7 @@ export class HoldOperation extends AwaitedOperation<void> {
 
   override refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal) && this.#hold.isHeld()) return 'retry';
-    // The operation came too late. The server no longer knows why the lock ended.
+    // The lock had already ended when the operation arrived, and the server no longer knows why.
     if (refusal.code === 'LOCKD_NOT_HELD') this.#hold.lose('unknown');
     this.deferred.fail(this.#hold.loss('not-applied') ?? refusalError(refusal));
     this.#change.onRefused?.();
@@ -54,8 +57,9 @@ export class HoldOperation extends AwaitedOperation<void> {
 }
 
 /**
- * Ends an unwanted wait or grant. If `wasHeld` is false, its caller never received the lock, and it leaves no
- * reservation. `onDone` receives the response, which is 'granted' if the lock was granted before.
+ * Cancels a waiting request, or releases a lock that the application is not using. If `wasHeld` is false, the caller
+ * never received the lock, so `minHold` and `lockDelay` do not apply. `onDone` receives the response, which is
+ * 'granted' if the lock was granted before the cancel arrived.
  */
 export class Discard extends Operation {
   readonly #handle: number;
@@ -79,7 +83,7 @@ export class Discard extends Operation {
 
   refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal)) return 'retry';
-    // Whatever the reason, nothing may stay behind.
+    // After any other error, assume that the lock was granted, so that the client releases it and nothing leaks.
     this.#onDone?.('granted');
     return undefined;
   }
@@ -87,7 +91,7 @@ export class Discard extends Operation {
   abandoned(): void {}
 }
 
-/** The holder's own release. */
+/** A release that the application has requested. */
 export class Release extends AwaitedOperation<void> {
   protected readonly hold: Hold;
 
@@ -117,23 +121,26 @@ export class Release extends AwaitedOperation<void> {
 
   override abandoned(error: LockdError): void {
     this.onSettled();
-    // The session was closed, which releases everything: what was asked for.
+    // Closing the session releases all its locks, so the release has succeeded.
     if (error.code === 'LOCKD_CLOSED') this.deferred.resolve();
     else super.abandoned(error);
   }
 
-  /** Called first when the release has its final response, or its session is over. */
+  /**
+   * A hook for subclasses. Called before the promise settles, when the release has its final response or its session
+   * has ended.
+   */
   protected onSettled(): void {}
 }
 
 /**
- * The release at the end of a body or block. It rejects after `releaseTimeout`, and continues. As a heap entry, it
- * represents that timeout.
+ * The release at the end of a `withLock` callback or an `await using` block. It rejects after `releaseTimeout`, but
+ * keeps trying in the background. The object is also its own entry in the timer heap.
  */
 export class TimedRelease extends Release implements Deadline {
   dueMs = 0;
   heapIndex = -1;
-  /** Its number among the background releases, if it is one. */
+  /** If `withLock` does not await this release (`awaitRelease: false`), its sequence number among such releases. */
   backgroundNumber: number | undefined;
 
   onDue(): void {

@@ -30,14 +30,15 @@ export interface GrantedRequest {
 }
 
 /**
- * - `granted`: its caller does not have it yet.
- * - `held`: until it is lost, or its release is acknowledged.
+ * - `granted`: the server has granted the lock, but the caller has not received it yet.
+ * - `held`: the caller has the lock.
+ * - `over`: the lock is lost, or its release is acknowledged.
  */
 type State = 'granted' | 'held' | 'over';
 
 /**
- * A granted lock: its validity, signals, loss and release. Whether it is held is computed on access. As a heap entry,
- * it represents the grant's deadline.
+ * The client's internal state of a granted lock: its validity, signals, loss and release. Whether it is held is
+ * computed on each access. The object is also the timer heap entry for the lock's own expiry.
  */
 export class Hold implements Deadline {
   dueMs = 0;
@@ -47,17 +48,17 @@ export class Hold implements Deadline {
   readonly session: Session;
   readonly spec: RequestSpec;
   readonly handle: number;
-  /** The fencing token. A re-entry uses that of its root. */
+  /** The fencing token. A re-entrant acquire uses the token of the original acquire (`root`). */
   token: number;
-  /** A permit's slot. Undefined for a lock. */
+  /** For a semaphore permit, its slot: a number from 1 to the limit. Undefined for a lock. */
   readonly slot: number | undefined;
   readonly slots: readonly number[];
-  /** The hold that this one shares, if it is a re-entry; otherwise this one. */
+  /** For a re-entrant acquire, the original acquire whose lock it shares. Otherwise this object itself. */
   readonly root: Hold;
   isReleased = false;
-  /** Whether the program has read the signal, and so is notified of a loss. */
+  /** Whether the application has read `lock.signal`, and so is notified if the lock is lost. */
   isSignalGiven = false;
-  /** Whether the SDK is running a body under this lock, as in `withLock`. */
+  /** Whether the SDK is running a callback under this lock, as in `withLock`. */
   hasBody = false;
   /**
    * Called when the lock is lost. The signal is not enough, because `close()` aborts it while the lock is still held.
@@ -65,29 +66,37 @@ export class Hold implements Deadline {
   onLost: (() => void) | undefined;
 
   #state: State = 'granted';
-  /** The mode of this handle. A shared re-entry may be part of an exclusive grant. */
+  /** The mode that this acquire requested. A shared re-entrant acquire may be part of an exclusive lock. */
   #isShared: boolean;
-  /** A re-entry's deadline applies only to that re-entry, and only the client enforces it. */
+  /**
+   * The expiry from `lease` or `maxHold`. For a re-entrant acquire it applies only to that acquire, and only the client
+   * enforces it.
+   */
   readonly #deadline: GrantDeadline | undefined;
-  /** Re-entries that share this hold. */
+  /** The re-entrant acquires that share this lock. */
   #sharers: Set<Hold> | undefined;
   #lossReason: LossReason | undefined;
-  /** Why the lock expired, if that is known: a node's message that rejected the credentials, or an interruption. */
+  /**
+   * Why the lock expired, if known: the message of a node that rejected the credentials, or a pause of this process.
+   */
   #causeOfLoss: string | Interruption | undefined;
   /** Why the server ended the lock while its holder could still rely on it. */
   #lossWhileHeld: LossReason | undefined;
-  /** Who took the lock. Only set on a root. */
+  /** Who took the lock by force. Set only on the original acquire (`root`), not on re-entrant ones. */
   #forcedBy: ForcedBy | undefined;
   #isDiscarded = false;
   #lost: ListenedSignal | undefined;
   #wanted: ListenedSignal | undefined;
   #isAskedToStop = false;
-  /** Set while the lock counts in this renewer's `listenerCount`. */
+  /**
+   * The session's lease renewer, while its `listenerCount` includes this lock because the application has read the
+   * signal.
+   */
   #countedIn: LeaseRenewer | undefined;
-  /** When the hold began, on the monotonic clock. Undefined if there were no diagnostics subscribers. */
+  /** When the caller received the lock, on the monotonic clock. Undefined if there were no diagnostics subscribers. */
   #heldFromMs: number | undefined;
 
-  /** `root` is the hold to share, for a re-entry. */
+  /** For a re-entrant acquire, `root` is the original acquire whose lock it shares. */
   constructor(
     { host, session, spec, handle }: GrantedRequest,
     token: number,
@@ -110,14 +119,14 @@ export class Hold implements Deadline {
     root.#sharers.add(this);
   }
 
-  // Start of the hold.
+  // Handing the lock to its caller.
 
-  /** The server has restarted the lease, by a message that was sent at `since`. */
+  /** Records that the server has restarted the lock's lease, in response to a request that was sent at `since`. */
   restarted(since: Instant): void {
     this.#deadline?.restarted(since);
   }
 
-  /** Called when the caller gets the lock. Returns false if the deadline has passed already. */
+  /** Called when the caller receives the lock. Returns false if its `lease` or `maxHold` has already expired. */
   begin(): boolean {
     this.#state = 'held';
     if (this.#deadline !== undefined) {
@@ -138,21 +147,24 @@ export class Hold implements Deadline {
     this.released();
   }
 
-  // State.
+  // The state of the lock.
 
-  /** Whether the hold includes this name. An acquire-all has several. */
+  /** Whether the lock covers this name. A lock from `acquireAll` covers several. */
   isOn(wireName: string): boolean {
     const { wireNames } = this.root.spec;
     return typeof wireNames === 'string' ? wireNames === wireName : wireNames.includes(wireName);
   }
 
-  /** Whether the grant is shared now. An exclusive one becomes shared when only shared re-entries are left. */
+  /**
+   * Whether the lock is currently shared. An exclusive lock becomes shared when only shared re-entrant acquires are
+   * left.
+   */
   get isShared(): boolean {
     const { root } = this;
     return root.#isShared || (root.isReleased && [...(root.#sharers ?? [])].every((hold) => hold.#isShared));
   }
 
-  /** Whether it is lost or released. */
+  /** Whether the lock is lost or released. */
   get isOver(): boolean {
     return this.isReleased || this.#state === 'over';
   }
@@ -175,7 +187,7 @@ export class Hold implements Deadline {
     return this.#deadline?.remainingMs(now) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Unreleased handles that share this root. */
+  /** The number of unreleased acquires of this lock: the original one and the re-entrant ones. */
   get holdCount(): number {
     return (this.isReleased ? 0 : 1) + (this.#sharers?.size ?? 0);
   }
@@ -198,7 +210,7 @@ export class Hold implements Deadline {
       this.#scheduleDeadline(now);
       return Promise.resolve();
     }
-    // An extension by any re-entry applies to the whole hold.
+    // If a re-entrant acquire has no lease of its own, its `extend` applies to the original acquire's lease.
     const { root } = this;
     const operation = new HoldOperation(this, {
       message: (...header) => ['extend', ...header, this.handle, leaseMs],
@@ -206,7 +218,8 @@ export class Hold implements Deadline {
         root.#deadline?.extended(extension, this.session.renewer?.hasGrace === true);
         root.#scheduleDeadline(this.#now());
       },
-      // If this leaves more time, the deadline is checked again when it comes.
+      // Dropping a rejected extend can only leave more time, so the timer need not move: it checks the deadline again
+      // when it fires.
       onRefused: () => root.#deadline?.notExtended(extension),
     });
     const extension: Extension = { operation, leaseMs, since: now };
@@ -220,7 +233,7 @@ export class Hold implements Deadline {
       const token = (value as { readonly token?: unknown } | null)?.token;
       if (typeof token !== 'number' || !Number.isSafeInteger(token)) return;
       this.root.token = token;
-      // An upgrade of a shared grant applies to all its handles.
+      // Upgrading a shared lock makes all its acquires exclusive, the re-entrant ones too.
       for (const hold of this.isShared ? [this.root, ...(this.root.#sharers ?? [])] : [this]) hold.#isShared = false;
     };
     return this.#submit(
@@ -258,7 +271,8 @@ export class Hold implements Deadline {
     this.isReleased = true;
     this.#publishEnd(undefined);
     this.#unobserve();
-    // Keep the deadline until the response, because a re-entry on its way may still share the hold.
+    // Keep the lock's expiry timer until the release is acknowledged, because a re-entrant acquire in flight may still
+    // share the lock.
     this.root.#sharers?.delete(this);
     return this.#submit(operation);
   }
@@ -269,9 +283,9 @@ export class Hold implements Deadline {
   }
 
   /**
-   * Releases the lock, and settles when that is done or has taken too long. Failures go to `onReleaseError`. Resolves
-   * with the loss if the lock had ended while its holder still relied on it. Never rejects. `isInBackground` means that
-   * the program goes on before that.
+   * Releases the lock, and resolves when that is acknowledged or has timed out. Never rejects: failures go to
+   * `onReleaseError`. Resolves with a `LockLost` if the lock had ended while its holder still relied on it.
+   * `isInBackground` means that the application does not wait for the release.
    */
   async releaseQuietly(isInBackground: boolean): Promise<LockLost | undefined> {
     const { timers, releaseTimeoutMs, calls } = this.host;
@@ -286,7 +300,7 @@ export class Hold implements Deadline {
     try {
       await this.#release(release);
     } catch (error) {
-      // The caller gets the loss from `lossWhileHeld`, so it is not also reported as a failed release.
+      // If the lock was lost, the caller gets that error as the result, so do not also report a failed release.
       if (this.lossWhileHeld === undefined) this.host.reportReleaseError(error);
     }
     return this.lossWhileHeld;
@@ -294,14 +308,15 @@ export class Hold implements Deadline {
 
   released(): void {
     const { root } = this;
-    // While others share its hold, a released root stays for their deadline.
+    // The original acquire stays active after its release while re-entrant acquires share the lock, because its expiry
+    // applies to them.
     if (root !== this) this.#finish();
     if (root.isReleased && (root.#sharers?.size ?? 0) === 0) root.#finish();
   }
 
   /**
-   * The server had no such grant any more when the release arrived. Returns the loss, unless the lock's own deadline
-   * has passed since the release was sent: then only the release was late.
+   * Called if the server no longer had the lock when the release arrived. Returns a `LockLost`, unless the lock's
+   * `lease` or `maxHold` expired after the release was sent: then only the release was late.
    */
   releasedBefore(): LockLost | undefined {
     if (this.#state === 'held') this.#noteEnd('unknown');
@@ -320,13 +335,14 @@ export class Hold implements Deadline {
     this.host.flushSoon();
   }
 
-  // Its loss.
+  // Losing the lock.
 
-  /** The server has ended the grant. */
+  /** Called when the server reports that the lock has ended without a release. */
   ended(reason: EndReason, forcedBy?: ForcedBy): void {
     if (this.#state !== 'held') return;
     this.root.#forcedBy ??= forcedBy;
-    // If one of several names was stolen, the server reserves the others until each handle of the hold is given back.
+    // If one name of an `acquireAll` was stolen, the server keeps the others reserved until the former holder releases
+    // them. So send a release for the lock and for each re-entrant acquire of it.
     const isPartlyStolen = reason === 'stolen' && typeof this.root.spec.wireNames !== 'string';
     const handles = isPartlyStolen ? [this, ...(this.#sharers ?? [])] : [];
     this.lose(reason === 'wait-timeout' || reason === 'cancelled' || reason === 'deadlock' ? 'unknown' : reason);
@@ -360,15 +376,19 @@ export class Hold implements Deadline {
     return limitMs === undefined ? undefined : timers.interruptionOf(limitMs, this.#now());
   }
 
-  /** Returns the loss, if the lock was lost. `outcome` is that of the call that fails with the loss. */
+  /**
+   * Returns a `LockLost` if the lock was lost, and otherwise undefined. `outcome` is that of the call that will fail
+   * with this error.
+   */
   loss(outcome: Outcome = 'applied', now: Instant = this.#now()): LockLost | undefined {
     if (this.isReleased) return undefined;
     if (this.#lossReason === undefined && this.#state === 'held' && this.remainingMs(now) === 0) {
       this.host.timers.enforce(now);
-      // This may be called from a listener for another lock's loss, before this lock was processed.
+      // The session has ended but this lock is not marked as lost yet. That happens in the abort listener of another
+      // lock of the session.
       if (this.session.endReason !== undefined) this.lose(this.session.endReason);
-      // Only the wall clock shows that the deadline has passed, and by too little to make the client check every
-      // deadline.
+      // The lock may have expired by the wall clock only, and by too little for the timer queue to notice a clock jump.
+      // So check its expiry here.
       else if (this.#lossReason === undefined && this.root.#ownRemainingMs(now) <= 0) this.root.#expire(now);
       else if (this.#lossReason === undefined && this.#ownRemainingMs(now) <= 0) this.#expire(now);
     }
@@ -383,12 +403,15 @@ export class Hold implements Deadline {
     return this.#lossWhileHeld === undefined ? undefined : this.#lostError(this.#lossWhileHeld, 'applied');
   }
 
-  /** Called if the lock ends after its release was sent, and before that is acknowledged. */
+  /**
+   * Called if the lock ends after its release was sent but before that is acknowledged. Records a loss if the holder
+   * may have worked without the lock.
+   */
   #noteEnd(reason: LossReason): void {
     switch (reason) {
       case 'client-closed':
       case 'session-expired':
-        // This client's own deadline: the cluster was away, and the release late.
+        // Not a loss: the lock was still valid when it was released, and only the acknowledgment is late.
         return;
       case 'session-ended':
         if (!this.session.isEndedByService) return;
@@ -410,11 +433,11 @@ export class Hold implements Deadline {
     return this.isSignalGiven || reason === 'client-closed' ? markExpected(loss) : loss;
   }
 
-  // Its signals.
+  // The lock's abort signals.
 
   /** Aborts when the lock is lost. */
   get signal(): AbortSignal {
-    // If nothing has run since the lock was lost, this aborts the existing signal.
+    // Check for an expiry that no timer has processed yet, so that the returned signal is already aborted in that case.
     const now = this.#now();
     const loss = this.loss('applied', now);
     if (this.#lost === undefined) {
@@ -454,7 +477,7 @@ export class Hold implements Deadline {
     return this.isSignalGiven && (this.#isAskedToStop || this.#lossReason === 'client-closed');
   }
 
-  /** The error for work under this lock that `close()` has interrupted. */
+  /** Returns the `LockLost` for work under this lock that `close()` has interrupted. */
   closedLoss(): LockLost {
     return this.#lostError('client-closed', 'applied');
   }
@@ -470,7 +493,7 @@ export class Hold implements Deadline {
     this.#wanted.abort(undefined);
   }
 
-  // Its deadline.
+  // Expiry by `lease` or `maxHold`.
 
   onDue(now: Instant): void {
     if (this.#state !== 'held') return;
@@ -478,25 +501,30 @@ export class Hold implements Deadline {
     else this.#expire(now);
   }
 
-  /** Adds the deadline to the heap. Called again if the wall clock runs ahead of the heap's monotonic clock. */
+  /**
+   * Schedules the lock's expiry. Called again if the wall clock runs ahead of the monotonic clock, which the timers
+   * use.
+   */
   #scheduleDeadline(now: Instant): void {
     if (this.#state !== 'held' || this.#deadline === undefined) return;
-    // Never use the current moment. If only rounding keeps the deadline from being over, it would be taken from the
-    // heap again at once, forever.
+    // Always schedule in the future. If a rounding error left the deadline due but not expired, the timer loop would
+    // run it again forever.
     const due = now.monotonicMs + Math.max(this.#deadline.remainingMs(now), 0.001);
     const { timers } = this.host;
     timers.leases.add(this, due);
     timers.wakeAt(due);
   }
 
-  /** Ends the hold because its own lease or `maxHold` has passed. */
+  /** Marks the lock as lost because its `lease` or `maxHold` has expired. */
   #expire(now: Instant): void {
     const reason = (this.#deadline?.leaseRemainingMs(now) ?? 0) <= 0 ? 'lease-expired' : 'max-hold';
-    // After this hold was released, others may still share it.
+    // Look for a `lockDelay` among the re-entrant acquires too, because they may still hold the lock after the original
+    // acquire was released.
     const delayed = [this, ...(this.#sharers ?? [])].find((hold) => hold.wantsDelay);
     this.lose(reason);
-    // Do not discard the grant: the server would count that as a release, and skip the lock delay. It will expire the
-    // grant itself shortly. A re-entry is discarded, because the server does not know its deadline.
+    // Do not release an expired lock that has a `lockDelay`: the server would skip the delay. The server expires the
+    // lock itself shortly. An expired re-entrant acquire must be released, because the server does not know its
+    // deadline.
     if (delayed !== undefined && this.root === this) this.session.lostWithDelay(delayed.handle);
     else this.discard();
   }

@@ -8,23 +8,26 @@ interface Events {
 
 const events = nodeModule<Events>('node:events');
 
-/** Does something that only Node can do with a signal. */
+/** Calls `action` with `node:events`, and ignores its errors. Does nothing outside Node.js. */
 function inNode(action: (node: Events) => void): void {
   try {
     if (events !== undefined) action(events);
   } catch {
-    // A test with an imitation of a page has other signals, which Node does not know.
+    // A simulated DOM in a test, such as jsdom, has its own AbortSignal class, which `node:events` rejects.
   }
 }
 
-/** A signal for the program. Its listeners run in the async context in which the signal was first read. */
+/**
+ * An AbortSignal that is exposed to the application. Its listeners run in the async context in which the signal was
+ * first read.
+ */
 export class ListenedSignal {
   readonly #controller: AbortController = new AbortController();
   readonly #inContext: InContext;
 
   constructor(inContext: InContext) {
     this.#inContext = inContext;
-    // Work passes the signal to any number of requests. Node would warn of a leak from the eleventh listener on.
+    // The application may pass the signal to any number of requests. Node would warn of a leak above ten listeners.
     inNode((node) => node.setMaxListeners?.(0, this.signal));
   }
 
@@ -35,7 +38,8 @@ export class ListenedSignal {
   abort(reason: unknown): void {
     const { signal } = this;
     this.#inContext(() => this.#controller.abort(reason));
-    // They are never called again. Aborted signals are kept for long, and with them the listeners would keep all their data.
+    // Remove the listeners, which are never called again. The SDK keeps aborted signals for a long time, and the
+    // listeners would keep their data in memory.
     inNode((node) => {
       for (const listener of node.getEventListeners?.(signal, 'abort') ?? [])
         for (const capture of [false, true]) signal.removeEventListener('abort', listener, { capture });

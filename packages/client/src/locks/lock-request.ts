@@ -34,11 +34,14 @@ import {
  * granted in the meantime.
  */
 const CANCEL_ANSWER_MS = 1000;
-/** How long before its timeout a request looks up its blocker, so that the response arrives in time. */
+/**
+ * How long before its wait times out a request looks up what blocks it, so that the result is in time for the error
+ * message.
+ */
 const ASK_BEFORE_MS = 250;
 /**
- * If a semaphore has another limit than the one asked for, the request is sent again at once this many times, and after
- * that at intervals.
+ * If the server reports a different semaphore limit than the requested one, the request is resent immediately up to
+ * this many times, and after that with a backoff.
  */
 const MAX_QUICK_LIMITS = 3;
 
@@ -52,7 +55,8 @@ const SETTLED: Deferred<unknown> = new Deferred<unknown>();
 type State = 'pending' | 'waiting' | 'confirming' | 'held' | 'over';
 
 /**
- * A lock request, until its caller has the lock or an error. As a heap entry, it represents the request's next timeout.
+ * An acquire request, from the call until its caller has the lock or an error. The object is also the timer heap entry
+ * for the request's next timeout.
  */
 export class LockRequest extends Acquire implements Deadline, AbortTarget {
   dueMs = 0;
@@ -65,27 +69,30 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   readonly #answers: Answers<unknown>;
   #state: State = 'pending';
-  /** The lock, from its grant on. */
+  /** The lock. Set once the server has granted it. */
   #hold: Hold | undefined;
   /** When the wait times out, on the monotonic clock. */
   #timeoutAtMs = 0;
-  /** When the server must have answered, on the monotonic clock. */
+  /** The deadline for the server's first response (the `timeout` option), on the monotonic clock. */
   #answerUntilMs = Number.POSITIVE_INFINITY;
-  /** When waiting for a lock of the request's own caller counts as a deadlock, on the monotonic clock. */
+  /** When a wait for a lock that the caller itself holds fails as a self-deadlock, on the monotonic clock. */
   #stuckFromMs = Number.POSITIVE_INFINITY;
-  /** When the request looks up its blocker, on the monotonic clock. */
+  /** When the request looks up what blocks it, for its timeout error, on the monotonic clock. */
   #askFromMs = Number.POSITIVE_INFINITY;
   #blocker: Blocker | undefined;
   /** The semaphore's current limit, if it is smaller than the requested one. */
   #limit: number | undefined;
   #limitsTried = 0;
-  /** Whether a background release was pending at the call. Its lock counts for the quota until it is applied. */
+  /**
+   * Whether an unacknowledged release was pending when this request was made. That lock counts towards the client's
+   * quota until the release is applied.
+   */
   #followsRelease = false;
   #isCancelled = false;
   #isDiscarded = false;
   /** Whether the wait has timed out, and the response to the cancel will decide the outcome. */
   #isTimedOut = false;
-  /** Set while the request waits with a `maxHold`. */
+  /** Tracks the earliest possible time of the grant. Set only while a request with `maxHold` is waiting. */
   #grantTimeBound: GrantTimeBound | undefined;
 
   constructor(host: RequestHost, session: Session, spec: RequestSpec, answers: Answers<unknown>) {
@@ -132,7 +139,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#askFromMs = this.#timeoutAtMs - Math.min(ASK_BEFORE_MS, waitMs / 2);
     this.#scheduleCheck(now);
     if (signal !== undefined) onAbort(signal, this);
-    // A request that only waits may overtake a release, because it then queues behind it. A re-entry shares a held lock.
+    // A request that could fail, steal or skip because the lock is busy must wait for this client's pending release of
+    // it. A plain waiting request just queues behind the release, and a re-entrant one shares a held lock.
     const { options, wireNames } = this.spec;
     const onlyWaits = waitMs > 0 && options?.steal === undefined && options?.skipIfRunning === undefined;
     if (!onlyWaits && !this.isReentry) this.barrier = this.host.calls.releaseBarrier(CALLS.acquire, wireNames);
@@ -166,7 +174,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#answerUntilMs = Number.POSITIVE_INFINITY;
     this.session.requests.set(this.seq, this);
     this.spec.onWaiting?.();
-    // The check for a self-deadlock finds nothing if it is due before this answer.
+    // Schedule the self-deadlock check again. It applies only to a queued request, so it had no effect if it ran before
+    // this response.
     if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.host.timers.schedule(this, this.#stuckFromMs);
     const maxHoldMs = this.spec.options?.maxHoldMs;
     const { renewer } = this.session;
@@ -176,7 +185,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
     if (this.#isCancelled || this.#state === 'over') {
-      // Granted at the last moment, so release it.
+      // The lock was granted after the request was cancelled or timed out, so release it.
       this.#rejectWithTimeout('unknown');
       this.#discard();
       return;
@@ -189,8 +198,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.session.requests.set(this.seq, this);
     const root = detail?.shares === undefined ? undefined : this.#rootOf(detail.shares);
     if (detail?.shares !== undefined && root === undefined) {
-      // The hold that it was to share has ended here while the response travelled, and will end at the server in a
-      // moment.
+      // The lock that this request was to re-enter expired on the client while the response was in flight. The server
+      // will expire it shortly.
       this.#discard();
       this.#finish();
       this.deferred.fail(endedEarlyError(this.spec));
@@ -211,8 +220,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#hold = new Hold(this, token, detail, deadline, root);
     if (detail?.wanted === true) this.#hold.isWanted();
     this.#leaveQueue();
-    // The grant was made earlier, so an unknown part of the lease has elapsed. Restart the lease before the caller
-    // receives the lock.
+    // If the request had to wait, it was granted at an unknown earlier time, so part of its lease has elapsed. Restart
+    // the lease before the caller receives the lock.
     const isRestarted = leaseMs !== undefined && root === undefined && !isImmediate;
     if (isRestarted || detail?.unconfirmed === true) {
       this.#state = 'confirming';
@@ -223,13 +232,19 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#succeed(this.#hold);
   }
 
-  /** Returns the hold to share with this handle, or undefined if it is over. */
+  /**
+   * Returns the original acquire of the lock that the request with this ID (handle) holds, or undefined if that lock
+   * has ended.
+   */
   #rootOf(handle: number): Hold | undefined {
     const holder = this.session.requests.get(handle);
     return holder instanceof LockRequest ? holder.#hold?.root : undefined;
   }
 
-  /** Called when the grant is confirmed. If that has restarted the lease, the lease counts from `since`. */
+  /**
+   * Called when the server has acknowledged the client's confirmation of the grant. `since` is set if that restarted
+   * the lease.
+   */
   confirmed(since: Instant | undefined): void {
     if (this.#state !== 'confirming' || this.#hold === undefined) return;
     if (since !== undefined) this.#hold.restarted(since);
@@ -249,7 +264,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#rest();
     if (hold.begin()) this.deferred.resolve(this.#answers.held(hold));
     else this.deferred.fail(endedEarlyError(this.spec));
-    // The promise would keep the lock's object for as long as the lock is held, even if the program has forgotten it.
+    // Drop the promise. It would keep the `HeldLock` from being garbage-collected, which is how forgotten locks are
+    // detected.
     this.deferred = SETTLED;
   }
 
@@ -266,8 +282,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const { onceKey, latch } = this.spec.options ?? {};
     const mayBeDone = onceKey !== undefined || latch !== undefined;
     if (reason === 'unknown' && this.#state === 'waiting' && !this.#isCancelled && mayBeDone) {
-      // The request reached the front while the client was disconnected, and the job was done or the latch open.
-      // Sending it again returns that result.
+      // The request reached the front of the queue while the client was disconnected, and ended because the job was
+      // done or the latch was open. Sending it again returns that result.
       this.#leaveQueue();
       this.session.requests.delete(this.seq);
       this.#askAnew();
@@ -285,7 +301,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.deferred.fail(wasConfirming ? endedEarlyError(this.spec) : endError(reason, this.spec, this.#blocker));
   }
 
-  /** Sends the request again with a new number, because the current one has its response. */
+  /** Resends the request under a new sequence number, because the server would repeat its response to the old one. */
   #askAnew(): void {
     this.seq = 0;
     this.isRepeated = false;
@@ -294,11 +310,15 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.host.flushSoon();
   }
 
-  /** The response `ok` to an acquire: the job has completed or is skipped, or the latch is open. */
+  /**
+   * Handles the response `ok` to an acquire, which grants no lock: the job has already run or is skipped, or the latch
+   * is open.
+   */
   override succeeded(value: unknown): void {
     if (this.#state === 'over' || this.#state === 'held') return;
     const isSkipped = (value as { readonly skipped?: unknown } | null)?.skipped === true;
-    // A wait that has just timed out has not been rejected yet, and this result is more useful.
+    // If the wait has just timed out, the caller has not been rejected yet, and this result is more useful than a
+    // timeout.
     if (!this.#isCancelled || this.#isTimedOut) this.deferred.resolve(isSkipped ? this.#answers.skipped : undefined);
     this.#finish();
   }
@@ -311,7 +331,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       return 'retry';
     }
     if (!this.#isCancelled && this.#followsRelease && refusal.code === 'LOCKD_OVERLOADED' && refusal.retryable) {
-      // Once is enough, because later acquires of this client queue behind this one.
+      // The quota is exceeded, but pending releases may free some of it, so retry after them. Once is enough, because
+      // later acquires of this client queue behind this one.
       this.#followsRelease = false;
       this.barrier = this.host.calls.backgroundReleases.barrier();
       this.#askAnew();
@@ -333,8 +354,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   /**
-   * Handles the response that the semaphore has another limit, for example during a deploy that changes it. The smaller
-   * limit counts, and nobody is refused.
+   * Handles the response that the semaphore has a different limit, for example during a deploy that changes it. Retries
+   * with the smaller of the two limits, instead of failing.
    */
   #agreeOn(limit: number): 'retry' | undefined {
     const wanted = this.spec.options?.permits ?? limit;
@@ -342,7 +363,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (limit > wanted) {
       const name = firstWireName(this.spec.wireNames);
       const lowering = new PlainOperation((session, seq, acked) => ['set-limit', session, seq, acked, name, wanted]);
-      // If this fails, the next response carries the current limit.
+      // A failure to lower the limit can be ignored, because the response to the retried acquire reports the current
+      // limit.
       countAsHandled(lowering.deferred.promise);
       this.session.submitUrgent(lowering);
     }
@@ -358,7 +380,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (!this.#isCancelled) this.deferred.fail(error);
   }
 
-  // The end of the wait.
+  // Cancelling and ending the wait.
 
   /** Called when the user's signal aborts. */
   onAbort(): void {
@@ -368,7 +390,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   /**
-   * Rejects with `reason` at once, and takes the request back at the server in the background. Has no effect once the
+   * Rejects with `reason` immediately, and cancels the request on the server in the background. Has no effect once the
    * lock is held.
    */
   cancel(reason: unknown): void {
@@ -396,7 +418,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.host.flushSoon();
   }
 
-  /** Called when the cancel is acknowledged. `value` is 'granted' if the lock was granted before. */
+  /** Called when the cancel is acknowledged. `value` is 'granted' if the lock was granted before the cancel arrived. */
   #cancelled(value: unknown): void {
     if (value === 'granted') this.#discard();
     else this.#rejectWithTimeout('not-applied');
@@ -452,7 +474,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   onDue(now: Instant): void {
     if (this.#isTimedOut) {
-      // If the lookup of the blocker was answered, the cluster is only slow.
+      // The cancel got no response in time. Report an outage only if the lookup of the lock's holder got none either;
+      // otherwise the cluster is just slow.
       this.#rejectWithTimeout('unknown', this.#blocker === undefined ? this.host.connector.silence : undefined);
       return;
     }
@@ -491,22 +514,25 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const lookup = blockers.find(this.spec.wireNames, this.session.id, prefix).then(async (blocker) => {
       this.#blocker = blocker;
       this.#noteHolder(blocker?.holder);
-      // A session that has no other request holds nothing, so it is in no cycle.
+      // A session without other requests holds no lock, so it cannot be part of a deadlock cycle.
       if (blocker !== undefined && this.session.requests.size > 1)
         this.#blocker = await blockers.withCycle(blocker, this.session.id, prefix);
     });
     countAsHandled(lookup);
   }
 
-  /** Called with the holder of the name, if that is known. */
+  /**
+   * Called with the holder that blocks this request, if known. Warns if it is a lock of this client that the
+   * application has forgotten.
+   */
   #noteHolder(holder: HolderInfo | undefined): void {
     if (holder?.session !== this.session.id) return;
     const request = this.session.requests.get(holder.handle);
-    // A release may be on its way.
+    // Do not warn about a lock whose release is already in flight.
     if (request instanceof LockRequest && request.hold?.isHeld() === true) forgottenLocks.isInTheWay(request.hold);
   }
 
-  /** The lock that the request waits for, if the body that made it holds one. */
+  /** The lock that blocks this request, if an enclosing `withLock` of the caller holds it. */
   get #ownLock(): OwnLock | undefined {
     if (this.#state !== 'waiting') return undefined;
     const now = this.host.timers.now();
@@ -514,8 +540,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   /**
-   * Rejects for a caller whose wait has timed out. Does so once. `unknown` means that the lock may have been granted
-   * for a moment.
+   * Rejects with LOCKD_WAIT_TIMEOUT if the wait has timed out and the caller has not been rejected yet. The outcome
+   * `unknown` means that the lock may have been granted briefly.
    */
   #rejectWithTimeout(outcome: Outcome, silence?: string): void {
     if (!this.#isTimedOut) return;
@@ -524,7 +550,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.deferred.fail(waitTimeoutError(this.spec, outcome, this.#blocker, silence));
   }
 
-  /** A try that waited in the queue to the end has found the name busy. What comes later changes nothing. */
+  /** Resolves a `tryAcquire` as busy because its wait has timed out. Later responses do not change that result. */
   #resolveBusy(): void {
     const { busy } = this.#answers;
     if (busy === undefined || this.spec.isEndless) return;

@@ -5,26 +5,26 @@ import type { TimerQueue } from '../time/timer-queue.ts';
 import type { Blockers } from './blockers.ts';
 import type { Hold } from './hold.ts';
 
-/** The parts of a client that its requests and locks work with. */
+/** The parts of the client that its lock requests and held locks use. */
 export interface RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
-  /** How long a disposal or a close waits for its releases. */
+  /** How long `close()` and the end of an `await using` block wait for their releases. */
   readonly releaseTimeoutMs: number;
   readonly calls: CallPipeline;
-  /** For listeners of the program. */
+  /** Captures the async context in which the application's listeners run. */
   readonly keepContext: KeepContext;
   readonly blockers: Blockers;
-  /** Whether options that do not exist are refused. */
+  /** Whether unknown options are rejected instead of causing a warning. */
   readonly isStrict: boolean;
   /** Whether the clock is the machine's, and not that of a test. */
   readonly isOnRealTime: boolean;
-  /** Text in front of each name in the cluster. */
+  /** The client's `prefix` option, which is prepended to each lock name. */
   readonly prefix: string;
   /** Called whenever the program reads the `signal` of a lock. */
   onSignalRead(hold: Hold): void;
   /** Calls `onReleaseError`. If that throws, calls `onListenerError`. */
   reportReleaseError(error: unknown): void;
-  /** Sends everything that was submitted at the end of this turn. */
+  /** Schedules all queued requests to be sent at the end of this event loop iteration. */
   flushSoon(): void;
 }

@@ -1,4 +1,4 @@
-/** The parameters of an acquire, and its errors. */
+/** The parameters of an acquire request, and the errors with which it can fail. */
 import type { Feature } from '../calls/table.ts';
 import { finalError, LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
@@ -8,34 +8,38 @@ import { type Blocker, describeBlocker } from './blockers.ts';
 
 /** The validated parameters of an acquire. */
 export interface RequestSpec {
-  /** The name as the user wrote it; the first of several. */
+  /** The lock name as the application wrote it. For `acquireAll`, the first name. */
   readonly name: string;
-  /** The canonical name, or several for an acquire-all. */
+  /** The name as it is sent to the server, or the names for `acquireAll`. */
   readonly wireNames: string | readonly string[];
   readonly waitMs: number;
-  /** Whether the request is made again when `waitMs` is over, so that a try must not take that for its response. */
+  /**
+   * Whether the wait is infinite. The request is then repeated after `waitMs`, so `tryAcquire` must not report that
+   * timeout as a busy lock.
+   */
   readonly isEndless: boolean;
   /**
-   * How long the first response may take. If undefined, as long as the wait, whose end is then reported like any other.
+   * How long the server's first response may take (the `timeout` option). If undefined, only `waitMs` applies, and a
+   * missing response is reported as a wait timeout.
    */
   readonly answerMs: number | undefined;
   readonly leaseMs: number | undefined;
   readonly options: AcquireOptions | null;
   readonly signal: AbortSignal | undefined;
   /**
-   * Whether a body that runs under another lock of this client asks for it. Such a request goes on while the client
-   * closes.
+   * Whether the request comes from a callback that runs under another lock of this client. Such a request continues
+   * while the client closes.
    */
   readonly isInside: boolean;
-  /** Set if the calling body holds one of the names itself. */
+  /** Set if an enclosing `withLock` of the caller already holds one of the requested names. */
   readonly ownHold: OwnHold | undefined;
   /** Called when the request has been queued. */
   readonly onWaiting?: (() => void) | undefined;
 }
 
 /**
- * Locks that block a request and are held by the body that made it. That is a deadlock only if the body awaits the
- * request, which cannot be detected. So the request is rejected after a timeout.
+ * Locks that block a request, and are held by the `withLock` callback that made the request. That is a deadlock only if
+ * the callback awaits the request, which cannot be detected. So the request is rejected only after `timeoutMs`.
  */
 export interface OwnHold {
   readonly locks: readonly OwnLock[];
@@ -44,9 +48,9 @@ export interface OwnHold {
 
 export interface OwnLock {
   readonly hold: { isHeld(now: Instant): boolean };
-  /** Which of the names it holds, as the user writes it. */
+  /** The requested name that this lock holds, as the application wrote it. */
   readonly name: string;
-  /** Whether the request could share the hold with `reentrant`. */
+  /** Whether the `reentrant` option would let the request share this lock. */
   readonly isShareable: boolean;
 }
 
@@ -63,8 +67,8 @@ export function newestFeature({ wireNames, options }: RequestSpec): Feature | un
 }
 
 /**
- * Rewrites a server's error for the user: with the names as the program wrote them, and with the blocker or a remedy in
- * terms of SDK options.
+ * Rewrites a server's error for the user: with the names as the program wrote them, and with what blocks the request or
+ * a remedy in terms of SDK options.
  */
 export function rewordRefusal(
   refusal: Refusal,
@@ -74,7 +78,7 @@ export function rewordRefusal(
 ): Refusal {
   let { message } = refusal;
   for (const wireName of [wireNames].flat()) {
-    // The access file needs the whole name.
+    // Keep the client's prefix in an authorization error, because access rights are granted on the full name.
     const name = ownName(wireName, refusal.code === 'LOCKD_UNAUTHORIZED' ? '' : prefix);
     if (name !== wireName) message = message.replace(JSON.stringify(wireName), () => JSON.stringify(name));
   }
@@ -90,8 +94,9 @@ function waysOut(isShareable: boolean): string {
 }
 
 /**
- * The error for a wait that timed out. `blocker` is the last known blocker. `silence` is set if the cluster did not
- * respond, and explains why. It becomes the error's `cause`, which distinguishes an outage from a busy lock.
+ * The error for a wait that timed out. `blocker` is what last blocked the request, if known. `silence` is set if the
+ * cluster did not respond, and explains why. It becomes the error's `cause`, which distinguishes an outage from a busy
+ * lock.
  */
 export function waitTimeoutError(
   spec: RequestSpec,
@@ -109,7 +114,7 @@ function noResponseError({ name }: RequestSpec, outcome: Outcome, silence: strin
   return noQuorumError(`no response to the request for ${JSON.stringify(name)}: ${silence}`, outcome);
 }
 
-/** Describes what the request did not get. */
+/** Describes what the request did not get, for the start of its timeout message. */
 function missing({ name, wireNames, options }: RequestSpec): string {
   const first = JSON.stringify(name);
   if (options?.latch !== undefined) return `latch ${first} did not open`;
@@ -129,7 +134,8 @@ export function endError(reason: EndReason, spec: RequestSpec, blocker?: Blocker
         `waiting for ${name} would deadlock: release the locks that you hold and try again`,
         { retryable: true, outcome: 'not-applied' },
       );
-    // These reasons also end grants, so the lock may have been held briefly without the client knowing.
+    // The remaining reasons can also end a granted lock, so the outcome is unknown: the lock may have been held briefly
+    // without the client knowing.
     case 'session-ended':
       return new LockdError('LOCKD_SESSION_EXPIRED', `the session ended while waiting for ${name}: try again`, {
         retryable: true,
@@ -148,12 +154,12 @@ export function endError(reason: EndReason, spec: RequestSpec, blocker?: Blocker
   }
 }
 
-/** Returns the name that is asked for; of an acquire-all the first. */
+/** Returns the requested name, or the first name of an `acquireAll`. */
 export function firstWireName(wireNames: RequestSpec['wireNames']): string {
   return typeof wireNames === 'string' ? wireNames : (wireNames[0] as string);
 }
 
-/** The error for a grant that ended before its caller could have it. */
+/** Creates the error for a lock that was granted, but ended before its caller received it. */
 export function endedEarlyError(spec: RequestSpec): LockdError {
   const name = JSON.stringify(spec.name);
   return new LockdError(
@@ -163,7 +169,7 @@ export function endedEarlyError(spec: RequestSpec): LockdError {
   );
 }
 
-/** The error for a request that has waited long enough for its own caller's lock. */
+/** Creates the error for a request that has waited too long for a lock that its own caller holds. */
 export function selfDeadlockError({ name, isShareable }: OwnLock): LockdError {
   const message = `${JSON.stringify(name)} is already held by an enclosing call that has not returned: ${waysOut(isShareable)}`;
   return finalError('LOCKD_SELF_DEADLOCK', message);

@@ -12,7 +12,7 @@ export function credentialsIn(path: string): () => string {
     try {
       token = read();
     } catch {
-      // If the old auth token is no longer valid, the node reports that.
+      // Keep the last auth token. If it is no longer valid, the node rejects it with a clear error.
     }
     return token;
   };

@@ -11,9 +11,9 @@ import {
 } from 'node:crypto';
 import { isDnsEndpoint, passwordIn, readEndpoints, SECRET_SERVER_NAME } from '../protocol/index.ts';
 
-/** Guesses of a secret can be tested offline against a certificate, so it must be long. */
+/** A secret must be long, because an attacker who has a certificate can test guesses offline. */
 const MIN_SECRET_LENGTH = 32;
-/** Rotation needs two. */
+/** The most secrets that can be listed. A rotation needs only two. */
 const MAX_SECRETS = 8;
 const GENERATE = 'generate one with: openssl rand -hex 32';
 
@@ -24,9 +24,10 @@ const GENERATE = 'generate one with: openssl rand -hex 32';
 export function readSecrets(given: unknown): { readonly secrets: readonly string[] } | { readonly problem: string } {
   const list: readonly unknown[] = Array.isArray(given) ? [...(given as unknown[])] : [given];
   if (!list.every((each) => typeof each === 'string')) return { problem: 'must be a string or an array of strings' };
-  // `docker run --env-file` keeps the quotes around a value, and the CLI removes them from LOCKD_SECRET.
+  // Strip quotes, as the CLI does for LOCKD_SECRET: `docker run --env-file` keeps them as part of the value.
   const parts = list.flatMap((each) => each.split(',')).map((part) => part.replace(/^["'\s]+|["'\s]+$/g, ''));
-  // An empty part is usually an unset variable in `$NEW,$OLD`. Skipping it could change which secret signs.
+  // Reject an empty entry, which is usually an unset variable in `$NEW,$OLD`. Skipping it could change which secret
+  // signs the certificate.
   const short = parts.findIndex((part) => part.length < MIN_SECRET_LENGTH);
   if (parts.every((part) => part === '')) return { problem: `is empty: ${GENERATE}` };
   if (short >= 0) {
@@ -63,7 +64,7 @@ export function secretTls(secrets: readonly string[]): SecretTls {
     ca: authorities.map((authority) => certificate(authority, authority.name, authority.spki, CA_EXTENSIONS)).join(''),
     servername: SECRET_SERVER_NAME,
     minVersion: 'TLSv1.3',
-    // A resumed session skips the certificate check.
+    // Disable TLS session resumption, because a resumed session skips the certificate check.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
 }
@@ -76,7 +77,7 @@ interface Authority {
 }
 
 function authorityOf(secret: string): Authority {
-  // 16 extra bytes make the bias of the reduction negligible.
+  // Derive 48 bytes for a 32-byte key. The extra bytes make the bias of the modulo operation negligible.
   const seed = Buffer.from(hkdfSync('sha256', secret, 'lockd', 'lockd CA key 1', 48));
   const scalar = (BigInt(`0x${seed.toString('hex')}`) % (ORDER - 1n)) + 1n;
   const d = hex(scalar.toString(16).padStart(64, '0'));
@@ -122,21 +123,21 @@ const nameOf = (commonName: string): Buffer =>
 const TRUE = der(0x01, hex('ff'));
 const ECDSA_SHA256 = sequence(objectId('2a8648ce3d040302'));
 const P256_KEY = sequence(objectId('2a8648ce3d0201'), objectId('2a8648ce3d030107'));
-/** From 1970 to 9999, so that a wrong clock does no harm. */
+/** The certificates are valid from 1970 to 9999, so that a wrong clock cannot break TLS. */
 const ALWAYS = sequence(der(0x17, Buffer.from('700101000000Z')), der(0x18, Buffer.from('99991231235959Z')));
-/** basicConstraints: CA. keyUsage: keyCertSign. */
+/** The X.509 extensions of the CA: basicConstraints (CA) and keyUsage (keyCertSign). */
 const CA_EXTENSIONS = sequence(
   sequence(objectId('551d13'), TRUE, der(0x04, sequence(TRUE))),
   sequence(objectId('551d0f'), TRUE, der(0x04, der(0x03, hex('0204')))),
 );
-/** subjectAltName. */
+/** The only X.509 extension of a node or client certificate is subjectAltName. */
 const LEAF_EXTENSIONS = sequence(
   sequence(objectId('551d11'), der(0x04, sequence(der(0x82, Buffer.from(SECRET_SERVER_NAME))))),
 );
 
 /**
- * Whether LOCKD_SECRET applies to a client with these endpoints and no other credentials. Programs from before this
- * variable may have it set for another purpose, so it never changes the scheme of an address.
+ * Whether LOCKD_SECRET applies to a client with these endpoints and no other credentials. Existing deployments may set
+ * that variable for another purpose, so it never switches an address to TLS.
  */
 export function takesSecretVariable(endpoints: string): boolean {
   const { urls } = readEndpoints(endpoints);

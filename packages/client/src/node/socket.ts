@@ -13,31 +13,33 @@ interface Options extends ClientOptions {
   readonly autoSelectFamilyAttemptTimeout?: number;
 }
 
-/** Looks up `dns.lookup` at each call, because applications replace it by one with a cache. */
+/** Reads `dns.lookup` anew for each call, because applications may replace that function with a caching one. */
 const systemLookUp: LookupFunction = (name, options, callback) => dns.lookup(name, options, callback);
 const queuedLookUp: LookupFunction = oneAtATime(systemLookUp);
 
 const OPTIONS: Options = {
-  // Compression costs more than it saves on frames of this size, and memory on both sides.
+  // For frames this small, compression costs more time than it saves, and it takes memory on both sides.
   perMessageDeflate: false,
   maxPayload: LIMITS.maxFrameBytes,
-  // Text is checked by the JSON codec; MessagePack checks its own strings.
+  // Skip the UTF-8 validation of `ws`: the JSON codec checks text frames, and the MessagePack reader checks its own
+  // strings.
   skipUTF8Validation: true,
-  // A node that is stopped or cut off does not answer a close, and the process would stay for half a minute.
+  // A paused or partitioned node does not answer the closing handshake. The default timeout would keep the process
+  // alive for 30 seconds.
   closeTimeout: 2000,
 };
 
 /**
- * If a name has several addresses, Node gives each but the last one 250 ms, and never returns to one. If connecting
- * takes longer, only the last address is left, which may be an IPv6 address on a host without IPv6. So after a failed
- * dial, the next one stays with the first address.
+ * Options for the dial after a failed one: they make Node stay with a host name's first address. By default, Node gives
+ * each address but the last only 250 ms, and never returns to one. On a slow network that leaves only the last address,
+ * which may be IPv6 on a host without IPv6.
  */
 const STEADY: Options = { ...OPTIONS, autoSelectFamilyAttemptTimeout: 60_000 };
-/** Endpoints whose next dial uses `STEADY`. */
+/** Endpoints whose last dial failed, so that the next one waits longer for the first IP address (`STEADY`). */
 const steadyNext = new Set<string>();
 /**
- * Dials so far, for endpoints whose name has several addresses. Each dial starts at the next address, because a node that
- * hangs or cannot serve still accepts TCP connections, and Node would try no other.
+ * The number of dials so far, for each endpoint whose host name has several addresses. Each dial starts at the next
+ * address, because a node that hangs or cannot serve still accepts TCP connections, and Node would try no other.
  */
 const dialCounts = new Map<string, number>();
 const MAX_REMEMBERED = 256;
@@ -53,7 +55,7 @@ export function openSocket(
   { tls, headers, agent }: SocketOptions,
 ): Connection {
   const isSteady = steadyNext.delete(endpoint);
-  /** The sockets that race to open. The first to open is the only one left. */
+  /** The sockets that are connecting in parallel. When the first one opens, the others are closed. */
   const sockets = new Set<WebSocket>();
   let opened: WebSocket | undefined;
   const streams: Socket[] = [];
@@ -62,7 +64,7 @@ export function openSocket(
   let firstTurn: number | undefined;
   let cancelHedge: (() => void) | undefined;
 
-  /** Returns the position of the address to dial first, and schedules a dial to the next one. */
+  /** Returns the index of the host's IP address to dial first, and schedules a parallel dial to the next address. */
   function takeTurn(hedges: number, count: number): number {
     firstTurn ??= dialCounts.get(endpoint) ?? 0;
     if (dialCounts.size >= MAX_REMEMBERED) dialCounts.clear();
@@ -172,7 +174,9 @@ function tidyTls(tls: TlsOptions): ClientOptions {
   return { ...(tls as ClientOptions), ...files };
 }
 
-/** Node also takes arrays, and objects for keys with a password. */
+/**
+ * Normalizes a PEM value. Node also accepts arrays, and objects for keys with a passphrase, which are left unchanged.
+ */
 function tidied(pem: unknown): unknown {
   if (Array.isArray(pem)) return pem.map(tidied);
   if (pem instanceof Uint8Array) return tidyPem(Buffer.from(pem).toString());

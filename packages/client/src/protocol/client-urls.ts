@@ -38,7 +38,8 @@ export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 
   );
   const wrong = problems.findIndex((problem) => problem !== undefined);
   if (wrong === -1) return { urls, problem: undefined, isUsable: urls.length > 0 };
-  // A comma in a password has cut it in two, and either part would be shown as an address.
+  // A comma in a password may have split a URL in two. Do not quote the invalid address, because it may be part of the
+  // password.
   if (urls.length > 1 && urls.some((url) => url.includes('@')))
     return { urls, problem: 'one address is invalid. Encode any comma in a password as %2C', isUsable: false };
   return {
@@ -48,7 +49,7 @@ export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 
   };
 }
 
-/** The password of the first URL that has one, or its user name if that is all it has. */
+/** Returns the password of the first URL that has credentials, or its user name if it has no password. */
 export function passwordIn(urls: readonly string[]): string | undefined {
   for (const url of urls) {
     const { username = '', password = '' } = (url.includes('@') ? parsed(url) : undefined) ?? {};
@@ -65,7 +66,7 @@ export function clientUrlProblem(text: string): string | undefined {
   if (host === undefined) return CLIENT_URL;
   const problem = hostProblem(host) ?? urlProblem(host);
   if (problem !== undefined) return problem;
-  // `ws://db?1:7101` leads to port 80 of `db`.
+  // Catch a typo such as `ws://db?1:7101`, which is a valid URL but would connect to port 80 of `db`.
   if (port === undefined && /:\d+\/?$/.test(path)) return `a host name cannot contain "${path[0]}": remove it`;
   return /[#\s]/.test(path) || printable(path) !== path || parsed(text) === undefined ? CLIENT_URL : undefined;
 }
@@ -91,7 +92,10 @@ export function hostProblem(host: string): string | undefined {
     : undefined;
 }
 
-/** What is wrong with a host that no URL can have, such as a name that ends in a number. */
+/**
+ * Returns an error text if `host` is not valid in a URL, such as a name that ends in a number. Otherwise returns
+ * undefined.
+ */
 export function urlProblem(host: string): string | undefined {
   return isUrlHost(host) ? undefined : `${host} is not a valid host for a URL: use its IP address`;
 }
@@ -108,7 +112,10 @@ function split(text: string): string[] {
   return text.split(/[\s,]+/).filter((part) => unquoted(part) !== '');
 }
 
-/** A URL in a list may have commas of its own, in its password or path. */
+/**
+ * Splits an array element that lists several addresses. A single valid URL is kept whole, because its password or path
+ * may contain commas.
+ */
 function partsOf(given: string): string[] {
   const isOne = clientUrlProblem(given) === undefined && !/\/,|,["']?[a-z]+:\/\//i.test(given);
   return isOne ? [given] : split(given);
@@ -118,7 +125,7 @@ function unquoted(text: string): string {
   return text.replace(/^["'`]+|(?<!["'`])["'`]+$/g, '');
 }
 
-/** Returns a web address or a WebSocket URL as a WebSocket URL, and undefined if `text` has no scheme. Keeps other schemes. */
+/** Converts an `http(s)://` URL to `ws(s)://`, and keeps other schemes. Returns undefined if `text` has no scheme. */
 export function webSocketUrl(text: string): string | undefined {
   const [, typed, rest] = /^([a-z][a-z\d+.-]*):\/\/(.*)$/is.exec(text) ?? [];
   return typed === undefined ? undefined : `${SCHEMES[typed.toLowerCase()] ?? typed.toLowerCase()}://${rest}`;
@@ -152,7 +159,7 @@ function decoded(secret: string): string {
   try {
     return decodeURIComponent(secret);
   } catch {
-    // A percent sign that stands for itself.
+    // The password is not percent-encoded, but contains a literal percent sign.
     return secret;
   }
 }

@@ -6,14 +6,17 @@ import { type MsgpackRules, readMsgpack } from './msgpack-reader.ts';
 import { ProtocolError } from './protocol-error.ts';
 import { withUint64 } from './uint64.ts';
 
-/** A decoded message of which only the shape is known: a list that begins with its name. */
+/** A decoded message whose fields are not validated yet: an array that begins with the message name. */
 export type RawMessage = [name: string, ...fields: unknown[]];
 
 /** Encodes and decodes frames. Each WebSocket message is one frame, which is an array of protocol messages. */
 export interface Codec {
   /** The WebSocket subprotocol that names this codec. */
   readonly subprotocol: string;
-  /** Text for JSON, bytes (owned by the caller) for MessagePack. Throws ProtocolError on what has no form on the wire. */
+  /**
+   * Encodes a frame: a string for JSON, or bytes (owned by the caller) for MessagePack. Throws ProtocolError for a
+   * value that cannot be encoded.
+   */
   encode(messages: readonly (readonly unknown[])[]): Uint8Array | string;
   /**
    * Decodes a frame of at most `maxBytes` (default `LIMITS.maxFrameBytes`). Throws only ProtocolError, for anything but
@@ -23,11 +26,19 @@ export interface Codec {
   decode(frame: Uint8Array | string, maxBytes?: number, maxKeys?: number): RawMessage[];
 }
 
-/** A message nests to six levels at most (frame, message, options, metadata). */
+/**
+ * The maximum nesting depth of a frame. Valid frames have at most six levels (frame, message, options, metadata and so
+ * on).
+ */
 const MAX_DEPTH = 16;
-/** Lists, maps and their elements in one frame. Without this bound 4 MiB of empty lists would take 100 MiB. */
+/**
+ * The maximum number of values in one frame. Without this limit, 4 MiB of empty arrays would take 100 MiB of memory.
+ */
 const MAX_VALUES = 1_000_000;
-/** `maxKeys` is set anew for each frame, because a new object for each would cost more than reading a short one. */
+/**
+ * One object is reused for all frames, and its `maxKeys` is overwritten each time. Allocating a new one would cost more
+ * than decoding a short frame.
+ */
 const FRAME_RULES: MsgpackRules & { maxKeys: number } = {
   maxDepth: MAX_DEPTH,
   maxValues: MAX_VALUES,
@@ -39,8 +50,9 @@ const FRAME_RULES: MsgpackRules & { maxKeys: number } = {
   isLenient: false,
 };
 
-// Plain MessagePack, without the library's own extensions: other languages read it. `undefined` becomes nil, as in JSON.
-// `useToJSON`: metadata may have a key `toJSON`, and the library would call its text.
+// Plain MessagePack, without msgpackr's own extensions, so that other languages can read it. `undefined` becomes nil,
+// as in JSON. `useToJSON` is off because metadata may have a key `toJSON`, whose string value msgpackr would try to
+// call.
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true, useToJSON: false });
 
 export const msgpackCodec: Codec = {
@@ -61,7 +73,7 @@ export const jsonCodec: Codec = {
   decode(frame, maxBytes = LIMITS.maxFrameBytes, maxKeys = MAX_VALUES) {
     if (typeof frame !== 'string')
       throw new ProtocolError(`received a binary frame on a connection that agreed on ${SUBPROTOCOL_JSON}`);
-    // In UTF-16 units, never more than the bytes it came in; the transport bounds those.
+    // This counts UTF-16 code units, which never exceed the frame's size in bytes. The transport limits the bytes.
     checkSize(frame.length, maxBytes);
     return checkFrame(readJson(frame, { maxDepth: MAX_DEPTH, maxValues: MAX_VALUES, maxKeys }));
   },
@@ -70,7 +82,7 @@ export const jsonCodec: Codec = {
 /** All codecs, in order of preference. */
 export const CODECS: readonly Codec[] = [msgpackCodec, jsonCodec];
 
-/** The codec of an agreed subprotocol; undefined for a name that is not ours. */
+/** Returns the codec of a negotiated WebSocket subprotocol, or undefined if lockd does not define it. */
 export function codecFor(subprotocol: string): Codec | undefined {
   return CODECS.find((codec) => codec.subprotocol === subprotocol);
 }

@@ -1,6 +1,6 @@
-/** The vocabulary in which nodes report their health, and the use of the cluster by each credential. */
+/** Types with which nodes report their health problems (conditions), and each credential's use of the cluster. */
 
-/** Every condition that a node reports, with its effect. docs/operate.md explains them. */
+/** Every health condition that a node can report, with its effect on clients. docs/operate.md explains them. */
 export const CONDITION_EFFECTS = {
   'not-serving': 'refuses-locks',
   'no-leader': 'refuses-locks',
@@ -30,13 +30,13 @@ export const CONDITION_EFFECTS = {
 
 export type ConditionCode = keyof typeof CONDITION_EFFECTS;
 
-/** Something that is wrong with a node. Later versions may add codes and effects. */
+/** A health problem of a node. Later versions may add codes and effects. */
 export interface Condition {
   /** A stable name, such as `disk-full` or `quota`. */
   readonly code: string;
   /**
-   * `refuses-locks`; `refuses-jobs`, while locks still work; `refuses-requests`, if some were refused in the last
-   * minute; `prevents-restart`, if the node works but could not start again; or `warning`.
+   * The effect on clients: `refuses-locks`; `refuses-jobs` (locks still work); `refuses-requests` (some were refused in
+   * the last minute); `prevents-restart` (the node works, but could not start again); or `warning`.
    */
   readonly effect: string;
   /** The cause and the remedy. */
@@ -45,18 +45,24 @@ export interface Condition {
   readonly credential?: string | undefined;
 }
 
-/** What a credential of the access file uses in the whole cluster. */
+/** The cluster-wide resource usage of one credential from the access file, which lists credentials and their rights. */
 export interface CredentialUsage {
-  /** Null for the records whose names no credential may use. */
+  /** The credential's name. Null in the row that counts the job and latch records that belong to no credential. */
   readonly credential: string | null;
-  /** Limit of the sum of the next two fields. Null if there is none. */
+  /** The limit on the sum of `sessionLocks` and `keyedLocks`. Null if there is none. */
   readonly quota: number | null;
-  /** Locks that its sessions hold or wait for. */
+  /** The number of locks that the credential's sessions hold or wait for. */
   readonly sessionLocks: number;
-  /** The same for its keyed locks, including those of the HTTP API and the Redis adapter. */
+  /**
+   * The number of keyed locks that the credential holds or waits for, including those of the HTTP API and the Redis
+   * adapter.
+   */
   readonly keyedLocks: number;
-  /** Completions and latches whose longest matching `use` prefix is one of its own. Null while the node counts them. */
+  /**
+   * The number of finished-job records and latches that count towards this credential, because it has the longest `use`
+   * prefix that matches their name. Null while the node is still counting.
+   */
   readonly records: number | null;
-  /** Estimated memory of those records. */
+  /** The estimated memory use of the job records and latches in `records`, in bytes. */
   readonly recordBytes: number | null;
 }

@@ -8,25 +8,29 @@ export function allowedBeside(given: readonly string[]): (named: string) => bool
 }
 
 /**
- * An address as messages show it: without user, password, query and fragment, any of which may hold a secret. `endpoint` need not be
- * a valid URL: an unescaped `/` in a password makes it an invalid one.
+ * Returns an address for use in messages: without user, password, query and fragment, any of which may contain a
+ * secret. `endpoint` need not be a valid URL, because an unescaped `/` in a password makes it invalid.
  */
 export function withoutSecrets(endpoint: string): string {
   const [, scheme = '', rest = ''] = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)$/is.exec(endpoint) ?? [];
   const at = rest.lastIndexOf('@');
-  // An `@` after a `/` may belong to a path or to a password. The sign shows that something was left out.
+  // An `@` after a `/` may belong to a path or to a password. Everything before it is removed, and `…@` marks the
+  // omission.
   const sign = at > rest.search(/[/?#\\]|$/) ? '…@' : '';
   return `${scheme}${sign}${rest.slice(at + 1)}`.replace(/([?#]).*$/s, '$1…');
 }
 
-/** Message of an error that a platform threw because of `endpoint`, without the secrets of that address. */
+/** Returns the message of an error that the platform threw for `endpoint`, with any secrets in that address removed. */
 export function addressFailure(error: unknown, endpoint: string): string {
   const message = error instanceof Error ? error.message : String(error);
-  // As a function, because `$&` in a replacement text would bring the secrets back.
+  // Use a replacer function: in a replacement string, `$&` would insert the original address with its secrets.
   return message.replaceAll(endpoint, () => withoutSecrets(endpoint));
 }
 
-/** The only name in certificates from a shared secret. Addresses change, and any holder of the secret may act as any node. */
+/**
+ * The host name in all certificates that are derived from a shared secret. It is fixed because addresses change, and
+ * anyone who has the secret may act as any node.
+ */
 export const SECRET_SERVER_NAME = 'lockd.invalid';
 
 /**
@@ -56,9 +60,11 @@ type LookUp<Options, Answer extends readonly unknown[]> = (
 ) => void;
 
 /**
- * Looks up each name only once at a time. Callers that ask in the meantime get the same response, so all must use the
- * same options. A process has two threads for all its lookups. If no name server answers, a lookup takes longer than
- * the attempt to connect. So those for a node that is gone would pile up, and delay every other lookup of the process.
+ * Wraps a DNS lookup so that concurrent callers for one name share a single lookup. They must therefore use the same
+ * options.
+ *
+ * Node has two threads for all lookups of a process. If no name server responds, a lookup outlasts the connection
+ * attempt, so the lookups for a missing node would pile up and delay all others.
  */
 export function oneAtATime<Options, Answer extends readonly unknown[]>(
   lookUp: LookUp<Options, Answer>,
@@ -79,7 +85,10 @@ export function oneAtATime<Options, Answer extends readonly unknown[]>(
   };
 }
 
-/** Whether `text` has the form `dns:NAME[:PORT]`. `dns:7101` is a port of the host `dns`, and `dns:x@host` has a password. */
+/**
+ * Whether `text` has the form `dns:NAME[:PORT]`. `dns:7101` does not, because it means port 7101 of a host named `dns`.
+ * Nor does `dns:x@host`, where `dns` is a user name.
+ */
 export function isDnsEndpoint(text: string): boolean {
   return /^dns:(?!\d+(?:[/?]|$))[^@]*$/i.test(text);
 }

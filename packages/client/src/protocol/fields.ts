@@ -1,4 +1,7 @@
-/** Checks of single fields. Each throws a ProtocolError that names the field; none allocates where the field is right. */
+/**
+ * Validators for single message fields. Each throws a ProtocolError that names the field, and allocates nothing if the
+ * field is valid.
+ */
 import { LIMITS } from './limits.ts';
 import { ProtocolError } from './protocol-error.ts';
 
@@ -8,19 +11,22 @@ function wrong(what: string, wanted: string): never {
   throw new ProtocolError(`${what} is not ${wanted}`);
 }
 
-/** An unsigned integer below 2^53. */
+/** Returns `value` if it is an unsigned integer below 2^53. Otherwise throws ProtocolError. */
 export function uint(value: unknown, what: string): number {
   if (typeof value === 'number' && value >= 0 && Number.isSafeInteger(value)) return value;
   return wrong(what, 'an unsigned integer below 2^53');
 }
 
-/** An unsigned integer of at most `LIMITS.maxCounter`, so that numbers counted from it are exact too. */
+/**
+ * Validates an unsigned integer of at most `LIMITS.maxCounter`, which leaves room to increment it without losing
+ * precision.
+ */
 export function counter(value: unknown, what: string): number {
   if (uint(value, what) <= LIMITS.maxCounter) return value as number;
   return wrong(what, `at most ${LIMITS.maxCounter}`);
 }
 
-/** A string of at most `maxLength` UTF-16 units. */
+/** Validates a string of at most `maxLength` UTF-16 code units. */
 export function text(value: unknown, what: string, maxLength: number): string {
   if (typeof value !== 'string') return wrong(what, 'a string');
   if (value.length > maxLength) throw new ProtocolError(`${what} is longer than ${maxLength}`);
@@ -37,26 +43,26 @@ export function list(value: unknown, what: string, maxLength: number): readonly 
   return value as readonly unknown[];
 }
 
-/** A map. */
+/** Validates a map: an object that is not an array. */
 export function fields(value: unknown, what: string): Fields {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return wrong(what, 'a map');
   return value as Fields;
 }
 
-/** One of the strings in `choices`. */
+/** Validates that `value` is one of the strings in `choices`. */
 export function choice<Choice extends string>(value: unknown, what: string, choices: readonly Choice[]): Choice {
   for (const candidate of choices) if (value === candidate) return candidate;
   return wrong(what, `one of ${choices.join(', ')}`);
 }
 
-/** A list of unsigned integers. */
+/** Validates an array of at most `maxLength` unsigned integers. */
 export function uints(value: unknown, what: string, maxLength: number): readonly number[] {
   const items = list(value, what, maxLength);
   for (const item of items) uint(item, what);
   return items as readonly number[];
 }
 
-/** Strings by strings, within the bounds for metadata. */
+/** Validates a map of strings that is within the size limits for metadata. */
 export function metadata(value: unknown, what: string): Readonly<Record<string, string>> {
   const record = fields(value, what);
   const keys = Object.keys(record);

@@ -1,4 +1,6 @@
-/** The HTTP request that opens a WebSocket: extra headers, and responses other than the upgrade. */
+/**
+ * Validates extra headers for the WebSocket handshake, and explains HTTP responses that are not the expected upgrade.
+ */
 import { withoutSecrets } from './endpoints.ts';
 import { printable, printableJson, shortened } from './printable.ts';
 
@@ -38,7 +40,10 @@ export function readHeaders(text: string): { readonly headers: HttpHeaders } | {
   return problem === undefined ? { headers } : { problem };
 }
 
-/** Explains an HTTP response that is not the upgrade to a WebSocket. `location` is its header of that name. */
+/**
+ * Returns an error text for an HTTP response that is not a WebSocket upgrade. `location` is the response's Location
+ * header.
+ */
 export function upgradeProblem(status: number, location: string | undefined): string {
   if (status >= 300 && status < 400 && location !== undefined) {
     const target = printable(shortened(withoutSecrets(location), MAX_LOCATION_SHOWN));

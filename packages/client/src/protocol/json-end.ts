@@ -1,10 +1,7 @@
 const TOKEN =
   /[\t\n\r ]*(?:([{}[\],:])|("(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[\da-fA-F]{4}))*")|(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-]))/y;
 
-/**
- * Returns the offset of the first mistake in `text`, which should be JSON. Everything before it can be the beginning of
- * JSON.
- */
+/** Returns the offset of the first JSON syntax error in `text`. */
 export function endOfJson(text: string): number {
   /** The closing brackets that are still missing. */
   const open: string[] = [];

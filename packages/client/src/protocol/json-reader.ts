@@ -5,25 +5,25 @@ const COMMA = 44;
 const COLON = 58;
 const BACKSLASH = 92;
 
-/** A text so short cannot cost much, whatever it contains. */
+/** Texts up to this length are parsed without checking the limits, because they cannot be expensive to parse. */
 const UNCHECKED_LENGTH = 1024;
 
 interface JsonBounds {
-  /** Levels of lists and maps within each other, at most. */
+  /** The maximum nesting depth of arrays and objects. */
   readonly maxDepth: number;
-  /** Lists, maps and their elements, at most. */
+  /** The maximum total number of arrays, objects and their elements. */
   readonly maxValues: number;
-  /** Keys of all maps together, at most. */
+  /** The maximum total number of object keys. */
   readonly maxKeys: number;
 }
 
 /**
- * The value of a JSON text. Throws ProtocolError, and nothing else, on a text that is no JSON or is beyond the bounds. A text of up to
- * 1,024 characters may be beyond them.
+ * Parses untrusted JSON. Throws only ProtocolError, for invalid JSON or if a limit is exceeded. The limits are not
+ * checked for texts of up to 1,024 characters.
  */
 export function readJson(text: string, bounds: JsonBounds): unknown {
-  // `JSON.parse` takes over half a second for 4 MiB of brackets, and seconds for as many bytes of different keys. The node does
-  // nothing else meanwhile.
+  // Check the limits first. `JSON.parse` blocks the event loop for over half a second on 4 MiB of brackets, and for
+  // seconds on 4 MiB of distinct keys.
   if (text.length > UNCHECKED_LENGTH) checkBounds(text, bounds);
   try {
     return JSON.parse(text);
@@ -32,7 +32,7 @@ export function readJson(text: string, bounds: JsonBounds): unknown {
   }
 }
 
-/** Throws ProtocolError beyond the bounds. A text that is no JSON may pass. */
+/** Throws ProtocolError if the text exceeds a limit. Does not check that it is valid JSON. */
 function checkBounds(text: string, { maxDepth, maxValues, maxKeys }: JsonBounds): void {
   let depth = 0;
   let keysLeft = maxKeys;
@@ -46,7 +46,7 @@ function checkBounds(text: string, { maxDepth, maxValues, maxKeys }: JsonBounds)
     } else if (unit === COLON) {
       if (--keysLeft < 0) throw new ProtocolError(`more than ${maxKeys} keys in one frame`);
     } else if ((unit | 0x20) === 0x7b) {
-      // [ or {
+      // An opening bracket or brace.
       valuesLeft--;
       if (++depth > maxDepth) throw new ProtocolError(`nested deeper than ${maxDepth} levels`);
     } else if ((unit | 0x20) === 0x7d) {
@@ -56,7 +56,10 @@ function checkBounds(text: string, { maxDepth, maxValues, maxKeys }: JsonBounds)
   }
 }
 
-/** Where the string that begins at `start` has its closing quote. The end of the text if it has none. */
+/**
+ * Returns the position of the closing quote of the string that begins at `start`, or the text's length if there is
+ * none.
+ */
 function endOfString(text: string, start: number): number {
   let position = text.indexOf('"', start + 1);
   while (position !== -1) {

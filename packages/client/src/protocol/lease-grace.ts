@@ -9,15 +9,18 @@ export function withGrace(leaseMs: number): number {
   return Math.ceil((leaseMs * 7) / 6);
 }
 
-/** Share of a lease that the client's event loop may take to notice the end. */
+/**
+ * The safety margin that a client subtracts from a lease, so that its event loop notices the expiry before the server
+ * does.
+ */
 const MARGIN = 0.02;
 const MARGIN_MS = 100;
-/** A leader without grace (see `withGrace`) ends leases earlier, by this factor. */
+/** A leader that adds no grace period to leases (see `withGrace`) expires them earlier, by this factor. */
 const WITHOUT_GRACE = 6 / 7;
 
 /**
  * Returns how long a lease of `leaseMs` may be relied on, counted from the sending of the message that started it.
- * `hasGrace` says whether every member that may lead ends leases only after one sixth more than their length.
+ * `hasGrace` is true if every member that may become leader adds a grace period of one sixth to each lease.
  */
 export function usableMs(leaseMs: number, hasGrace: boolean): number {
   return (hasGrace ? leaseMs : leaseMs * WITHOUT_GRACE) * (1 - MARGIN) - MARGIN_MS;

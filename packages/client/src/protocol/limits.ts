@@ -1,47 +1,63 @@
 /** Limits of protocol version 1. docs/limits.md lists those that affect users. */
 export const LIMITS = {
-  /** One WebSocket message in either direction. */
+  /** The maximum size of one WebSocket message, in either direction. */
   maxFrameBytes: 4_194_304,
-  /** Name of a lock, in UTF-8 bytes of its canonical form. */
+  /** The maximum size of a lock name, in UTF-8 bytes after escaping. */
   maxNameBytes: 512,
-  /** Keys and values of metadata together, in UTF-16 code units; and how many keys. */
+  /** The maximum total length of metadata keys and values, in UTF-16 code units, and the maximum number of keys. */
   maxMetadataLength: 4096,
   maxMetadataKeys: 32,
-  /** `program` and `host` of an identity, in UTF-16 code units. Longer ones are shortened. */
+  /**
+   * The maximum length of the `program` and `host` that a client reports, in UTF-16 code units. Longer ones are
+   * truncated.
+   */
   maxIdentityLength: 100,
-  /** Rows in an answer to `top` or `history`. */
+  /** The maximum number of rows in a response to `top` or `history`. */
   maxRowsPerReport: 200,
-  /** Names of one acquire-all. */
+  /** The maximum number of names in one `acquireAll`, and the lower maximum at cluster level 1. */
   maxNamesPerAcquire: 1000,
   maxNamesAtLevel1: 64,
-  /** Permits of one acquire; keys that a latch counts. */
+  /** The maximum number of permits in one acquire, and the largest `count` of a latch. */
   maxPermitsPerAcquire: 1000,
   maxLatchCount: 1000,
-  /** Sequence numbers past the acknowledged one for which answers are kept. */
+  /**
+   * How many operations a session may have in flight past the last acknowledged one. The server keeps their responses
+   * for retries.
+   */
   window: 1024,
-  /** Sequence numbers and epochs: 2^53 - 2^20. At 2^53 a number plus one is the same number. */
+  /**
+   * The largest sequence number or epoch: 2^53 - 2^20. It stays below 2^53, where adding one no longer changes a
+   * number.
+   */
   maxCounter: 9_007_199_253_692_416,
-  /** Session TTL, milliseconds; the server raises the lower bound to four election timeouts. */
+  /** The bounds of the session TTL, in milliseconds. The server raises the lower bound to four election timeouts. */
   minTtlMs: 1000,
   maxTtlMs: 86_400_000,
-  /** Waits, own leases and holds, milliseconds. */
+  /** The longest wait, lease or hold time of a lock, in milliseconds (7 days). */
   maxDurationMs: 604_800_000,
-  /** Completion records of `once`, milliseconds. They may outlive every lock: a year, for what runs once a year. */
+  /**
+   * How long the record of a finished `once` job can be kept, in milliseconds: 366 days, for jobs that run once a year.
+   */
   maxKeepMs: 31_622_400_000,
-  /** Locks held or waited for by one session. */
+  /** The maximum number of locks that one session holds or waits for. */
   maxRequestsPerSession: 200_000,
-  /** Keyed locks: characters of a key, the shortest lease, and the longest wait of one request. */
+  /**
+   * Limits of keyed locks: the length of a key in characters, the shortest lease, and the longest wait of one request.
+   */
   minKeyLength: 16,
   maxKeyLength: 256,
   minKeyedLeaseMs: 250,
   maxKeyedWaitMs: 300_000,
-  /** Value of a lock of the Redis adapter, in UTF-16 code units. */
+  /** The maximum length of the value of a Redis adapter lock, in UTF-16 code units. */
   maxRedisValueLength: 1024,
-  /** Pending `watch` requests of one connection. */
+  /** The maximum number of pending `watch` requests on one connection. */
   maxWatches: 1000,
-  /** Slots of a semaphore. */
+  /** The largest limit of a semaphore. */
   maxPermits: 100_000,
-  /** Sessions on one connection; handles of one `ask`; rows of one `list`. */
+  /**
+   * The maximum numbers of sessions on one connection, of lock requests that one `ask` message queries, and of rows in
+   * one `list` response.
+   */
   maxSessionsPerConnection: 256,
   maxHandlesPerAsk: 1000,
   maxRowsPerList: 1000,

@@ -1,13 +1,17 @@
 /**
- * What client and server say to each other: protocol version 1 (docs/protocol.md).
+ * The messages between client and server: protocol version 1 (docs/protocol.md).
  *
- * A WebSocket frame is a list of messages; a message is a list that begins with its name. The same lists travel
- * as JSON text (`lockd.v1.json`) or as MessagePack (`lockd.v1.msgpack`). Numbers are unsigned integers below 2^53;
- * durations are milliseconds; absent is `null`. Trailing elements that a receiver does not know are ignored.
+ * A WebSocket frame is an array of messages, and a message is an array that begins with its name. Frames are encoded as
+ * JSON text (`lockd.v1.json`) or as MessagePack (`lockd.v1.msgpack`). Numbers are unsigned integers below 2^53,
+ * durations are milliseconds, and an absent value is `null`. A receiver ignores trailing elements that it does not
+ * know.
  *
- * Two number spaces: `session, seq` name an operation of a session (each `seq` used once, rising by one, replicated
- * and applied at most once); `id` names a request of a connection (never replicated).
- * A request for a lock is named for its whole life, as waiter and as grant, by its handle: the `seq` of its acquire.
+ * There are two kinds of request. An operation is identified by `session, seq`: each `seq` is used once and increases
+ * by one, and the operation is replicated and applied at most once. Other requests are identified by an `id` within
+ * their connection, which is never replicated.
+ *
+ * A lock request is identified by its handle, both while it waits and after it is granted. The handle is the `seq` of
+ * its acquire.
  */
 import type { Condition, CredentialUsage } from './conditions.ts';
 import type { ErrorCode, Outcome } from './error-codes.ts';
@@ -59,19 +63,23 @@ export interface ForcedBy {
 /** First message of a connection, alone in its frame. */
 export interface Hello {
   readonly version: number;
-  /** Name and version of the client software, for people. */
+  /** The name and version of the client software, for logs. */
   readonly client: string;
-  /** Shown with the sessions of this connection, from cluster level 3 on. */
+  /** The client's process, which is shown with the sessions of this connection. Needs cluster level 3. */
   readonly identity?: Omit<Identity, 'address' | 'credential'> | undefined;
-  /** Bearer credential, where the server asks for one. */
+  /** The auth token, if the server requires one. */
   readonly credentials?: string | null;
   /**
-   * Id of the expected cluster, learnt from an earlier welcome. A node of another cluster refuses with LOCKD_PROTOCOL.
+   * The expected cluster ID, from an earlier `welcome`. A node of another cluster rejects the connection with
+   * LOCKD_PROTOCOL.
    */
   readonly clusterId?: string | null;
-  /** Sessions to go on with: attached through the log, each answered by `attached` or `error` under `id` 0. */
+  /**
+   * The sessions to resume on this connection. Each is attached through the Raft log, and answered by `attached` or
+   * `error` with `id` 0.
+   */
   readonly sessions?: readonly (readonly [session: number, nonce: string, epoch: number])[] | null;
-  /** Do not attach here unless this node leads or knows no leader: the welcome names who does. */
+  /** If true, a follower that knows the leader does not attach the sessions. Its `welcome` names the leader instead. */
   readonly onlyLeader?: boolean | null;
 }
 
@@ -79,32 +87,41 @@ export interface Welcome {
   readonly version: number;
   readonly clusterId: string;
   readonly node: string;
-  /** Who leads, as far as this node knows. */
+  /** The leader, as far as this node knows. */
   readonly leader: { readonly name: string; readonly client: string | null } | null;
-  /** Whether this node is the leader and serves. */
+  /** Whether this node is the leader and is ready to serve requests. */
   readonly isLeader: boolean;
   readonly members: readonly Member[];
-  /** This node's applied index, or 0 if `clusterId` is empty: goes into `open` as `openedAfter`. */
+  /**
+   * This node's applied log index, or 0 if `clusterId` is empty. The client sends it as `openedAfter` when it opens a
+   * session.
+   */
   readonly index: number;
-  /** Cluster level that this node has applied (docs/upgrade.md). Absent from the first release, which is at level 1. */
+  /** The cluster's feature level, as this node has applied it (docs/upgrade.md). Absent in 0.1, which is at level 1. */
   readonly level?: number;
-  /** Whether the sessions of the hello are being attached here. */
+  /** Whether this node is attaching the sessions that the client's `hello` listed. */
   readonly attaching: boolean;
-  /** Every member, as leader, keeps leases a sixth longer than they are long. False or absent: some member may not. */
+  /**
+   * True if every member, when it leads, adds a grace period of one sixth to each lease. If false or absent, some
+   * member may not.
+   */
   readonly leaseGrace?: boolean;
-  /** An operator has made this cluster the successor of a lost one. Null or absent: it succeeds none. */
+  /** Set if an operator has created this cluster to replace a lost one. Otherwise null or absent. */
   readonly succession?: Succession | null;
-  /** The family of a successor that this node's instances would create if none of them knew this cluster. */
+  /**
+   * The family ID (see `Succession`) that a replacement cluster would get, if this node's embedded instances created
+   * one after all had lost their record of this cluster.
+   */
   readonly nextFamily?: string;
   readonly limits: { readonly maxFrameBytes: number; readonly maxNameBytes: number; readonly window: number };
   /** The client's entry in the access file. Absent if it has none, and before 0.4.0. */
   readonly credential?: CredentialInfo;
 }
 
-/** A credential, and the locks that it may see. Answers leave out all other locks. */
+/** A credential from the access file, and the lock names that it may see. Responses omit all other locks. */
 export interface CredentialInfo {
   readonly name: string;
-  /** The first 20 prefixes of the names that it may see. `['']` means all names. */
+  /** The first 20 prefixes of the lock names that the credential may see. `['']` means all names. */
   readonly prefixes: readonly string[];
   readonly prefixCount: number;
 }
@@ -120,61 +137,83 @@ export interface Succession {
 }
 
 export interface OpenOptions {
-  /** The session cannot be resumed: after its connection closes it ends at its deadline. */
+  /**
+   * If true, the session cannot be resumed on another connection. After its connection closes, it expires at the end of
+   * its TTL.
+   */
   readonly connectionBound?: boolean;
-  /** The session ends at once when its connection closes (outside promises 6 and 7). Implies `connectionBound`. */
+  /**
+   * If true, the session ends as soon as its connection closes, so a lock may be granted again before its holder
+   * notices. Implies `connectionBound`.
+   */
   readonly releaseOnDisconnect?: boolean;
-  /** Strings for people: host, pid, name. */
+  /** Labels that are shown with the session, such as a host or service name. */
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
 /**
- * Options of an acquire that asks for more than a plain exclusive lock. Those marked "Level 2" need that cluster level:
- * nodes of the first release ignore options that they do not know.
+ * Options of an acquire, beyond a plain exclusive lock. Those marked "Level 2" or "Level 3" need that cluster level,
+ * because older nodes ignore options that they do not know.
  */
 export interface AcquireOptions {
   /** Default: `exclusive`. */
   readonly mode?: 'exclusive' | 'shared';
   /**
-   * Asks for a permit of a semaphore with this many slots. There are never more permits than the smallest limit among
-   * their holders and the newcomer; a lock counts as a limit of 1. At level 1 the name's first request fixes the limit.
+   * Requests a permit of a semaphore with this limit. A permit is granted only within the smallest limit among the
+   * holders and the new request, where a plain lock counts as a limit of 1. At cluster level 1, the first request for
+   * the name fixes the limit.
    */
   readonly permits?: number;
-  /** Asks for so many permits at once, up to `permits` and 1,000. LOCKD_LIMIT if the limit sinks below it. Level 2. */
+  /**
+   * Requests this many permits at once, up to `permits` and at most 1,000. Fails with LOCKD_LIMIT if the limit is
+   * lowered below it. Needs cluster level 2.
+   */
   readonly count?: number;
-  /** The grant ends after this time, whoever renews. */
+  /** The lock expires after this time, even if its session or lease is renewed. */
   readonly maxHoldMs?: number;
-  /** The name stays reserved until this long after the grant, also if it is released sooner. */
+  /** Nobody else can acquire the lock until this long after the grant, even if it is released sooner. */
   readonly minHoldMs?: number;
-  /** The name stays reserved for this long after an end that was no release. */
+  /** If the lock is lost instead of released, nobody can acquire it for this long. */
   readonly lockDelayMs?: number;
-  /** The client sends `confirm` when it knows of the grant. What ends before then leaves no reservation. Level 2. */
+  /**
+   * If true, the client sends `confirm` when it receives the grant. If the lock ends before that, `minHoldMs` and
+   * `lockDelayMs` do not apply. Needs cluster level 2.
+   */
   readonly confirms?: boolean;
-  /** Strings for people, escaped like names. The server shows a key `__proto__` as U+FDD0 `005f_proto__`. */
+  /**
+   * Labels that are shown with the lock, escaped like lock names. The server shows a key `__proto__` as U+FDD0
+   * `005f_proto__`.
+   */
   readonly metadata?: Readonly<Record<string, string>>;
   /**
-   * Re-entry: handles of this session. If one of them holds the name, the request shares its hold. The server does not
-   * end a re-entry for its `leaseMs` or `maxHoldMs`: the client releases it. From level 2 on the longer `minHoldMs` and
-   * `lockDelayMs` count, and readers get in when only shared re-entries are left.
+   * For a re-entrant acquire: handles (request IDs) of this session. If one of them holds the name, the request shares
+   * that lock. The server does not enforce the `leaseMs` or `maxHoldMs` of a re-entrant acquire: the client releases
+   * it.
+   *
+   * From cluster level 2, the longer `minHoldMs` and `lockDelayMs` of the acquires apply, and other shared requests are
+   * granted once only shared re-entrant acquires are left.
    */
   readonly reenter?: readonly number[];
   /**
-   * Handles that the caller holds. If it would wait for one of them, it gets LOCKD_SELF_DEADLOCK. Deadlocks between
-   * callers are found by these handles, too.
+   * The handles (request IDs) of the locks that the caller holds. A request that would wait for one of them fails with
+   * LOCKD_SELF_DEADLOCK. The server also uses them to detect deadlocks between callers.
    */
   readonly holding?: readonly number[];
   /**
-   * The request goes to the front, and takes the lock from its holder. The holder of an `acquire-all` loses every name.
-   * From level 2 on its other names are free when it has sent `release` for its handle (answered LOCKD_NOT_HELD), or
-   * after its TTL. So a client sends that when it hears `stolen`.
+   * Moves the request to the front of the queue, and takes the lock from its holder. The holder of an `acquire-all`
+   * loses all its names. From cluster level 2, its other names become free only after its session TTL, or when it sends
+   * `release` (answered with LOCKD_NOT_HELD). A client therefore sends `release` when it receives `stolen`.
    */
   readonly steal?: boolean;
   /**
-   * With `steal`: sends `wanted` to all who hold the name now, and takes it from them after this time. Later holders
-   * keep it. Level 2.
+   * With `steal`: the server sends `wanted` to the current holders, and takes the lock from them after this time. Later
+   * holders are not affected. Needs cluster level 2.
    */
   readonly stealAfterMs?: number;
-  /** Key of `once`: answered `ok` with `{"done": true}` if its work is recorded as done for this name. */
+  /**
+   * The key of a `once` job. If that job is recorded as done under this name, the response is `ok` with `{"done":
+   * true}` instead of a grant.
+   */
   readonly onceKey?: string;
   /**
    * With `onceKey`: if the holder is running another key when the request arrives, it is answered `ok` with
@@ -182,8 +221,8 @@ export interface AcquireOptions {
    */
   readonly skipIfRunning?: boolean;
   /**
-   * The request waits until so many keys, up to 1,000, are counted in the latch of this name, and is then answered `ok`
-   * with `{"done": true}`. It holds nothing, and a lock of the same name is independent. Level 2.
+   * Waits until the latch of this name has counted this many keys, up to 1,000. The response is then `ok` with
+   * `{"done": true}`. The request holds nothing, and is independent of a lock of the same name. Needs cluster level 2.
    */
   readonly latch?: number;
 }
@@ -191,19 +230,25 @@ export interface AcquireOptions {
 /** Metadata of a forced operation. The keys `by` and `reason` go into the audit log. */
 type AuditMetadata = Readonly<Record<string, string>> | null;
 
-/** The messages from client to server. Each comment names the answers; any of them may also be answered by `error`. */
+/**
+ * The messages from client to server. Each comment lists the responses, and any message may also be answered by
+ * `error`. "Level N" is the cluster level that a message needs.
+ */
 export type ClientMessage =
-  /** Answer: `welcome`. */
+  /** The handshake, which is the first message of a connection. Response: `welcome`. */
   | readonly ['hello', Hello]
-  /** Answer: `opened`. */
+  /** Opens a session. Response: `opened`. */
   | readonly ['open', id: number, nonce: string, ttlMs: number, openedAfter: number, options: OpenOptions | null]
-  /** Answer: `attached`. */
+  /** Resumes a session on this connection. Response: `attached`. */
   | readonly ['attach', id: number, session: number, nonce: string, epoch: number]
-  /** Answer: `renewed`, or none. */
+  /** Renews the session's TTL. Response: `renewed`, or none. */
   | readonly ['renew', session: number, stamp: number]
-  /** The client leaves on purpose, and closes the connection. */
+  /** Announces that the client is closing the connection on purpose. */
   | readonly ['goodbye']
-  /** Answer: `granted`, `waiting`, `ended`, or `ok` for work of `once` that is done, and for a latch. */
+  /**
+   * Requests a lock. Response: `granted`, `waiting` or `ended`; or `ok` if the `once` job has already run, or the latch
+   * is open.
+   */
   | readonly [
       'acquire',
       session: number,
@@ -215,7 +260,8 @@ export type ClientMessage =
       options: AcquireOptions | null,
     ]
   /**
-   * The same for up to 1,000 different names (64 at level 1): exclusive, in one entry, with one token and one handle.
+   * Like `acquire`, for up to 1,000 distinct names (64 at cluster level 1). They are granted exclusively and
+   * atomically, with one fencing token and one handle.
    */
   | readonly [
       'acquire-all',
@@ -227,37 +273,43 @@ export type ClientMessage =
       leaseMs: number | null,
       options: AcquireOptions | null,
     ]
-  /** Answer: `ok`, or LOCKD_NOT_HELD. */
+  /** Releases a lock. Response: `ok`, or LOCKD_NOT_HELD. */
   | readonly ['release', session: number, seq: number, acked: number, handle: number]
-  /** Answer: `ok`. The request neither waits nor holds afterwards, whatever it did before. */
+  /** Cancels a lock request, whether it is waiting or was granted. Response: `ok`. */
   | readonly ['cancel', session: number, seq: number, acked: number, handle: number]
-  /** Answer: `ok`, or LOCKD_NOT_HELD. Says that the client knows of an `unconfirmed` grant. Level 2. */
+  /**
+   * Confirms that the client has received an `unconfirmed` grant. Response: `ok`, or LOCKD_NOT_HELD. Needs cluster
+   * level 2.
+   */
   | readonly ['confirm', session: number, seq: number, acked: number, handle: number]
-  /** Answer: `ok`, LOCKD_NOT_HELD, or LOCKD_INVALID if the grant has no lease of its own. */
+  /** Restarts a lock's lease. Response: `ok`, LOCKD_NOT_HELD, or LOCKD_INVALID if the lock has no lease of its own. */
   | readonly ['extend', session: number, seq: number, acked: number, handle: number, leaseMs: number]
   /**
-   * From exclusive to shared. Answer: `ok` with `{"token": …}`, the same one, or LOCKD_CONFLICT while several handles
-   * share the hold (level 2).
+   * Changes a lock from exclusive to shared. Response: `ok` with the unchanged `{"token": …}`. From cluster level 2,
+   * LOCKD_CONFLICT while re-entrant acquires share the lock.
    */
   | readonly ['downgrade', session: number, seq: number, acked: number, handle: number]
-  /** From shared to exclusive. Answer: `ok` with `{"token": …}`, a new one, or LOCKD_CONFLICT while others share it. */
+  /**
+   * Changes a lock from shared to exclusive. Response: `ok` with a new `{"token": …}`, or LOCKD_CONFLICT while it has
+   * other holders.
+   */
   | readonly ['upgrade', session: number, seq: number, acked: number, handle: number]
   /**
-   * Changes the limit of all who hold a permit or wait for one. Answer: `ok`, LOCKD_KIND_MISMATCH, or LOCKD_CONFLICT if
-   * the name is not in use.
+   * Changes a semaphore's limit for all its holders and waiters. Response: `ok`, LOCKD_KIND_MISMATCH, or LOCKD_CONFLICT
+   * if the name is not in use.
    */
   | readonly ['set-limit', session: number, seq: number, acked: number, name: string, limit: number]
   /**
-   * Counts `key` once for good in the latch of this name, which is forgotten `keepMs` after its last new key. Answer:
-   * `ok` with `{"counted": …}`. Level 2.
+   * Counts `key` in the latch of this name, unless it was counted before. The latch resets `keepMs` after its last new
+   * key. Response: `ok` with `{"counted": …}`. Needs cluster level 2.
    */
   | readonly ['count-down', session: number, seq: number, acked: number, name: string, key: string, keepMs: number]
   /**
-   * Ends what `minHoldMs` and `lockDelayMs` have left on a name, up to 1,000 reservations at a time. Answer: `ok` with
-   * `{"ended": …, "isMore": …}`. Level 2.
+   * Removes up to 1,000 reservations: the periods in which `minHoldMs` or `lockDelayMs` keep a name unavailable.
+   * Response: `ok` with `{"ended": …, "isMore": …}`. Needs cluster level 2.
    */
   | readonly ['unreserve', session: number, seq: number, acked: number, name: string, metadata?: AuditMetadata]
-  /** Removes one completion of `once`. Answer: `ok` with `{"existed": …}`. Level 3. */
+  /** Removes the record that a `once` job has run. Response: `ok` with `{"existed": …}`. Needs cluster level 3. */
   | readonly [
       'reset-completion',
       session: number,
@@ -267,11 +319,11 @@ export type ClientMessage =
       key: string,
       metadata: AuditMetadata,
     ]
-  /** Removes all counted keys of a latch. Answer: `ok` with `{"existed": …}`. Level 3. */
+  /** Removes all counted keys of a latch. Response: `ok` with `{"existed": …}`. Needs cluster level 3. */
   | readonly ['reset-latch', session: number, seq: number, acked: number, name: string, metadata: AuditMetadata]
   /**
-   * Ends one holder's permits with the reason `forced`, and reserves their slots for `lockDelayMs`. Answer: `ok` with
-   * `{"existed": …}`. Level 3.
+   * Takes one holder's semaphore permits away, with the reason `forced`, and keeps them unavailable for `lockDelayMs`.
+   * Response: `ok` with `{"existed": …}`. Needs cluster level 3.
    */
   | readonly [
       'revoke-permit',
@@ -284,15 +336,19 @@ export type ClientMessage =
       lockDelayMs: number,
       metadata: AuditMetadata,
     ]
-  /** Records the work of `once` as done. Answer: `ok`. The lock stays until it is released. */
+  /** Records a `once` job as done. Response: `ok`. The lock stays held until it is released. */
   | readonly ['complete', session: number, seq: number, acked: number, handle: number, onceKey: string, keepMs: number]
-  /** Releases everything, and ends the session. Answer: `ok` or `session-ended`. */
+  /** Releases all locks of the session, and ends it. Response: `ok` or `session-ended`. */
   | readonly ['close', session: number, seq: number, acked: number]
-  /** Answer: `requests`; none if the session is not attached to this connection. */
+  /**
+   * Queries the current state of these lock requests. Response: `requests`, or none if the session is not attached to
+   * this connection.
+   */
   | readonly ['ask', session: number, handles: readonly number[]]
   /**
-   * Acquires a lock that belongs to `key` instead of a session. Safe to repeat. Answer: `result` with a
-   * {@link KeyedGrant}, LOCKD_BUSY (also after `waitMs`), or LOCKD_NOT_HELD if the key's lock has ended. Level 3.
+   * Acquires a lock that belongs to `key` instead of a session. Safe to repeat. Response: `result` with a {@link
+   * KeyedGrant}, LOCKD_BUSY (also after `waitMs`), or LOCKD_NOT_HELD if the key's lock has ended. Needs cluster level
+   * 3.
    */
   | readonly [
       'keyed-acquire',
@@ -303,13 +359,19 @@ export type ClientMessage =
       leaseMs: number,
       options: KeyedOptions | null,
     ]
-  /** Makes the lease last at least `leaseMs` from now. Answer: `result` with a {@link KeyedGrant}, or LOCKD_NOT_HELD. Level 3. */
+  /**
+   * Makes a keyed lock last at least `leaseMs` from now. Response: `result` with a {@link KeyedGrant}, or
+   * LOCKD_NOT_HELD. Needs cluster level 3.
+   */
   | readonly ['keyed-extend', id: number, names: readonly string[], key: string, leaseMs: number]
-  /** Ends the key's lock or wait. Answer: `result` with `{"released": …}`, true if this request ended a hold. Level 3. */
+  /**
+   * Releases the keyed lock, or cancels its wait. Response: `result` with `{"released": …}`, which is true if this
+   * request released a held lock. Needs cluster level 3.
+   */
   | readonly ['keyed-release', id: number, names: readonly string[], key: string]
   /**
-   * Acquires a keyed lock that `value` identifies, without waiting. A lock without a lease never expires. Answer: `ok`
-   * with `{"token": …}`, which is 0 if a name is taken. Level 3.
+   * Acquires a keyed lock that `value` identifies, without waiting. A lock without a lease never expires. Response:
+   * `ok` with `{"token": …}`, which is 0 if a name is taken. Needs cluster level 3.
    */
   | readonly [
       'redis-acquire',
@@ -321,8 +383,8 @@ export type ClientMessage =
       leaseMs: number | null,
     ]
   /**
-   * Restarts the lease if `value` holds all names, with the fencing token `token` unless that is null. Answer: `ok` with
-   * `{"count": …}`, the number of names or 0. Level 3.
+   * Restarts the lease of a Redis adapter lock, if `value` holds all names, and has the fencing token `token` unless
+   * that is null. Response: `ok` with `{"count": …}`, the number of names or 0. Needs cluster level 3.
    */
   | readonly [
       'redis-extend',
@@ -334,7 +396,10 @@ export type ClientMessage =
       token: number | null,
       leaseMs: number,
     ]
-  /** Releases the names that `value` holds. Answer: `ok` with `{"count": …}`. Level 3. */
+  /**
+   * Releases those of the Redis adapter's locks in `names` that `value` holds. Response: `ok` with `{"count": …}`.
+   * Needs cluster level 3.
+   */
   | readonly [
       'redis-release',
       session: number,
@@ -344,33 +409,55 @@ export type ClientMessage =
       value: string,
       token: number | null,
     ]
-  /** The same for any value. Answer: `ok` with `{"count": …}`, or LOCKD_CONFLICT for other kinds of locks. Level 3. */
+  /**
+   * Releases Redis adapter locks whatever their value, like `DEL`. Response: `ok` with `{"count": …}`, or
+   * LOCKD_CONFLICT for other kinds of locks. Needs cluster level 3.
+   */
   | readonly ['redis-delete', session: number, seq: number, acked: number, names: readonly string[]]
-  /** Answer: `result` with a {@link RedisEntry}, or null if the name is free. Linearizable. Level 3. */
+  /**
+   * A linearizable read of a Redis adapter lock. Response: `result` with a {@link RedisEntry}, or null if the name is
+   * free. Needs cluster level 3.
+   */
   | readonly ['redis-get', id: number, name: string]
-  /** Answer: `result` with a {@link NameInfo}, linearizable. */
+  /** A linearizable read of one lock's state. Response: `result` with a {@link NameInfo}. */
   | readonly ['inspect', id: number, name: string]
   /**
-   * Answer: one `result` with a {@link WatchResult}, as soon as the state's version differs from `version`. With null,
-   * that is at once. Linearizable. Level 3.
+   * Waits until the version of a lock's state differs from `version`, which is immediately if that is null. Response:
+   * one `result` with a {@link WatchResult}. Linearizable. Needs cluster level 3.
    */
   | readonly ['watch', id: number, name: string, version: string | null, scope: WatchScope]
-  /** Drops a pending `watch`. No answer, but the result of that watch may already be on its way. Level 3. */
+  /**
+   * Cancels a pending `watch`. There is no response, but the result of that watch may already be in flight. Needs
+   * cluster level 3.
+   */
   | readonly ['unwatch', id: number]
-  /** Answer: `result` with up to `limit` {@link NameInfo} in order of names, those after `after` (null: from the start). With `search`, a `LockSearchResult`. */
+  /**
+   * Lists the locks whose names start with `prefix`, in sorted order, beginning after the name `after` unless that is
+   * null. Response: `result` with up to `limit` {@link NameInfo}, or with a `LockSearchResult` if `search` is set.
+   */
   | readonly ['list', id: number, prefix: string, limit: number, after: string | null, search?: LockSearch | null]
-  /** Answer: `result` with a `SessionList`, linearizable. */
+  /** Lists the sessions, with a linearizable read. Response: `result` with a `SessionList`. */
   | readonly ['sessions', id: number, limit: number, order?: SessionOrder | null]
   /**
-   * Cancels the waits of any session, and stops renewing it. Its locks stay until it is closed or expires. Safe to repeat.
-   * Answer: `result` with its `SessionInfo` from before the request, or null if there is no such session. Level 3.
+   * Cancels the waits of the given session, which may be another client's, and stops renewing it. Its locks stay until
+   * it is closed or expires. Safe to repeat. Response: `result` with its `SessionInfo` from before the request, or null
+   * if there is no such session. Needs cluster level 3.
    */
   | readonly ['end-session', id: number, session: number, metadata: AuditMetadata]
-  /** Answer: `result` with a `TopReport` about the names that start with `prefix`. Works without a leader. */
+  /**
+   * Reports the busiest locks whose names start with `prefix`. Response: `result` with a `TopReport`. Works without a
+   * leader.
+   */
   | readonly ['top', id: number, prefix: string, order: 'wait' | 'grants', limit: number]
-  /** Answer: `result` with the `LockHistory` of a period, which is open where it has null. Works without a leader. */
+  /**
+   * Lists the holders of a lock between `since` and `until`, where null means unbounded. Response: `result` with a
+   * `LockHistory`. Works without a leader.
+   */
   | readonly ['history', id: number, name: string, since: number | null, until: number | null, limit: number]
-  /** Like `history`, but only with holds that have ended: of all visible names that start with `name`, or only lost ones. From 0.4.0 on. */
+  /**
+   * Like `history`, but lists only past holders. `isPrefix` searches all visible names that start with `name`, and
+   * `isLostOnly` only locks that were lost. Since 0.4.0.
+   */
   | readonly [
       'search-history',
       id: number,
@@ -381,9 +468,9 @@ export type ClientMessage =
       isPrefix: boolean,
       isLostOnly: boolean,
     ]
-  /** Answer: `result` with a {@link NodeStatus}. Works without a leader. */
+  /** Reads the node's status. Response: `result` with a {@link NodeStatus}. Works without a leader. */
   | readonly ['status', id: number]
-  /** Changes who takes part. Answer: `result` with an {@link AdminAnswer}. */
+  /** An administrative operation, such as a membership change. Response: `result` with an {@link AdminAnswer}. */
   | readonly ['admin', id: number, op: string, args: Readonly<Record<string, unknown>>];
 
 /** Why a request stopped waiting for a lock, or why a held lock ended without a release. */
@@ -401,34 +488,43 @@ export type EndReason =
 
 export type KeyedOptions = Pick<AcquireOptions, 'mode' | 'permits' | 'metadata'>;
 
-/** Value of `keyed-acquire` and `keyed-extend`. */
+/** The result of `keyed-acquire` and `keyed-extend`. */
 export interface KeyedGrant {
   readonly token: number;
   /** How long the lock may be relied on, in milliseconds from when the request was sent. */
   readonly validMs: number;
-  /** A permit's slot, 1 to limit. */
+  /** For a semaphore permit, its slot: a number from 1 to the limit. */
   readonly slot?: number;
 }
 
-/** Value of `redis-get`. `value` is null if the name is held or reserved by anything but a lock of the Redis adapter. */
+/**
+ * The result of `redis-get`. `value` is null if the name is held or reserved by anything but a lock of the Redis
+ * adapter.
+ */
 export interface RedisEntry {
   readonly value: string | null;
   readonly token: number;
 }
 
 export interface GrantDetail {
-  /** A permit's slot, 1 to limit. */
+  /** For a semaphore permit, its slot: a number from 1 to the limit. */
   readonly slot?: number;
-  /** All slots, if several permits were asked for. */
+  /** The slot numbers of all permits, if several were requested. */
   readonly slots?: readonly number[];
   /** The lock's own lease in milliseconds. */
   readonly leaseMs?: number;
-  /** Highest seq of this session that the log held when the grant was made: an own lease, or `maxHoldMs`, counts from its sending. */
+  /**
+   * The session's highest `seq` in the log at the time of the grant. The client counts the lock's own lease or
+   * `maxHoldMs` from when it sent that operation.
+   */
   readonly after?: number;
-  /** For a re-entry: handle of the request whose hold it shares, and how many share that. */
+  /**
+   * For a re-entrant acquire: the handle of the request whose lock it shares, and the number of acquires that share
+   * that lock.
+   */
   readonly shares?: number;
   readonly holdCount?: number;
-  /** Whether somebody asks for the lock, and will take it. */
+  /** Whether another request has announced that it will steal the lock. */
   readonly wanted?: boolean;
   /** Whether the client must answer the grant with `confirm`. */
   readonly unconfirmed?: boolean;
@@ -446,11 +542,11 @@ export interface BlockedBy {
   readonly handle?: number;
   /** The mode that the request asks for. Absent for a latch. */
   readonly mode?: HolderInfo['mode'];
-  /** How many permits it asks for, if several. */
+  /** The number of permits that the request asks for, if it is more than one. */
   readonly permits?: number;
-  /** If present, `name` is a latch, and the request waits until it has counted so many keys. */
+  /** If present, `name` is a latch, and the request waits until it has counted this many keys. */
   readonly latchCount?: number;
-  /** Whether the request waits for seven days, as a candidate in an election or with `wait: Infinity`. */
+  /** Whether the request has the longest possible wait (7 days), as for an election candidate or `wait: Infinity`. */
   readonly isStandby?: boolean;
   /** Whether the request will steal the lock after its notice period. */
   readonly isStealing?: boolean;
@@ -502,35 +598,44 @@ export type ServerMessage =
   | readonly ['welcome', Welcome]
   | readonly ['opened', id: number, session: number, ttlMs: number]
   | readonly ['attached', id: number, session: number, epoch: number, ttlMs: number, index?: number]
-  /** Answer to `renew`: this leader was confirmed after the renewal with this stamp had arrived. */
+  /**
+   * The response to `renew`. The leader confirmed its leadership with a quorum after the renewal with this `stamp` had
+   * arrived.
+   */
   | readonly ['renewed', session: number, stamp: number]
   /** The operation took effect. */
   | readonly ['ok', session: number, seq: number, value: unknown]
-  /** Answer to an acquire, and a push when a waiter's turn comes. */
+  /**
+   * The lock was granted: either the response to an acquire, or a push when a waiter reaches the front of the queue.
+   */
   | readonly ['granted', session: number, handle: number, token: number, detail: GrantDetail | null]
-  /** Answer to an acquire that queues; position 1 is next. */
+  /** The response to an acquire that was queued. Position 1 is the front of the queue. */
   | readonly ['waiting', session: number, handle: number, position: number]
-  /** A waiting request or a grant is over, not by its owner's release. */
+  /** A waiting request or a held lock has ended, other than by its owner's release. */
   | readonly ['ended', session: number, handle: number, reason: EndReason, forcedBy?: ForcedBy]
-  /** Somebody asks the holder to let go, and takes the lock some time later. */
+  /** Another request will steal the lock after a notice period, so the holder should release it. */
   | readonly ['wanted', session: number, handle: number]
-  /** Answer to `ask`, in the order asked. */
+  /** The response to `ask`: the state of each lock request, in the order of the query. */
   | readonly ['requests', session: number, states: readonly RequestState[]]
   | readonly ['session-ended', session: number, reason: string, forcedBy?: ForcedBy]
-  /** Requests of this session that have no answer may be lost: attach with the next epoch and send them again, in order. */
+  /**
+   * Unanswered operations of this session may have been lost. The client must attach the session with the next epoch,
+   * and resend them in order.
+   */
   | readonly ['reattach', session: number]
-  /** Who leads has changed; null while unknown. */
+  /** The leader has changed. The value is null while the leader is unknown. */
   | readonly ['leader', { readonly name: string; readonly client: string | null } | null]
   | readonly ['members', readonly Member[]]
   /** The cluster level has risen. */
   | readonly ['level', number]
-  /** `leaseGrace` of the welcome has changed. */
+  /** The `leaseGrace` flag of the `welcome` message has changed. */
   | readonly ['lease-grace', boolean]
-  /** Answer to a request of the connection. */
+  /** The response to a request that has an `id`. */
   | readonly ['result', id: number, value: unknown]
   /**
-   * `session` 0: `number` is the id of a request of the connection (0: the connection itself, which is then closed).
-   * Else `number` is the seq of an operation (0: the attach of that session that the hello asked for).
+   * An error response. If `session` is 0, `number` is the `id` of the failed request, or 0 if the connection itself has
+   * failed and is being closed. Otherwise `number` is the `seq` of the failed operation, or 0 if the session could not
+   * be attached during the handshake.
    */
   | readonly [
       'error',
@@ -542,7 +647,7 @@ export type ServerMessage =
       retryable: boolean,
       detail: ErrorDetail | null,
     ]
-  /** This node is stopping: go elsewhere at once. */
+  /** This node is shutting down. The client should connect to another one immediately. */
   | readonly ['goodbye', reason: string];
 
 export type RequestState =
@@ -603,22 +708,24 @@ export interface LatchInfo {
 export interface LatchWaiterInfo {
   readonly session: number;
   readonly handle: number;
-  /** The number of keys that it waits for. */
+  /** The number of keys that the latch must count before this request resolves. */
   readonly count: number;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly identity?: Identity;
   readonly since?: number;
 }
 
-/** The use of a semaphore. Each request has a limit of its own, and the smallest limit among the holders applies. */
+/**
+ * How much of a semaphore is in use. Each request has its own limit, and the smallest limit among the holders applies.
+ */
 export interface SemaphoreInfo {
   /** Permits that are held or reserved. */
   readonly taken: number;
   /** The largest limit among the holders, the reservations and the first waiter. */
   readonly largestLimit: number;
-  /** Where the limit in use comes from. Absent if that is none of the first 1,000 holders. */
+  /** The source of the limit that currently applies. Absent if it is a holder beyond the first 1,000. */
   readonly limitFrom?: 'holder' | 'waiter' | 'reservation' | 'setLimit';
-  /** The session and the handle of that holder or waiter. */
+  /** The session and the request ID (handle) of the holder or waiter that sets the limit. */
   readonly session?: number;
   readonly handle?: number;
 }
@@ -638,13 +745,19 @@ export interface NameInfo {
     readonly metadata?: Readonly<Record<string, string>>;
     readonly identity?: Identity;
     readonly since?: number;
-    /** Whether it waits for seven days, as a candidate in an election or with `wait: Infinity`. Only in `inspect`. */
+    /**
+     * Whether the waiter has the longest possible wait (7 days), as for an election candidate or `wait: Infinity`. Only
+     * in `inspect`.
+     */
     readonly isStandby?: boolean;
-    /** Whether it is passed over, because its client is disconnected or its session is ending. Only in `inspect`. */
+    /**
+     * Whether the lock is granted to later waiters instead of this one, because its client is disconnected or its
+     * session is ending. Only in `inspect`.
+     */
     readonly isSkipped?: boolean;
     /**
-     * The permits that it asks for, and its own limit. `inspect` reports these and the following fields only for the
-     * first waiter that is not skipped.
+     * The number of permits that the waiter requests, and the semaphore limit that it passed. `inspect` reports these
+     * and the following fields only for the first waiter that is not skipped.
      */
     readonly permits?: number;
     readonly limit?: number;
@@ -671,13 +784,13 @@ export interface NameInfo {
   /** Total number of records of finished `once` and `cronJob` jobs under this name. */
   readonly completionCount?: number;
   /**
-   * For a `schedule`: the records of its 5 latest failed ticks, newest first, also if they are older than all of
-   * `completions`. Absent if `failureCount` is.
+   * For a `schedule`: the records of its 5 latest failed runs, newest first, even if they are older than all of
+   * `completions`. Absent if `failureCount` is absent.
    */
   readonly failureRecords?: readonly CompletionInfo[];
   /**
-   * For a `schedule`: the number of its failed ticks whose records have not expired. Absent for other names. `list`
-   * and servers before 0.4.0 never report this field.
+   * For a `schedule`: the number of its failed runs whose records have not expired. Absent for other names. `list` and
+   * servers before 0.4.0 never report this field.
    */
   readonly failureCount?: number;
   /**
@@ -695,12 +808,15 @@ export interface NameInfo {
   readonly index: number;
 }
 
-/** `all`: the state as `inspect` returns it. `holder`: only its first holder is listed, and only that one's changes count. */
+/**
+ * What a watch reports. `all` is the state as `inspect` returns it. `holder` lists only the first holder, and ignores
+ * all other changes.
+ */
 export type WatchScope = 'all' | 'holder';
 
-/** Value of `watch`. */
+/** The result of `watch`. */
 export interface WatchResult {
-  /** Opaque. Equal states have the same version on all nodes. */
+  /** An opaque version of the state. Equal states have the same version on all nodes. */
   readonly version: string;
   readonly state: NameInfo;
 }
@@ -720,7 +836,7 @@ export interface NodeStatus {
     | 'disk-full'
     | 'removed'
     | 'quarantined'
-    /** An embedded instance that runs no node. */
+    /** An application instance that called `embed()`, but is not a member and runs no node. */
     | 'client';
   readonly reason: string | null;
   readonly leader: string | null;
@@ -745,17 +861,20 @@ export interface NodeStatus {
   /** The caller's entry in the access file. Absent if it has none, and before 0.4.0. */
   readonly credential?: CredentialInfo | undefined;
   /**
-   * What each credential of the access file uses. A caller that neither sees all names nor has the right `admin` gets
-   * only its own. Absent without an access file, and before 0.4.0.
+   * The resource usage of each credential in the access file. A caller sees only its own, unless it has the `admin`
+   * right or may see all names. Absent without an access file, and before 0.4.0.
    */
   readonly usage?: readonly CredentialUsage[] | undefined;
-  /** Locks that their holders have lost in the whole cluster, as far as this node has applied them since it started. */
+  /**
+   * The number of locks in the whole cluster that were lost instead of released, in the log entries that this node has
+   * applied since it started.
+   */
   readonly lostCount?: number | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
   /**
-   * Risks that do not stop locks, such as a possible split brain, each with its remedy. `conditions` has more.
-   * Absent before 0.3.0.
+   * Problems that do not prevent locking, such as a possible split brain, each with its remedy. `conditions` is the
+   * complete list. Absent before 0.3.0.
    */
   readonly warnings?: readonly string[] | undefined;
   /**
@@ -813,44 +932,48 @@ export interface MemberView {
    * member that runs a version before 0.3.0.
    */
   readonly roundTripMs: number | null;
-  /** The conditions that the member has last sent. Absent for the reporting node, without a connection, and before 0.4.0. */
+  /**
+   * The health problems that the member last reported. Absent for the reporting node itself, for a member that is not
+   * connected, and before 0.4.0.
+   */
   readonly conditions?: readonly Condition[] | undefined;
   /** Requests that the member has refused since it started. Absent without a connection, and before 0.4.0. */
   readonly refusedCount?: number | undefined;
 }
 
 /**
- * Value of `admin`: what was done, or why nothing was. Any node takes the request, passes it to the leader, and answers
- * within 15 s. Asking twice does no harm: `already` says that nothing was left to do.
+ * The result of an `admin` request: what was done, or why nothing was. Any node accepts the request, forwards it to the
+ * leader, and responds within 15 s. Requests are idempotent: `already` in the result means that nothing was left to do.
  *
  * | `op` | `args` | does |
  * | --- | --- | --- |
- * | `member-list` | | gives `members` (each with `name`, `role`, `isLeader`, `reachable`, `peer`, `client`, `instance`, `progress`, `lag`, and from 0.3.0 on `matchIndex` and `isStalled`), `leader`, `term`, `lastIndex`, `isChanging` |
+ * | `member-list` | | gives `members` (each with `name`, `role`, `isLeader`, `reachable`, `peer`, `client`, `instance`,
+ * `progress`, `lag`, and from 0.3.0 on `matchIndex` and `isStalled`), `leader`, `term`, `lastIndex`, `isChanging` |
  * | `member-add` | `name`, `peer`, `client`? | adds a learner, and records its address |
  * | `member-promote` | `name` | gives a learner a vote once it has all but 2,000 entries |
  * | `member-remove` | `name`, `force`? | removes a member |
- * | `transfer-leader` | `name`? | lets `name`, or the voter with the most entries, lead |
+ * | `transfer-leader` | `name`? | transfers leadership to `name`, or to the voter with the most entries |
  * | `finish-upgrade` | | raises the cluster to the highest level that all members understand |
  * | `make-snapshot` | | makes the node that is asked write a snapshot of its state |
  *
  * Operations that begin with `backup-` are for `lockd backup`.
  *
- * Operations that change something also take `by` and `reason`, texts for the log of the node that is asked. So does an
- * acquire that steals, in its `metadata`.
+ * Operations that change something also take `by` and `reason`, which the receiving node writes to its log. An acquire
+ * that steals passes them in its `metadata`.
  */
 export type AdminAnswer =
   | { readonly ok: true; readonly [field: string]: unknown }
   | {
       readonly ok: false;
       /**
-       * Why nothing was done, as a word for programs: `not-connected`, `not-caught-up` (with `progress`, the share of the
-       * log from 0 to 1, and `lag` in entries), `last-voter`, `quorum-at-risk` (the reachable rest is no majority),
-       * `unknown-member`, `no-address`, `address-taken`, `not-a-voter`, `nobody-else`, `transfer-failed`,
-       * `change-pending`, `not-upgraded`, `no-leader`, `busy`, `stopping`, `invalid`, `unknown-operation`, `unknown`
-       * (look again what came of it).
+       * Why nothing was done, as a machine-readable code: `not-connected`, `not-caught-up` (with `progress`, the share
+       * of the log from 0 to 1, and `lag` in entries), `last-voter`, `quorum-at-risk` (the remaining reachable voters
+       * are not a majority), `unknown-member`, `no-address`, `address-taken`, `not-a-voter`, `nobody-else`,
+       * `transfer-failed`, `change-pending`, `not-upgraded`, `no-leader`, `busy`, `stopping`, `invalid`,
+       * `unknown-operation`, `unknown` (the operation may have taken effect: check the cluster's state).
        */
       readonly reason: string;
-      /** What is wrong and what to do next, as text for people. */
+      /** A human-readable description of the problem and its remedy. */
       readonly message: string;
       readonly [field: string]: unknown;
     };

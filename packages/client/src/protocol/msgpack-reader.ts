@@ -1,36 +1,36 @@
 /**
- * Reads MessagePack that may come from anybody, in time and memory in proportion to the input. Every machine reads the same.
+ * Decodes untrusted MessagePack, in time and memory proportional to the input, with the same result on every machine.
  *
- * msgpackr, which writes, does not read such input. It recurses as deep as it is told, rounds large integers, renames the
- * key `__proto__`, and its extension types let 500 bytes take a minute.
+ * lockd encodes with msgpackr, but that library is not safe for decoding such input. It recurses without a limit,
+ * rounds large integers and renames the key `__proto__`, and its extension types let 500 bytes take a minute.
  */
 import { ProtocolError } from './protocol-error.ts';
 import { readUtf8 } from './utf8.ts';
 
 export interface MsgpackRules {
-  /** Levels of lists and maps within each other, at most. */
+  /** The maximum nesting depth of arrays and maps. */
   readonly maxDepth: number;
-  /** Lists, maps and their elements, at most. */
+  /** The maximum total number of arrays, maps and their elements. */
   readonly maxValues: number;
-  /** Lists and maps, at most. An empty one is a single byte, and takes forty in memory. */
+  /** The maximum number of arrays and maps. An empty one is a single byte on the wire, but takes forty in memory. */
   readonly maxLists: number;
-  /** Keys of all maps together, at most. A key that no map had before takes some microseconds. */
+  /** The maximum total number of map keys. Each key that V8 has not seen before costs some microseconds. */
   readonly maxKeys: number;
-  /** Whether byte strings are accepted, as views of the input. JSON has nothing like them. */
+  /** Whether byte strings, which JSON lacks, are accepted. They are returned as views of the input. */
   readonly hasBinary: boolean;
   /** Whether integers of 64 bits are accepted. */
   readonly hasInt64: boolean;
   /**
-   * Takes what msgpackr took: text that is no well-formed UTF-8 gets U+FFFD, an integer beyond 2^53 is rounded, and a map key may be a
-   * number, a boolean or nil. Otherwise these are refused.
+   * Accepts the malformed input that msgpackr accepts: invalid UTF-8 is replaced by U+FFFD, an integer beyond 2^53 is
+   * rounded, and a map key may be a number, a boolean or nil. Otherwise such input is rejected.
    */
   readonly isLenient: boolean;
 }
 
-/** High half of 2^53 - 1, the largest integer that is exact. */
+/** The upper 32 bits of `Number.MAX_SAFE_INTEGER` (2^53 - 1). */
 const MAX_HIGH = 0x1fffff;
 const TWO_32 = 0x1_0000_0000;
-/** Elements of a list that are allocated together. */
+/** Arrays up to this length, which is enough for any message, are allocated at their full size up front. */
 const LONGEST_MESSAGE = 16;
 
 // State of the current call. These are module variables because an object for each call would cost more.
@@ -185,7 +185,10 @@ function readText(bytes: number): string {
   return text;
 }
 
-/** Checks the bounds at the beginning of a list or map. Every value takes at least one byte, so a count beyond the bytes left is wrong. */
+/**
+ * Checks the limits at the start of an array or map. Every value takes at least one byte, so a count above the number
+ * of remaining bytes is invalid.
+ */
 function open(values: number, depth: number): void {
   if (depth >= rules.maxDepth) throw new ProtocolError(`nested deeper than ${rules.maxDepth} levels`);
   valuesLeft -= values + 1;
@@ -196,7 +199,8 @@ function open(values: number, depth: number): void {
 
 function readList(count: number, depth: number): unknown[] {
   open(count, depth);
-  // Room for a message at once. Not for more: lists within lists may each claim as many elements as there are bytes left.
+  // Preallocate only short arrays. Nested arrays could each claim as many elements as there are bytes left, and so
+  // exhaust memory.
   const list: unknown[] = count <= LONGEST_MESSAGE ? new Array(count) : [];
   for (let index = 0; index < count; index++) list[index] = readValue(depth + 1);
   return list;
@@ -210,7 +214,7 @@ function readMap(count: number, depth: number): object {
   for (let index = 0; index < count; index++) {
     const key = textOfKey(readValue(depth + 1));
     const value = readValue(depth + 1);
-    // An assignment would set the prototype.
+    // Define the key `__proto__` explicitly, because assigning it would set the object's prototype.
     if (key === '__proto__')
       Object.defineProperty(map, key, { value, enumerable: true, configurable: true, writable: true });
     else map[key] = value;

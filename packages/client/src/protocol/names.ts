@@ -1,7 +1,8 @@
 /**
- * Names are arbitrary JavaScript strings; UTF-8 cannot carry a lone surrogate, and decoders replace different ones
- * by the same U+FFFD, which would make two names one. So names travel in a canonical, well-formed form: a lone
- * surrogate becomes U+FDD0 (a noncharacter) and its four hex digits, and U+FDD0 itself becomes U+FDD0 `fdd0`.
+ * Escapes lock names for the wire. A name may be any JavaScript string, but UTF-8 cannot encode a lone surrogate:
+ * decoders replace each by U+FFFD, which would make different names equal. So names are sent in a canonical,
+ * well-formed form. A lone surrogate becomes U+FDD0 (a noncharacter) followed by its four hex digits, and U+FDD0 itself
+ * becomes U+FDD0 `fdd0`.
  */
 import { LIMITS } from './limits.ts';
 import { utf8ByteLength } from './utf8.ts';
@@ -18,28 +19,34 @@ function escapeUnit(unit: string): string {
   return ESCAPE + unit.charCodeAt(0).toString(16).padStart(4, '0');
 }
 
-/** What a client sends for `name`. Different names give different canonical names. Not idempotent: apply it once. */
+/**
+ * Returns the escaped form in which a client sends `name`. Different names stay different. Not idempotent, so apply it
+ * only once.
+ */
 export function canonicalName(name: string): string {
   return NEEDS_ESCAPE.test(name) ? name.replace(LONE_SURROGATE_OR_ESCAPE, escapeUnit) : name;
 }
 
-/** What the gateway does to every name that comes in: canonical names pass unchanged, a raw lone surrogate is escaped. Idempotent. */
+/**
+ * Escapes any raw lone surrogates in a name that the server has received. Names that the client has escaped pass
+ * unchanged, so this is idempotent.
+ */
 export function escapeLoneSurrogates(name: string): string {
   return NEEDS_ESCAPE.test(name) ? name.replace(LONE_SURROGATE, escapeUnit) : name;
 }
 
 /**
- * What a metadata key `__proto__` travels as. Clients of the first release end a connection that shows them the key itself. No
- * canonical name has an escaped underscore.
+ * The escaped form of the metadata key `__proto__`. Clients of version 0.1 close the connection if they receive the raw
+ * key. No other key can collide with this form, because underscores are not otherwise escaped.
  */
 const ESCAPED_PROTO = `${ESCAPE}005f_proto__`;
 
-/** As `canonicalName`, for a key of metadata. */
+/** Escapes a metadata key for sending, like `canonicalName`, but also escapes `__proto__`. */
 export function canonicalKey(key: string): string {
   return key === '__proto__' ? ESCAPED_PROTO : canonicalName(key);
 }
 
-/** As `escapeLoneSurrogates`, for a key of metadata. */
+/** Escapes a received metadata key, like `escapeLoneSurrogates`, but also escapes `__proto__`. */
 export function escapeKey(key: string): string {
   return key === '__proto__' ? ESCAPED_PROTO : escapeLoneSurrogates(key);
 }
@@ -59,7 +66,7 @@ export function originalName(canonical: string): string {
 /** Returns why a canonical name is invalid, or undefined. `what` names the argument in the message. */
 export function nameProblem(canonical: string, what = 'a name'): string | undefined {
   if (canonical.length === 0) return `${what} must not be empty`;
-  // Three bytes a unit is the most UTF-8 takes.
+  // Fast path: a UTF-16 code unit takes at most three bytes in UTF-8, so a short name cannot exceed the limit.
   if (canonical.length * 3 <= LIMITS.maxNameBytes) return undefined;
   const bytes = canonical.length > LIMITS.maxNameBytes ? canonical.length : utf8ByteLength(canonical);
   return bytes > LIMITS.maxNameBytes

@@ -1,6 +1,6 @@
 /**
- * Validates messages from clients. Names are checked only for type and rough size here: the gateway makes them
- * canonical and then applies `nameProblem`.
+ * Validates messages from clients. Names are checked only for type and rough size here: the server escapes them later,
+ * and then validates them with `nameProblem`.
  */
 import { type RawMessage } from './codec.ts';
 import { bool, choice, counter, fields, isAbsent, list, metadata, text, uint, uints } from './fields.ts';
@@ -18,7 +18,7 @@ const MAX_HANDLES_PER_OPTION = 1024;
 const MODES = ['exclusive', 'shared'] as const;
 const WATCH_SCOPES = ['all', 'holder'] as const;
 
-/** The second field of a `hello`. Unknown keys are ignored. Throws ProtocolError. */
+/** Validates the payload of a `hello` message, and ignores unknown keys. Throws ProtocolError. */
 export function parseHello(value: unknown): Hello {
   const hello = fields(value, 'hello');
   const sessions = isAbsent(hello['sessions'])
@@ -52,8 +52,9 @@ function parseIdentity(value: unknown): Hello['identity'] {
 }
 
 /**
- * A message with every field checked; undefined for one whose name is not known (the gateway answers LOCKD_PROTOCOL).
- * Absent trailing fields count as null. Throws ProtocolError. Hot messages are checked in place and returned as they came.
+ * Validates all fields of a client message, or throws ProtocolError. Returns undefined for an unknown message name, to
+ * which the server responds with LOCKD_PROTOCOL. Missing trailing fields count as null. Frequent messages are validated
+ * in place, without a copy.
  */
 export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
   const kind = raw[0] as ClientMessage[0];
@@ -314,7 +315,7 @@ function keyed(raw: RawMessage): void {
   text(raw[3], 'key', LIMITS.maxFrameBytes);
 }
 
-/** Checks an operation that continues with names and a value. */
+/** Checks the first fields of a Redis adapter operation: session, seq, acked, names and value. */
 function valued(raw: RawMessage): void {
   operation(raw);
   names(raw[4]);
@@ -328,6 +329,7 @@ function names(value: unknown): void {
 }
 
 function name(value: unknown): void {
-  // Only the frame bounds it here: a name that is too long is that operation's LOCKD_INVALID, not the connection's end.
+  // Do not apply the name length limit here. A name that is too long must fail only its operation, with LOCKD_INVALID,
+  // and not close the connection.
   text(value, 'name', LIMITS.maxFrameBytes);
 }

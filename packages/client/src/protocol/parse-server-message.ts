@@ -12,9 +12,8 @@ const OUTCOMES = ['not-applied', 'applied', 'unknown'] as const;
 const ROLES = ['voter', 'learner'] as const;
 
 /**
- * A message with its fields checked; undefined for one whose name is not known, which a client of this version ignores.
- * A code or reason that a later server may have added passes as it is. Throws ProtocolError.
- * Messages are checked in place and returned as they came.
+ * Validates the fields of a server message in place, or throws ProtocolError. Returns undefined for an unknown message
+ * name, which the client ignores. Unknown error codes and reasons are accepted, because a newer server may add some.
  */
 export function parseServerMessage(raw: RawMessage): ServerMessage | undefined {
   switch (raw[0]) {
@@ -69,7 +68,7 @@ export function parseServerMessage(raw: RawMessage): ServerMessage | undefined {
       uint(raw[2], 'session');
       uint(raw[3], 'epoch');
       uint(raw[4], 'ttl');
-      // Nodes of version 0.1 omit it.
+      // Nodes of version 0.1 omit the log index.
       if (raw[5] !== undefined) uint(raw[5], 'index');
       break;
     case 'leader':
@@ -101,7 +100,7 @@ export function parseServerMessage(raw: RawMessage): ServerMessage | undefined {
   return raw as unknown as ServerMessage;
 }
 
-/** Whether a code that came over the wire is one of this version's. */
+/** Whether this SDK version knows an error code that a server has sent. */
 export function isErrorCode(code: string): code is ErrorCode {
   return (ERROR_CODES as readonly string[]).includes(code);
 }

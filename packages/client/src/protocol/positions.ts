@@ -1,6 +1,6 @@
 /**
- * Names for the positions in a message. Messages stay tuples, which need no allocation on their way from the socket to the log. Outside of the parsers, read
- * them as `message[REQUEST.extend.leaseMs]`.
+ * Named indexes for the fields of each message. Messages are kept as tuples, so that no objects are allocated between
+ * the socket and the log. Outside of the parsers, read them as `message[REQUEST.extend.leaseMs]`.
  */
 import type { ClientMessage, ServerMessage } from './messages.ts';
 
@@ -31,10 +31,10 @@ function positionsByType<Fields extends Readonly<Record<string, readonly string[
   return Object.fromEntries(entries) as PositionsByType<Fields>;
 }
 
-/** Position of the type, in every message. */
+/** The index of the message type, which is the same in every message. */
 export const TYPE = 0;
 
-/** Positions that all operations of a session share. */
+/** The indexes of the header fields that all session operations share. */
 export const OPERATION = { session: 1, seq: 2, acked: 3 } as const;
 
 /** Position of the state in a `RequestState`. TypeScript narrows a tuple by a constant, but not by a property. */
@@ -129,5 +129,5 @@ export const REPLY: PositionsByType<typeof REPLY_FIELDS> = positionsByType(
   REPLY_FIELDS satisfies FieldNames<ServerMessage>,
 );
 
-/** The client's messages of these types. */
+/** The client messages whose type is one of `Type`. */
 export type RequestOf<Type extends ClientMessage[0]> = Extract<ClientMessage, readonly [Type, ...unknown[]]>;

@@ -4,21 +4,25 @@
  */
 
 /**
- * Returns `text` on one line. Characters that a terminal obeys or that nobody sees become `\uXXXX`: control characters, line
- * separators, bidirectional and invisible characters, spaces other than U+0020, lone surrogates. JSON stays JSON of the same value.
+ * Returns `text` on one line. Characters that control a terminal or are invisible become `\uXXXX`: control characters,
+ * line separators, bidirectional and invisible characters, spaces other than U+0020, lone surrogates. JSON stays JSON
+ * of the same value.
  *
  * `as` says what the text is:
  * - `text`: a whole line.
- * - `name`: one of several texts on a line. It gets quotes if its ends could not be seen. Two different names never look the same.
+ * - `name`: one of several texts on a line. It is quoted if its start or end would be unclear. Two different names
+ *   never look the same.
  * - `word`: a key or a value of `key=value`. It gets quotes unless it is one word.
  */
 export function printable(text: string, as: 'text' | 'name' | 'word' = 'text'): string {
   // Fast path for nearly every text.
   if ((as === 'text' ? /^[ -~]*$/ : /^[!#-<>-[\]-~]+$/).test(text)) return text;
-  // `é` may be one character or two, and looks the same. So do `Å` and the sign for angstrom.
+  // Text that is not in Unicode NFC is escaped, because it would look like other text: `é` may be one code point or
+  // two, and `Å` looks like the angstrom sign.
   const isComposed = text.normalize() === text;
   const shown = text.replace(
-    // U+2800 is a Braille pattern without dots. More than four marks on a letter reach into the lines above and below.
+    // Also escape U+2800, a blank Braille pattern, and runs of more than four combining marks, which overlap the lines
+    // above and below.
     /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]\p{M}*|\p{M}{5,})|[^ -~]/gu,
     (part, isUnseen: string | undefined) =>
       isUnseen === undefined && (isComposed || (!/[\p{M}\u1160-\u11ff]/u.test(part) && part.normalize() === part))
@@ -31,7 +35,7 @@ export function printable(text: string, as: 'text' | 'name' | 'word' = 'text'): 
   return isPlain ? text : printable(JSON.stringify(text));
 }
 
-/** Returns the metadata of a holder or waiter as `key=value`, each key with its value in one text. */
+/** Formats each metadata entry of a holder or waiter as an escaped `key=value` string. */
 export function metadataWords(metadata: Readonly<Record<string, string>> = {}): readonly string[] {
   return Object.entries(metadata).map(([key, value]) => `${printable(key, 'word')}=${printable(value, 'word')}`);
 }
@@ -44,6 +48,6 @@ export function printableJson(value: unknown): string {
 /** Returns `text`, or its beginning and `…` if it has more than `maxLength` UTF-16 units. */
 export function shortened(text: string, maxLength: number): string {
   if (text.length <= maxLength) return text;
-  // A character such as an emoji has two units, and half of it is none.
+  // Do not cut a surrogate pair, such as an emoji, in half.
   return `${text.slice(0, maxLength - 1).replace(/[\ud800-\udbff]$/, '')}…`;
 }

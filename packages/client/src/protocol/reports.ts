@@ -1,10 +1,13 @@
-/** Values of the requests `sessions`, `end-session`, `top` and `history`. Times are milliseconds since the Unix epoch. */
+/**
+ * The results of the requests `sessions`, `end-session`, `top` and `history`. Times are milliseconds since the Unix
+ * epoch.
+ */
 import type { ForcedBy, HolderInfo, Identity, NameInfo } from './messages.ts';
 import type { SessionOrder } from './search.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
-/** The session or keyed lock behind a hold or a wait. */
+/** The session or keyed lock that holds a lock or waits for it. */
 export type Owner = Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata' | 'identity'>;
 
 export interface SessionInfo {
@@ -12,29 +15,39 @@ export interface SessionInfo {
   readonly metadata?: Metadata;
   /** When the session was opened, to within some seconds. Absent if that is unknown. */
   readonly since?: number;
-  /** Numbers of granted and of waiting requests. An `acquire-all` counts once, and so does each re-entry. */
+  /**
+   * The numbers of the session's granted and waiting requests. An `acquireAll` counts once, and so does each re-entrant
+   * acquire.
+   */
   readonly held: number;
   readonly waiting: number;
-  /** Up to five of its oldest locks. */
+  /** Up to five of the session's oldest locks. */
   readonly locks: readonly { readonly name: string; readonly since?: number }[];
   readonly ttlMs: number;
   readonly isDisconnected?: true;
-  /** Present after `end-session`, with the `by` and `reason` of that request. */
+  /**
+   * Set if an operator has ended the session with `end-session`. It has the `by` and `reason` labels of that request.
+   */
   readonly ending?: Metadata;
   readonly session: number;
 }
 
-/** Value of `sessions`. */
+/** The result of a `sessions` request. */
 export interface SessionList {
-  /** Those that hold the most locks come first, then those with the most waits, then the oldest. */
+  /**
+   * By default, sorted by the number of held locks, then by the number of waits (both descending), then oldest first.
+   */
   readonly sessions: readonly SessionInfo[];
   /** Number of live sessions, including those beyond the limit. */
   readonly total: number;
-  /** The order that was requested, if one was. Nodes before 0.4.0 ignore that, and omit this field. */
+  /**
+   * The sort order that the request asked for, if any. Nodes before 0.4.0 ignore the requested order, and omit this
+   * field.
+   */
   readonly order?: SessionOrder | undefined;
 }
 
-/** Value of a `list` with a `search`. */
+/** The result of a `list` request that has a `search`. */
 export interface LockSearchResult {
   readonly locks: readonly NameInfo[];
 }
@@ -49,22 +62,22 @@ export interface TopRow {
   /** Total time that requests have waited in the window, including those that still wait. */
   readonly waitMs: number;
   readonly grants: number;
-  /** Requests that were refused because the lock was taken and they did not wait. */
+  /** The number of non-waiting requests that failed because the lock was busy. */
   readonly busy: number;
-  /** Requests that wait now. */
+  /** The number of requests that are waiting now. */
   readonly waiting: number;
   /** The lock's first holder now. Absent for a prefix. */
   readonly holder?: HolderInfo;
-  /** The figures that are estimates. Absent if there are none, and before 0.4.0. */
+  /** The fields of this row whose values are estimates. Absent if there are none, and before 0.4.0. */
   readonly estimates?: readonly TopFigure[];
 }
 
 export type TopFigure = 'waitMs' | 'waiting' | 'grants' | 'busy';
 
-/** A lock with requests that wait for seven days, such as the candidates of an election. */
+/** A lock with standby waiters: requests with the longest possible wait (7 days), such as election candidates. */
 export type StandbyRow = Pick<TopRow, 'name' | 'waiting' | 'holder'>;
 
-/** Value of `top`. */
+/** The result of a `top` request. */
 export interface TopReport {
   /** The time that the sums cover: about a minute, or less if the node has just started. */
   readonly windowMs: number;
@@ -72,18 +85,21 @@ export interface TopReport {
   readonly isStale: boolean;
   readonly names: readonly TopRow[];
   readonly prefixes: readonly TopRow[];
-  /** The locks with the most standbys, which the other rows do not count as waiting. Absent before 0.4.0. */
+  /**
+   * The locks with the most standby waiters, such as election candidates, which the other rows do not count as waiting.
+   * Absent before 0.4.0.
+   */
   readonly standbys?: readonly StandbyRow[];
 }
 
 /**
- * Why a hold ended.
+ * Why a holder stopped holding a lock.
  * - `released`, `closed`: its owner released it, or closed the session.
  * - `cancelled`: its client withdrew the request, as it does if the grant arrives too late.
- * - `upgraded`, `downgraded`: the mode changed. The time in the new mode is a hold of its own.
+ * - `upgraded`, `downgraded`: the mode changed. The time in the new mode is listed as a separate entry.
  * - `deleted`: another process or credential sent a Redis `DEL`.
- * - `session-expired`, `disconnected`, `session-ended`: its session was not renewed, lost the connection to which it was
- *   bound, or was ended by an operator.
+ * - `session-expired`, `disconnected`, `session-ended`: its session was not renewed, lost the connection to which it
+ *   was bound, or was ended by an operator.
  * - `lease-expired`, `max-hold`, `stolen`, `forced`: as in the message `ended`.
  */
 export type HoldCause =
@@ -109,15 +125,15 @@ const OWN_CAUSES: readonly string[] = [
   'downgraded',
 ] satisfies HoldCause[];
 
-/** Whether a hold with this `HoldCause` was lost, instead of being ended by its owner. */
+/** Whether this `HoldCause` means that the holder lost the lock, instead of giving it up itself. */
 export function isLossCause(cause: string): boolean {
   return !OWN_CAUSES.includes(cause);
 }
 
-/** A hold of a lock in one mode. Long metadata is left out. */
+/** One period in which an owner held a lock in one mode. Long metadata is omitted. */
 export interface HoldInfo extends Owner, Pick<HolderInfo, 'handle' | 'token' | 'mode'> {
   readonly since: number;
-  /** Set if no node saw the grant when it happened. The hold may then have begun earlier than `since`. */
+  /** Set if no node recorded the time of the grant. The lock may then have been acquired earlier than `since`. */
   readonly isApproximate?: true;
   /** Number of permits, if it is above 1. */
   readonly permits?: number;
@@ -130,16 +146,20 @@ export interface PastHold extends HoldInfo {
   readonly name?: string;
   readonly until: number;
   readonly cause: HoldCause;
-  /** Number of requests that waited for the lock at the end, and for how long the first of them had waited. */
+  /**
+   * The number of requests that were waiting when this holder's lock ended, and how long the first of them had waited.
+   */
   readonly waiters: number;
   readonly waitedMs: number;
   /** For `stolen`: the owner of the stealing request. */
   readonly takenBy?: Owner;
-  /** For `stolen`, `forced` and `deleted`: who ended the hold, and why. */
+  /** For `stolen`, `forced` and `deleted`: who took the lock from its holder, and why. */
   readonly forcedBy?: ForcedBy;
-  /** For `stolen`: set if the steal was of another name of the same request. */
+  /**
+   * For `stolen`: set if the lock was part of an `acquireAll`, and was lost because another of its names was stolen.
+   */
   readonly isOtherNameStolen?: true;
-  /** With `key`: whether the key had a completion record at the end. */
+  /** For a job with a `key`: whether it was recorded as done when the lock ended. */
   readonly isCompleted?: boolean;
   /** For `session-ended`: the `by` and `reason` of the operator. */
   readonly ending?: Metadata;
@@ -150,18 +170,29 @@ export interface Period {
   readonly until: number;
 }
 
-/** Value of `history` and `search-history`. */
+/** The result of a `history` or `search-history` request. */
 export interface LockHistory {
   readonly name: string;
-  /** Holds that began before the end of the requested period and have not ended: up to 20, or up to the limit. A search has none. */
+  /**
+   * The current holders that acquired the lock before the end of the requested period: up to 20, or up to the request's
+   * limit. Empty for `search-history`.
+   */
   readonly current: readonly HoldInfo[];
-  /** Number of such holds, including those that are not listed. Null if no node is up to date. Absent in a search, and before 0.4.0. */
+  /**
+   * The total number of holders that qualify for `current`, including those that are not listed. Null if no node is up
+   * to date. Absent for `search-history`, and before 0.4.0.
+   */
   readonly currentCount?: number | null;
-  /** Holds that lasted over a second, ended after a waiter had waited over a second, or were lost. Latest end first. */
+  /**
+   * The past holders that held the lock for over a second, kept a waiter waiting for over a second, or lost the lock.
+   * Sorted by end time, latest first.
+   */
   readonly holds: readonly PastHold[];
-  /** Whether the limit has cut off earlier holds. */
+  /** Whether earlier holders were omitted because of the request's limit. */
   readonly isMore: boolean;
-  /** Holds that ended in these periods may be missing. Latest first. `since` is 0 for the time before any record. */
+  /**
+   * Periods for which the history may be incomplete, latest first. `since` is 0 for the time before the first record.
+   */
   readonly gaps: readonly Period[];
   /** Members whose records are included, and those that did not send any. */
   readonly nodes: readonly string[];

@@ -1,24 +1,27 @@
 /**
- * The records that `schedule` keeps as completions of its lock. Each key begins with a tick: the scheduled instant, as
- * `toISOString()` writes it. Clients of different releases read each other's records, so these forms never change.
+ * The format in which `schedule` records its runs, as the keys of finished jobs under its lock. Each key begins with a
+ * tick: the scheduled instant, as `toISOString()` writes it. Clients of different releases read each other's records,
+ * so these forms never change.
  *
  * - `TICK started attempt=1 next=TICK pid=12 host=web-1`: a run began. `pid` and `host` are optional.
- * - `TICK interrupted attempt=1`: `close()` interrupted that run. A run that crashes or loses its lock leaves no record.
+ * - `TICK interrupted attempt=1`: `close()` interrupted that run. A run that crashes or loses its lock leaves no
+ *   record.
  * - `TICK failed`: the function threw. `TICK crashed`: too many runs ended without a record.
  * - `TICK`: the tick has ended. It follows `failed` and `crashed` too.
  * - `TICK skipped`: this tick, and those between it and the previous run, were due during that run.
- * - `TICK missed`: the tick was too late to start, which has been reported. An instance with a longer `catchUp` may still run it.
+ * - `TICK missed`: the tick was too late to start, which has been reported. An instance with a longer `catchUp` may
+ *   still run it.
  */
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import type { NameInfo } from './messages.ts';
 
-/** One run of a tick. Times are milliseconds since the Unix epoch. */
+/** One attempt to run a schedule's job for one scheduled time (tick). Times are milliseconds since the Unix epoch. */
 export interface TickRun {
-  /** Counts from 1. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  /** The tick that follows this one. Absent if the pattern has no more. */
+  /** The next scheduled time after this run's. Absent if the cron pattern has none. */
   readonly next?: number | undefined;
-  /** Absent for a browser, and for a client with `identity: false`. */
+  /** The process that ran the job. Absent for a browser, and for a client with `identity: false`. */
   readonly pid?: number | undefined;
   readonly host?: string | undefined;
 }
@@ -28,7 +31,7 @@ export type TickRecord =
   | { readonly type: 'interrupted'; readonly attempt: number }
   | { readonly type: 'finished' | 'failed' | 'crashed' | 'skipped' | 'missed' };
 
-/** What the records show of one tick. Times are milliseconds since the Unix epoch. */
+/** The recorded state of one scheduled time (tick) of a schedule. Times are milliseconds since the Unix epoch. */
 export interface TickInfo {
   readonly scheduledAt: number;
   /**
@@ -36,30 +39,39 @@ export interface TickInfo {
    * interrupted by a crash or the loss of its lock. `failed` and `crashed` are the two kinds of failure.
    */
   readonly state: TickRecord['type'];
-  /** Newest first. Empty for a skipped or missed tick, and for a `cronJob` whose key has the form of a tick. */
+  /**
+   * The attempts to run the job, newest first. Empty if the scheduled time was skipped or missed, and for a `cronJob`
+   * whose key merely looks like a schedule's.
+   */
   readonly runs: readonly (TickRun & { readonly startedAt: number | undefined; readonly isInterrupted: boolean })[];
-  /** Approximate time of the tick's newest record. */
+  /** The approximate time of the newest record for this scheduled time. */
   readonly recordedAt: number | undefined;
 }
 
 const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|failed|crashed|skipped|missed)( .*)?)?$/s;
 const RUN = /^ attempt=(\d+)(?: next=(\S+))?(?: pid=(\d+))?(?: host=(.*))?/s;
 
-/** Most records that one run writes while it holds the lock: its start, a failure or interruption, the tick's end, and a skipped tick. */
+/**
+ * The most records that one scheduled run writes: its start, a failure or interruption, its end, and a later run that
+ * it caused to be skipped.
+ */
 export const RECORDS_PER_RUN = 4;
 
-/** Returns the type of the record with this key, or undefined if the key has another form. */
+/** Returns the type of the schedule record with this job key, or undefined if the key is not in a schedule's format. */
 export function tickRecordType(key: string): TickRecord['type'] | undefined {
   const match = KEY.exec(key);
   return match === null ? undefined : ((match[2] ?? 'finished') as TickRecord['type']);
 }
 
-/** Whether a schedule has written this record. A `cronJob` can have the key of a finished tick too. */
+/**
+ * Whether only `schedule` can have written this job record. A plain timestamp key does not count, because a `cronJob`
+ * can have one too.
+ */
 export function isScheduleRecord({ key }: { readonly key: string }): boolean {
   return (tickRecordType(key) ?? 'finished') !== 'finished';
 }
 
-/** Returns the key of a record. */
+/** Returns the job key under which a schedule stores this record. */
 export function tickKey(scheduledAt: number, record: TickRecord): string {
   const tick = new Date(scheduledAt).toISOString();
   if (record.type === 'finished') return tick;
@@ -68,7 +80,10 @@ export function tickKey(scheduledAt: number, record: TickRecord): string {
   return [tick, record.type, ...fields.flatMap(([name, value]) => (value ? `${name}=${value}` : []))].join(' ');
 }
 
-/** Returns the ticks that the completions of a name show, latest first. Keys of other forms are ignored. */
+/**
+ * Parses a lock's job records into the states of its scheduled runs, latest first. Keys that are not in a schedule's
+ * format are ignored.
+ */
 export function ticksOf(info: Pick<NameInfo, 'completions' | 'completionCount'>): TickInfo[] {
   const { completions = [], completionCount = 0 } = info;
   const ticks = new Map<number, TickInfo>();
@@ -76,7 +91,8 @@ export function ticksOf(info: Pick<NameInfo, 'completions' | 'completionCount'>)
     const [, tick = '', suffix = 'finished', fields = ''] = KEY.exec(key) ?? [];
     const type = suffix as TickRecord['type'];
     const scheduledAt = Date.parse(tick);
-    // If the list is cut off here, the tick's failure may be the first record that is missing.
+    // Skip the oldest record of a truncated list if it says `finished`: the record of that run's failure may have been
+    // cut off.
     const isUnclear = position === 0 && type === 'finished' && completionCount > completions.length;
     if (Number.isNaN(scheduledAt) || isUnclear) continue;
     const [, attempt = '1', next, pid, host] = RUN.exec(fields) ?? [];

@@ -9,22 +9,24 @@ const NO_UTF8 = 'the file is not UTF-8 text: save it with that encoding';
 export function parseSettings(text: string, known?: ReadonlySet<string>): Readonly<Record<string, unknown>> {
   if (text.trim() === '')
     throw new SyntaxError('the file is empty: write a JSON object such as {"name": "n1"} into it');
-  // PowerShell writes UTF-16, of which every second byte is 0 here.
+  // NUL characters indicate UTF-16, which PowerShell writes by default.
   if (text.includes('\0')) throw new SyntaxError(NO_UTF8);
-  // Editors on Windows put a byte order mark in front, which nobody sees.
+  // Remove the invisible byte order mark that editors on Windows prepend.
   const value = parse(withoutComments(text.replace(/^\uFEFF/, '')));
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new SyntaxError('not a JSON object');
   const settings: Record<string, unknown> = {};
   for (const [given, setting] of Object.entries(value)) {
     const name = nameOf(given);
-    // If a quote is in the wrong place, the name contains the value: show only the beginning.
+    // Show only the beginning of an odd setting name in errors. With a misplaced quote, the name may contain a secret
+    // value.
     const [start = ''] = /^[\w-]*/.exec(given) ?? [];
     const shown = start === given ? start : `${start}…`;
     if (known?.has(name) === false)
       throw new SyntaxError(`there is no setting "${shown}". Settings are named like flags, such as "data-dir"`);
     if (Object.hasOwn(settings, name) && JSON.stringify(settings[name]) !== JSON.stringify(setting))
       throw new SyntaxError(`"${shown}" is set twice, with different spellings and values: remove one`);
-    // Decoders put U+FFFD in the place of letters in other encodings. A directory may have got such a name.
+    // U+FFFD indicates a file in another encoding than UTF-8. `data-dir` is exempt, because an existing directory may
+    // already have that character in its name.
     if (name !== 'data-dir' && JSON.stringify(setting).includes('\uFFFD')) throw new SyntaxError(NO_UTF8);
     if (typeof setting === 'number' && Math.abs(setting) > Number.MAX_SAFE_INTEGER)
       throw new SyntaxError(`"${shown}" is a number that would be rounded: put it in quotes`);
@@ -38,12 +40,15 @@ export function variableName(setting: string): string {
   return `LOCKD_${setting.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** Settings whose quotes are kept. Older nodes treat quotes as part of an auth token or a data directory. */
+/**
+ * The settings whose environment variables keep surrounding quotes, because older nodes treat the quotes as part of an
+ * auth token or a data directory.
+ */
 const QUOTED: ReadonlySet<string> = new Set(['command', 'credentials', 'data-dir', 'reason']);
 
 /**
- * Returns the text of a variable, without quotes around it. Shells, systemd and Compose remove those in a file of variables, but `docker run --env-file` and
- * `kubectl create configmap --from-env-file` make them a part of the text.
+ * Returns the value of a setting's environment variable, without surrounding quotes. Shells, systemd and Compose remove
+ * the quotes in an env file, but `docker run --env-file` and `kubectl create configmap --from-env-file` keep them.
  */
 export function settingIn(
   environment: Readonly<Record<string, string | undefined>>,
@@ -68,7 +73,7 @@ function parse(text: string): unknown {
   } catch {
     if (!text.trimStart().startsWith('{'))
       throw new SyntaxError('not JSON: the file must begin with { and the first setting, such as {"name": "n1"}');
-    // The parser's own message quotes the text around the mistake.
+    // Build our own message. That of `JSON.parse` quotes the text around the error, which may contain an auth token.
     const before = text.slice(0, endOfJson(text)).split('\n');
     const [line, column] = [before.length, (before.at(-1) ?? '').length + 1];
     const remedy = /[\u2018-\u201f\u00ab\u00bb'`]/.test(text.charAt(endOfJson(text)))
@@ -79,11 +84,15 @@ function parse(text: string): unknown {
 }
 
 const STRING = '"(?:[^"\\\\\\n]|\\\\.)*"';
-// Text from web pages has spaces that are none in JSON, and nobody sees the difference.
+// Matches strings, comments, and the Unicode spaces that JSON does not allow. Text copied from web pages often has such
+// spaces.
 const COMMENTS = new RegExp(`${STRING}|//[^\\n]*|/\\*[^]*?\\*/|[^\\S\\t\\n\\r ]|\u200b`, 'g');
 const LAST_COMMAS = new RegExp(`${STRING}|,(?=\\s*[}\\]])`, 'g');
 
-/** JSON, without the comments, odd spaces and trailing commas that people write into files. Every other character keeps its line and column. */
+/**
+ * Replaces comments, Unicode spaces and trailing commas in hand-written JSON with plain spaces. Every other character
+ * keeps its line and column.
+ */
 export function withoutComments(text: string): string {
   return blanked(blanked(text, COMMENTS), LAST_COMMAS);
 }

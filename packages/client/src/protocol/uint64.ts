@@ -8,7 +8,7 @@ const TWO_POW_32 = 0x1_0000_0000;
  * values.
  */
 export function withUint64(frame: Uint8Array): Uint8Array {
-  // Almost always the end: before the log has that many entries only text can have this byte.
+  // Fast path: a frame without this marker byte contains no float, so there is nothing to rewrite.
   if (!frame.includes(FLOAT64)) return frame;
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength);
   for (let at = 0; at < frame.length; at += sizeAt(view, at)) {
@@ -22,7 +22,10 @@ export function withUint64(frame: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** Bytes from here to the next value. Those in a list or a map follow its head. */
+/**
+ * Returns the number of bytes from `at` to the next MessagePack value. For an array or a map, that is the size of its
+ * header.
+ */
 function sizeAt(view: DataView, at: number): number {
   const lead = view.getUint8(at);
   if (lead >= 0xa0 && lead < 0xc0) return 1 + (lead & 0x1f);

@@ -1,9 +1,11 @@
 /**
- * UTF-8 without `TextEncoder` or `Buffer`: this folder uses nothing but the language, so that it runs and compiles
- * everywhere.
+ * UTF-8 without `TextEncoder` or `Buffer`: the protocol code uses only ECMAScript built-ins, so that it compiles and
+ * runs on every platform.
  */
 
-/** Bytes of `text` in UTF-8. A lone surrogate counts as the three bytes of U+FFFD, which is what gets written. */
+/**
+ * Returns the size of `text` in UTF-8 bytes. A lone surrogate counts as three bytes, because it is encoded as U+FFFD.
+ */
 export function utf8ByteLength(text: string): number {
   let bytes = text.length;
   for (let index = 0; index < text.length; index++) {
@@ -16,20 +18,27 @@ export function utf8ByteLength(text: string): number {
     bytes += 2;
     if (unit >= 0xd800 && unit <= 0xdbff) {
       const next = text.charCodeAt(index + 1);
-      // A pair is four bytes for two units: 2 (both counted once) + 2, and the second unit adds nothing.
+      // A surrogate pair takes four bytes: one was counted for each code unit, and two were added above. So skip the
+      // second unit.
       if (next >= 0xdc00 && next <= 0xdfff) index++;
     }
   }
   return bytes;
 }
 
-/** Code units for one call of `String.fromCharCode`. Each is an argument, and their number is limited. */
+/** The most code units to pass to one call of `String.fromCharCode`, because the number of arguments is limited. */
 const UNITS_AT_ONCE = 4096;
 const REPLACEMENT = 0xfffd;
 
-/** Letters of an ASCII text that are read together. If a text is joined from pieces, it has to be copied before it is first used. */
+/**
+ * ASCII text is decoded in chunks of this many characters. Larger chunks are faster, because V8 must copy a
+ * concatenated string before its first use.
+ */
 const LETTERS_AT_ONCE = 128;
-/** For each length a list to collect letters in. A new one for each text would take as long as all the rest. */
+/**
+ * One reusable array of character codes for each chunk length. Allocating one for each string would double the decoding
+ * time.
+ */
 const letterLists: number[][] = Array.from({ length: LETTERS_AT_ONCE + 1 }, (_, length) => new Array(length).fill(0));
 
 /**
@@ -37,7 +46,7 @@ const letterLists: number[][] = Array.from({ length: LETTERS_AT_ONCE + 1 }, (_, 
  * `isRepaired` the text with U+FFFD in place of each error, as `TextDecoder` does.
  */
 export function readUtf8(source: Uint8Array, start: number, end: number, isRepaired: boolean): string | undefined {
-  // Nearly all texts are ASCII.
+  // Fast path for short ASCII strings, which are the usual case.
   if (end - start <= 16) {
     for (let position = start; position < end; position++)
       if ((source[position] as number) > 0x7f) return readUnits(source, start, end, isRepaired);
@@ -56,7 +65,10 @@ export function readUtf8(source: Uint8Array, start: number, end: number, isRepai
   return text;
 }
 
-/** Returns a text of 1 to 16 letters, in half the time that the way for longer ones takes. All words of the protocol are as short. */
+/**
+ * Decodes an ASCII string of 1 to 16 characters, in half the time of the general path. All keywords of the protocol are
+ * that short.
+ */
 function shortAscii(source: Uint8Array, start: number, count: number): string {
   const a = source[start] as number;
   if (count === 1) return String.fromCharCode(a);
@@ -99,7 +111,8 @@ function readUnits(source: Uint8Array, start: number, end: number, isRepaired: b
     const lead = source[position++] as number;
     let rest = lead < 0x80 ? 0 : lead < 0xc2 ? -1 : lead < 0xe0 ? 1 : lead < 0xf0 ? 2 : lead < 0xf5 ? 3 : -1;
     let point = rest <= 0 ? lead : lead & (0x3f >> rest);
-    // The second byte excludes what a shorter form could say, the surrogates, and what lies beyond U+10FFFF (Unicode, table 3-7).
+    // The allowed range of the second byte excludes overlong encodings, surrogates, and code points beyond U+10FFFF
+    // (Unicode, table 3-7).
     let low = lead === 0xe0 ? 0xa0 : lead === 0xf0 ? 0x90 : 0x80;
     let high = lead === 0xed ? 0x9f : lead === 0xf4 ? 0x8f : 0xbf;
     while (rest > 0) {

@@ -25,7 +25,9 @@ export interface Clock {
   afterStandstill?(callback: () => void): () => void;
 }
 
-/** Text of a wall clock's time, to the second, like `2026-01-02T03:04:05Z`. Undefined if there is no such time. */
+/**
+ * Formats a wall-clock time to the second, like `2026-01-02T03:04:05Z`. Returns undefined if it is not a valid date.
+ */
 export function timeText(wallMs: number): string | undefined {
   const time = new Date(wallMs);
   return Number.isNaN(time.getTime()) ? undefined : `${time.toISOString().slice(0, -5)}Z`;
@@ -40,7 +42,7 @@ interface EventLoop {
 }
 
 type SetImmediate = ((callback: () => void) => unknown) & {
-  /** Only a fake one has this: Jest, Vitest and Sinon keep the real one here. */
+  /** Present only on a fake `setImmediate`. Jest, Vitest and Sinon store the real function here. */
   readonly clock?: { readonly _setImmediate?: SetImmediate };
 };
 
@@ -50,14 +52,17 @@ interface MaybeUnref {
 }
 
 const { setImmediate: present } = globalThis as EventLoop;
-/** Tests may have faked timers before this is loaded. Then nothing would ever be sent. */
+/**
+ * Use the real `setImmediate` even if a test faked the timers before this module was loaded. Otherwise no request would
+ * ever be sent.
+ */
 const setImmediateIfAny = present?.clock?._setImmediate ?? present;
 
-/** The machine's clocks. The only place in this package that touches them. */
+/** The system clock and timers. No other code in this package uses them directly. */
 export const realClock: Clock = {
   now: () => ({ monotonicMs: performance.now(), wallMs: Date.now() }),
   after(delayMs, callback, keepsAlive) {
-    // Longer delays than a timer can count would fire at once.
+    // Cap the delay at 2^31 - 1 ms, because `setTimeout` fires immediately for longer ones.
     const timer = setTimeout(callback, Math.min(delayMs, 0x7fffffff));
     if (!keepsAlive) (timer as unknown as MaybeUnref).unref?.();
     return () => clearTimeout(timer);
@@ -66,15 +71,16 @@ export const realClock: Clock = {
 };
 
 /**
- * Calls back by a message to itself. Browsers delay timers by 4 ms, and by a second in a background page, but not
- * messages.
+ * Emulates `setImmediate` with a `MessageChannel`. Browsers delay timers by 4 ms, and by a second in a background page,
+ * but do not delay messages.
  */
 function browserEndOfTurn(): (callback: () => void) => void {
-  // Jest's jsdom environment has neither, and throwing at load time would fail every test that imports the SDK.
+  // Jest's jsdom environment has neither `setImmediate` nor `MessageChannel`. Throwing at load time would fail every
+  // test that imports the SDK.
   if (typeof MessageChannel === 'undefined') return (callback) => void setTimeout(callback, 0);
   const channel = new MessageChannel();
   const waiting: (() => void)[] = [];
-  // The two platforms' types of a port have no common form for this.
+  // The cast is needed because Node.js and the DOM declare incompatible types for a message port.
   (channel.port1 as unknown as { onmessage: () => void }).onmessage = () => waiting.shift()?.();
   return (callback) => {
     waiting.push(callback);

@@ -7,14 +7,19 @@ const FULL_NAME =
 const FORMS =
   "use five fields (minute, hour, day, month, weekday) such as '0 3 * * *', six with seconds first, or @hourly, @daily, @weekly, @monthly or @yearly";
 
-/** A parsed pattern takes 86 kB, so only the one that was used last is kept. */
+/** A cache of the cron pattern that was used last. Only one is kept, because a parsed pattern takes 86 kB. */
 let parsed: { readonly source: string; readonly cron: Cron } | undefined;
 
-/** The ticks of a cron pattern in a time zone. Times are milliseconds since the Unix epoch. */
+/**
+ * Computes the scheduled times (ticks) of a cron pattern in a time zone. Times are milliseconds since the Unix epoch.
+ */
 export class CronTimes {
   readonly #pattern: string;
   readonly #timeZone: string;
-  /** Two consecutive ticks. An idle schedule asks for them every minute, which would parse its pattern again. */
+  /**
+   * Caches two consecutive scheduled times. An idle schedule queries them every minute, which would otherwise parse its
+   * pattern again.
+   */
   #interval: readonly [tick: number, next: number] = [0, 0];
 
   /** Throws LOCKD_INVALID for a pattern or a zone that is invalid or could be misread. */
@@ -25,13 +30,13 @@ export class CronTimes {
     if (problem !== undefined) throw invalid(`the cron pattern ${JSON.stringify(pattern)} ${problem}`);
   }
 
-  /** Returns the first tick after `ms`. */
+  /** Returns the first scheduled time after `ms`. */
   next(ms: number): number {
     if (this.#isInInterval(ms)) return this.#interval[1];
     return this.#cron.nextRun(dateOf(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Returns the last tick at or before `ms`. */
+  /** Returns the last scheduled time at or before `ms`. */
   latest(ms: number): number {
     if (!this.#isInInterval(ms)) {
       const tick = this.#cron.previousRuns(1, dateOf(Math.floor(ms / 1000) * 1000 + 1000))[0]?.getTime() ?? 0;
@@ -47,7 +52,8 @@ export class CronTimes {
   #problem(nowMs: number): string | undefined {
     const fields = this.#pattern.split(/\s+/);
     if (/:|^\d{4}-/.test(this.#pattern)) return `is a date or a time, but a schedule repeats: ${FORMS}`;
-    // Patterns with a year come from Quartz and AWS, which count weekdays from 1 for Sunday.
+    // Reject patterns with a year field. They come from Quartz and AWS, which number weekdays differently (Sunday is
+    // 1).
     if (fields.length === 7) return `has seven fields: remove the year, and write weekdays as names, such as MON`;
     if (!/^@(?:hourly|daily|midnight|weekly|monthly|yearly|annually)$/i.test(this.#pattern)) {
       if (fields.length < 5 || fields.length > 6) return `is not supported: ${FORMS}`;
@@ -67,25 +73,27 @@ export class CronTimes {
     const source = `${this.#timeZone} ${this.#pattern}`;
     if (parsed?.source !== source) {
       const zone = this.#timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: this.#timeZone };
-      // As in cron(8), `5/15` is a step, and a pattern with fixed times runs once at each, also when summer time changes.
+      // As in cron(8), `5/15` is a step, and a job at a fixed time runs exactly once on the day of a daylight saving
+      // time change.
       parsed = { source, cron: new Cron(this.#pattern, { ...zone, sloppyRanges: true, fixedTimeRule: 'no-wildcard' }) };
     }
     return parsed.cron;
   }
 }
 
-/** Returns the canonical name of a zone. */
+/** Returns the canonical name of a time zone, or throws LOCKD_INVALID. */
 function checkTimeZone(zone: string): string {
   if (/^(?:UTC|GMT)$/i.test(zone)) return 'UTC';
   let problem = 'is not a known time zone';
-  // Only some runtimes accept offsets, and `Intl` takes BST for Bangladesh.
+  // Reject offsets, which only some runtimes accept, and abbreviations, which are ambiguous: `Intl` reads BST as
+  // Bangladesh time.
   if (/^(?:UTC|GMT)?\s*[+-]?\d/i.test(zone)) problem = 'is an offset, which does not follow summer time';
   else if (/^[a-z]{1,4}$/i.test(zone)) problem = 'is an abbreviation, which can mean several zones';
   else {
     try {
       return new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
     } catch {
-      // Reported below.
+      // The zone is unknown. The error is thrown below.
     }
   }
   throw invalid(`\`timeZone\` ${JSON.stringify(zone)} ${problem}: use a name such as 'Europe/Berlin' or 'UTC'`);

@@ -1,16 +1,18 @@
 import type { Instant } from './clock.ts';
 
-/** Something that happens at a time unless it is removed before. It is in one heap at most. */
+/**
+ * An entry of a `DeadlineHeap`: a callback that runs at `dueMs`, unless it is removed first. It is in at most one heap.
+ */
 export interface Deadline {
   /** When the deadline is due, on the monotonic clock. Must not change while the deadline is in a heap. */
   dueMs: number;
-  /** Index in the heap, which sets it; -1 outside of a heap. */
+  /** The entry's index in its heap, or -1 if it is in none. The heap maintains it. */
   heapIndex: number;
   /** Called when the deadline is due. It has been removed from the heap, and may add itself again. */
   onDue(now: Instant): void;
 }
 
-/** A deadline that only calls back: bounds and delays that end no lease. */
+/** A deadline that just calls a function. It is used for timeouts and delays, not for the expiry of leases. */
 export class Alarm implements Deadline {
   dueMs = 0;
   heapIndex = -1;
@@ -25,7 +27,7 @@ export class Alarm implements Deadline {
   }
 }
 
-/** A binary heap whose elements know their place, so that removing one is as cheap as adding it. */
+/** A binary min-heap of deadlines. Each element stores its index, so that removing one is as cheap as adding it. */
 export class DeadlineHeap {
   readonly #items: Deadline[] = [];
 

@@ -4,12 +4,12 @@
  */
 import type { Instant } from './clock.ts';
 
-/** Shorter leases would leave nothing after the margin. */
+/** The shortest lease that a lock may have. A shorter one would be used up by the client's safety margin. */
 export const MIN_LEASE_MS = 250;
 
 /**
- * The larger of the times that the two clocks show. The monotonic clock stands still while the host is suspended. If
- * the wall clock is set forward, a lease only ends early.
+ * Returns the elapsed time by the monotonic clock or the wall clock, whichever is larger. The monotonic clock stops
+ * while the host is suspended. A forward jump of the wall clock is safe, because it only ends a lease early.
  */
 export function elapsedMs(since: Instant, now: Instant): number {
   return Math.max(now.monotonicMs - since.monotonicMs, now.wallMs - since.wallMs);

@@ -5,8 +5,8 @@ interface Runtime {
 }
 
 /**
- * Returns a module of Node, or undefined elsewhere. `process.getBuiltinModule` (Node 20.16) needs no import, so the files that use it
- * load in browsers.
+ * Returns a built-in module of Node.js, or undefined on other platforms. `process.getBuiltinModule` (Node 20.16) needs
+ * no import, so the files that use it load in browsers.
  */
 export function nodeModule<Module>(name: string): Module | undefined {
   return (globalThis as Runtime).process?.getBuiltinModule?.(name) as Module | undefined;

@@ -4,19 +4,22 @@ import { Alarm, type Deadline, DeadlineHeap } from './deadline-heap.ts';
 
 /** The timer queue's interface to its client. */
 export interface TimerQueueOwner {
-  /** Expires the session if it is overdue. Its deadline is not in a heap. */
+  /**
+   * Expires the session if its TTL has passed. The session's deadline is checked here because it is not in a timer
+   * heap.
+   */
   enforce(now: Instant): void;
-  /** The timer has fired, and the sockets have been read since. So waits may time out now. */
+  /** Called after the timer has fired and pending socket data has been read, so that requests may safely time out. */
   onTime(now: Instant): void;
   /** Whether no connection keeps the process alive. */
   readonly isAlone: boolean;
-  /** Whether somebody waits for something that has no deadline of its own. Asked only if `isAlone` is true. */
+  /** Whether a caller is waiting for something that has no timer of its own. Read only if `isAlone` is true. */
   readonly isAwaited: boolean;
   /** Whether the client holds locks, or waits for some. */
   readonly hasRequests: boolean;
 }
 
-/** If the two clocks drift apart by more than this, every deadline is checked again with the wall clock. */
+/** If the wall clock and the monotonic clock drift apart by more than this, all lock expiries are checked again. */
 const SKEW_TOLERANCE_MS = 20;
 /**
  * Timers stop while the host is suspended, and only the wall clock shows that. So the client polls the wall clock at
@@ -24,16 +27,16 @@ const SKEW_TOLERANCE_MS = 20;
  * lease (lease-clock.ts).
  */
 const POLL_MS = 75;
-/** An interruption explains an expiry if it took at least this share of the lease. */
+/** A pause of the process is reported as the cause of an expiry if it lasted at least this fraction of the lease. */
 const INTERRUPTED_SHARE = 0.25;
-/** Shorter interruptions are normal jitter. */
+/** Shorter pauses of the process are normal timer jitter, and are ignored. */
 const MIN_INTERRUPTION_MS = 50;
 
 /** Runs all deadlines of a client on one timer. */
 export class TimerQueue {
-  /** Deadlines that also follow the wall clock: those at which held locks are lost, and the ticks of schedules. */
+  /** Deadlines that also follow the wall clock: those at which held locks are lost, and the run times of schedules. */
   readonly leases: DeadlineHeap = new DeadlineHeap();
-  /** Deadlines at which requests have waited for long enough, and other alarms. */
+  /** Deadlines that follow only the monotonic clock: request timeouts and other delays. */
   readonly waits: DeadlineHeap = new DeadlineHeap();
 
   readonly #clock: Clock;
@@ -42,12 +45,12 @@ export class TimerQueue {
   #cancelTimer: (() => void) | undefined;
   #timerDueMs = Number.POSITIVE_INFINITY;
   #timerKeepsAlive = false;
-  /** Whether the timer that runs fires after `POLL_MS` at the latest. */
+  /** Whether the current timer fires within `POLL_MS`, to check for a jump of the wall clock. */
   #isPolling = false;
   #isStopped = false;
   /** When the timer that was set last should fire, on the monotonic clock. */
   #firesAtMs = Number.POSITIVE_INFINITY;
-  /** The most significant recent interruption, and when it ended. */
+  /** The longest recent pause of the process or jump of the clock, and when it ended. */
   #interruption: (Interruption & { readonly endMs: number }) | undefined;
 
   constructor(clock: Clock, owner: TimerQueueOwner) {
@@ -65,14 +68,17 @@ export class TimerQueue {
     this.enforce(this.#clock.now());
   }
 
-  /** Aborts the signals of locks that are overdue. Called before anything else settles. */
+  /**
+   * Marks expired locks as lost, and aborts their signals. It is called before any call settles, so that the
+   * application learns of a lost lock first.
+   */
   enforce(now: Instant): void {
     if (this.#isStopped) return;
     this.#owner.enforce(now);
     const skewMs = now.wallMs - now.monotonicMs;
     if (Math.abs(skewMs - this.#skewMs) > SKEW_TOLERANCE_MS) {
-      // The host was suspended, or the wall clock was set. Heap and timer use the monotonic clock, by which every
-      // deadline has moved.
+      // The host was suspended, or the wall clock was set. Recompute all lock expiries, because the heap orders them by
+      // the monotonic clock.
       this.#noteInterruptions(now);
       this.#skewMs = skewMs;
       for (const deadline of this.leases.takeAll()) deadline.onDue(now);
@@ -100,12 +106,15 @@ export class TimerQueue {
     return this.waits.size > 0 || this.#owner.hasRequests;
   }
 
-  /** Returns the interruption of this process that explains why a lease of `leaseMs` has expired now, if there is one. */
+  /**
+   * Returns the pause of this process, or the clock jump, that explains why a lease of `leaseMs` has just expired, if
+   * there is one.
+   */
   interruptionOf(leaseMs: number, now: Instant): Interruption | undefined {
     this.#noteInterruptions(now);
     const last = this.#interruption;
     if (last === undefined || last.ms < leaseMs * INTERRUPTED_SHARE) return undefined;
-    // After an earlier one, there was still time to renew or release.
+    // Blame only a recent pause. After an earlier one, there was still time to renew or release the lock.
     return now.monotonicMs - last.endMs < leaseMs / 2 ? last : undefined;
   }
 
@@ -115,7 +124,7 @@ export class TimerQueue {
     const ms = Math.round(Math.max(lateMs, jumpMs));
     if (ms < MIN_INTERRUPTION_MS) return;
     const last = this.#interruption;
-    // A short one does not replace a long one while that can still explain an expiry.
+    // A short pause does not replace the record of a long one that could still explain an expiry.
     if (last !== undefined && ms < last.ms && now.monotonicMs - last.endMs < last.ms / INTERRUPTED_SHARE) return;
     this.#interruption = { kind: jumpMs > lateMs ? 'clock' : 'blocked', ms, endMs: now.monotonicMs };
   }
@@ -125,7 +134,7 @@ export class TimerQueue {
     this.#cancelTimer?.();
     if (this.#isStopped) return;
     this.#timerKeepsAlive = this.#mustKeepAlive;
-    // Polling also notices when the process may exit.
+    // Also poll while the timer keeps the process alive, to notice when the process may exit.
     this.#isPolling = this.#mustPoll || this.#timerKeepsAlive;
     const dueInMs = Math.max(0, Math.ceil(this.#timerDueMs - now.monotonicMs));
     const delayMs = this.#isPolling ? Math.min(dueInMs, POLL_MS) : dueInMs;
@@ -139,14 +148,17 @@ export class TimerQueue {
     this.wakeAt(dueMs);
   }
 
-  /** Calls `callback` after `delayMs`, unless what is returned is removed from `waits` before. */
+  /** Calls `callback` after `delayMs`. To cancel the call, remove the returned alarm from `waits`. */
   alarmIn(delayMs: number, now: Instant, callback: (now: Instant) => void): Alarm {
     const alarm = new Alarm(callback);
     this.schedule(alarm, now.monotonicMs + delayMs);
     return alarm;
   }
 
-  /** Like `alarmIn`, but with a timer of its own, which `stop` does not cancel. Returns a function that does. */
+  /**
+   * Calls `callback` after `delayMs`, on a separate timer that still fires after `stop()`. Returns a function that
+   * cancels it.
+   */
   lastingAlarmIn(delayMs: number, callback: () => void, keepsAlive: boolean): () => void {
     return this.#clock.after(delayMs, () => this.#clock.endOfTurn(callback), keepsAlive);
   }
@@ -173,7 +185,8 @@ export class TimerQueue {
     }
     this.#timerDueMs = Number.POSITIVE_INFINITY;
     this.enforce(now);
-    // After a stall, the timer fires before the responses in the socket are read. Read them before any wait times out.
+    // After an event loop stall, the timer fires before the responses in the socket are read. Let them be read before
+    // any request times out.
     this.#clock.endOfTurn(this.#afterTimer);
   };
 
