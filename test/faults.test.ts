@@ -74,7 +74,7 @@ const FAULTS: readonly Fault[] = [
   {
     row: 35,
     what: 'leases get shorter when the leader changes',
-    shownBy: [LEASES, 'a new leader restarts each deadline at its full length'],
+    shownBy: [LEASES, 'at cluster level 1, a new leader restarts minHold, waits and leases at their full length'],
   },
   {
     row: 36,
@@ -89,7 +89,7 @@ const FAULTS: readonly Fault[] = [
     what: 'a request that is sent again takes effect again',
     shownBy: [
       'packages/lockd/test/lock-table/sessions.test.ts',
-      'a repeated operation gets the response of the original',
+      'a resent operation gets the stored response of the original, and is not applied again',
     ],
   },
   { row: 38, what: 'a transfer of leadership blocks proposals' },

@@ -13,11 +13,11 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   '1. The lock table is linearizable': {
     'packages/lockd/test/lock-table/modes.test.ts': [
       'an exclusive lock is granted to the first request, and the second waits',
-      'raising the limit grants permits to waiters, and lowering it revokes none',
+      'raising a semaphore’s limit grants permits to waiters, and lowering it revokes none',
     ],
     'packages/lockd/test/lock-table/model.test.ts': [
-      'random scripts give the same responses, holders, waiters and tokens',
-      'short scripts in which three clients contend for two names give the same results',
+      'random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model',
+      'the lock table matches a reference model when three clients contend for two locks',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
       'a read at a follower reflects every write that the leader acknowledged before it',
@@ -31,8 +31,8 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '2. Fencing tokens never decrease': {
     'packages/lockd/test/lock-table/modes.test.ts': [
-      'the token is the index of the granting entry, also after the name was removed from the table',
-      'overlapping shared grants all carry the token of the first of them',
+      'a fencing token is the log index of its grant, so it keeps increasing after the lock was removed from the table',
+      'overlapping shared grants all carry the fencing token of the first of them',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
       'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
@@ -40,7 +40,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   "3. A release affects only the caller's own grant": {
     'packages/lockd/test/lock-table/sessions.test.ts': [
-      'a release by another session, of an old handle or of a waiting request fails with LOCKD_NOT_HELD',
+      'releasing another session’s lock, an already released lock or a waiting request fails with LOCKD_NOT_HELD',
     ],
     'packages/lockd/test/gateway/attachments.test.ts': [
       'cannot release its locks with an operation that is pipelined behind a refused attach',
@@ -49,12 +49,12 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '4. Operations take effect at most once': {
     'packages/lockd/test/lock-table/sessions.test.ts': [
-      'a repeated operation gets the response of the original',
-      'a cancel that overtakes its acquire leaves a tombstone',
-      'a delayed open of a closed session does not revive it',
+      'a resent operation gets the stored response of the original, and is not applied again',
+      'if a cancel arrives before its acquire, the acquire is answered as cancelled and takes no lock',
+      'a delayed duplicate of an open request does not revive a closed session',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
-      'a repeat of an applied operation is never refused as not applied, even without a quorum',
+      'a resent operation that was already applied is never reported as not applied, even without a quorum',
     ],
     'packages/client/test/window.test.ts': [
       'under random faults, every operation takes effect exactly once and every lock is released',
@@ -67,10 +67,10 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   '5. Waiters are served in FIFO order': {
     'packages/lockd/test/lock-table/modes.test.ts': [
       'a disconnected waiter is skipped, and keeps its position in the queue',
-      'shared requests behind an exclusive one wait for it',
+      'a shared request that is queued behind an exclusive request waits for it',
     ],
     'packages/lockd/test/with-clients/reservations.test.ts': [
-      'a cancelled wait leaves no reservation, even if it races with its grant',
+      'a cancelled wait leaves no minHold reservation, even if the cancel races with the grant',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
@@ -80,18 +80,18 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/lockd/test/leases/lease-manager.test.ts': [
       'no session expires sooner than its TTL after an acknowledged renewal was sent',
       'a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect',
-      'an expiry that was proposed in one term and appended in the next has no effect',
+      'a session expiry that was proposed in one term and appended in the next has no effect',
     ],
     'packages/lockd/test/leases/lease-driver.test.ts': [
-      'expires no live session after a stall that is longer than the TTL',
-      'expires only the dead client’s session, and on time, with pauses of %i ms after every %i ms',
+      'a leader that is paused for longer than the session TTL expires no session whose client kept renewing',
+      'a leader that is paused for %i ms after every %i ms of running expires only the dead client’s session, and on time',
     ],
     'packages/lockd/test/leases/downtime-property.slow.test.ts': [
-      'no deadline expires early or late under random runs, downtime, kills, sleeps and takeovers',
-      'no deadline expires early under reboots, clock jumps, a full disk and runs of an older version',
+      'an embedded single node expires no deadline early or late under random downtime, kills, machine suspends and restarts',
+      'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version',
     ],
     'packages/lockd/test/leases/renewals.test.ts': [
-      'after a partition, a follower forwards only recent renewals (%s: %i ms old, forwarded %i times)',
+      'after a partition, a follower resends only recent session renewals (a %s renewal, %i ms old, is sent %i times)',
     ],
     'packages/lockd/test/with-clients/steal.test.ts': [
       'stealing one name of an acquireAll keeps the others reserved until the partitioned holder’s lease ends',
@@ -118,7 +118,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a session with many signals expires earlier, so that the last signal still aborts in time',
     ],
     'packages/lockd/test/leases/lease-manager.test.ts': [
-      'within the drift bound, the client’s lease ends before the leader expires the session',
+      'within the supported clock drift, a client considers its session lost before the leader expires it',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',

@@ -105,7 +105,10 @@ export interface ServiceEnvironment {
    * manages all members.
    */
   readonly hasSeats?: boolean | undefined;
-  /** ID of the cluster family to which clients may switch from this cluster. It is sent in the `Welcome` message. */
+  /**
+   * Family ID of the successor cluster that this node's embedded instances would create if they all lost this cluster.
+   * Clients receive it in the `Welcome` message.
+   */
   readonly nextFamily?: string | undefined;
   /**
    * Location of the embedded instance, as `machine` or `zone/machine`. The autopilot spreads the voters over failure

@@ -4,7 +4,7 @@ import { DeadlineHeap, type Timed } from '../../src/leases/deadline-heap.ts';
 const COUNT = 60_000;
 const isKept = ({ dueMs }: Timed): boolean => dueMs % 3 === 0;
 
-test('a large heap is cleaned up in several calls, and stays ordered in between', () => {
+test('DeadlineHeap removes cancelled entries of a large heap over several cleanUp() calls, and stays ordered in between', () => {
   const heap = new DeadlineHeap<Timed>();
   for (let place = 0; place < COUNT; place++) {
     const entry = { dueMs: (place * 7919) % COUNT };

@@ -1,4 +1,7 @@
-/** Random scripts on one simulated machine, with the real node and SDK. `FC_RUNS` sets the number of runs. */
+/**
+ * Runs random short-lived processes ("scripts") that embed the real node and SDK, on one simulated machine. `FC_RUNS`
+ * sets the number of runs.
+ */
 import type { HeldLock, LockClient } from '@lockd/client';
 import { redisForLocks } from '@lockd/client/redis';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
@@ -17,17 +20,17 @@ const KINDS = ['session', 'lease', 'maxHold', 'minHold', 'keyed', 'extend', 'red
 
 type Kind = (typeof KINDS)[number];
 
-/** The earliest and the latest true time at which something may end. */
+/** The earliest and the latest simulated real time at which a deadline may expire. */
 type Bounds = readonly [earliestMs: number, latestMs: number];
 
 /** An expectation that a session, lease, reservation, wait or record expires within certain bounds. */
 interface Claim {
   readonly what: string;
-  /** Set if `tryLock` of this name shows whether it has ended. */
+  /** If set, a `tryLock` of this lock name shows whether the expiry has happened. */
   readonly name?: string;
   readonly isOver: (table: LockTable) => boolean;
   readonly bounds: () => Bounds;
-  /** The client whose `close` ends it. */
+  /** The client whose `close()` cancels this expectation. */
   readonly owner?: Script;
   /** Time that the node is allowed not to count, so that the expiry may be this much later. */
   excusedMs: number;
@@ -37,7 +40,7 @@ interface Claim {
 interface Script {
   readonly process: SimulatedProcess;
   readonly ttlMs: number;
-  /** Send times of its last acknowledged renewal, and of its last message. */
+  /** When the client sent its last acknowledged renewal, and when it sent its last message. */
   renewedMs: number;
   sentMs: number;
   client?: LockClient;
@@ -53,7 +56,7 @@ interface KeyedLock {
 }
 
 class Scenario {
-  /** Number of claims whose expiry was observed, and of those that a `tryLock` confirmed. */
+  /** Number of expected expiries that were observed, and of those that a `tryLock` confirmed. */
   readonly seen = { ended: 0, firstCalls: 0 };
   readonly #machine: SimulatedMachine;
   readonly #chance: Chance;
@@ -63,7 +66,7 @@ class Scenario {
   readonly #keyed: KeyedLock[] = [];
   /** Long-lived clients, which reconnect to each new node. */
   #workers: Script[] = [];
-  /** The claims that were overdue when the current script started. */
+  /** The expected expiries that were already overdue when the current process started. */
   #overdueAtStart: Claim[] = [];
   #names = 0;
 
@@ -91,7 +94,7 @@ class Scenario {
       if (this.#hasFaults && chance.oneIn(10)) await this.#runWithOutdatedRecord();
       if (this.#hasFaults && chance.oneIn(6)) this.#jump();
       const gapMs = this.#upTo(longestGapMs);
-      // A worker would start a node of its own.
+      // Kill the long-lived clients before long downtime, because in reality one of them would start a node.
       if (gapMs > 20_000) this.#killWorkers();
       await (chance.oneIn(8) ? machine.sleep(gapMs + 1) : machine.pass(gapMs));
     }
@@ -113,7 +116,7 @@ class Scenario {
       const sleptMs = this.#upTo(120_000) + 1;
       const stopsUptime = isFaulty();
       await machine.sleep(sleptMs, stopsUptime);
-      // A running node does not count the time of a sleep.
+      // A running node does not count the time for which the machine was suspended, so allow later expiries.
       this.#excuse(sleptMs);
     }
     if (chance.oneIn(6)) this.#killWorkers();
@@ -137,7 +140,8 @@ class Scenario {
   }
 
   /**
-   * A holder renews its session, but a full disk or a reboot loses the later records. This is rare in random scripts.
+   * Runs a holder that renews its session while a full disk or a reboot loses the updates of the node's serving record.
+   * Random runs rarely produce this case.
    */
   async #runWithOutdatedRecord(): Promise<void> {
     const machine = this.#machine;
@@ -181,14 +185,15 @@ class Scenario {
           await new Promise<void>((resolve) => this.#after(script, this.#upTo(10_000), resolve));
       }
     };
-    // Calls fail when their client is closed, or when a sleep has ended its session.
+    // Ignore expected errors: calls fail when their client is closed, or when a machine suspend has expired its
+    // session.
     work().catch((error: Error & { code?: string }) => {
       if (error.code === undefined || error.code === 'LOCKD_INVALID') machine.world.fail(error);
     });
     return script;
   }
 
-  /** Makes one call, and adds the claim that results from it. */
+  /** Makes one SDK call, and records when its result is expected to expire. */
   async #act(kind: Kind, client: LockClient, script: Script, host: Host): Promise<void> {
     const machine = this.#machine;
     const chance = this.#chance;
@@ -209,7 +214,10 @@ class Scenario {
     };
     const fixed = (what: string, bounds: Bounds, more: Partial<Claim> = { name }): Claim =>
       claim(what, () => bounds, more);
-    /** The SDK releases a lock that it has lost. */
+    /**
+     * Expects the expiry of a held lock. The expectation is dropped if the lock is lost, because the SDK then releases
+     * it.
+     */
     const held = (what: string, lock: HeldLock, bounds: () => Bounds): void => {
       const added = claim(what, bounds, { name, owner: script });
       if (lock.signal.aborted) this.#claims.delete(added);
@@ -225,7 +233,7 @@ class Scenario {
           ...(lockDelay === 0 ? {} : { lockDelay }),
         });
         const own = sinceCall(kind === 'session' ? Number.POSITIVE_INFINITY : lengthMs * GRACE);
-        // The lock delay applies once the confirmation of the grant is in the log.
+        // `lockDelay` applies only once the SDK has confirmed the grant in the log. One more round trip ensures that.
         await client.tryLock(TAKEN);
         held(`${kind} with a lock delay of ${lockDelay} ms`, lock, () => {
           const [earliestMs, latestMs] = earlierOf(own, ofSession());
@@ -275,7 +283,7 @@ class Scenario {
         return;
       }
       case 'wait': {
-        // The SDK splits a longer keyed wait into several requests.
+        // Cap the wait, because the SDK splits a longer keyed wait into several requests.
         const waitMs = Math.min(lengthMs, 25_000);
         const isKeyed = chance.oneIn(2);
         const options = { wait: waitMs, metadata: { name } };
@@ -289,7 +297,8 @@ class Scenario {
         await client.tryLock(TAKEN);
         const isOver = (table: LockTable): boolean =>
           !JSON.stringify(table.inspect(TAKEN)?.waiters).includes(`"${name}"`);
-        // A worker repeats a keyed wait at each new node, and cancels a wait by its own clock.
+        // Do not check the waits of long-lived clients: they resend a keyed wait to each new node, and cancel waits by
+        // their own clock.
         if (hasEnded || script.process !== host.process || isOver(host.table as LockTable)) return;
         const own = sinceCall(waitMs);
         // The SDK subtracts the call's transit time from its wait.
@@ -301,9 +310,9 @@ class Scenario {
     }
   }
 
-  /** Checks that the first call of a script can acquire a lock that is overdue. */
+  /** Checks that the first call of a new process can acquire a lock that should have expired during the downtime. */
   async #tryOverdue(client: LockClient, host: Host, startedMs: number): Promise<void> {
-    // A clock jump since the start may have preceded the node's clock reading. The claim is then exempt.
+    // Skip expectations that a clock jump has exempted: the jump may have happened before the node read its clocks.
     const overdue = this.#overdueAtStart.find(
       ({ name, excusedMs }) => name !== undefined && Number.isFinite(excusedMs),
     );
@@ -322,7 +331,7 @@ class Scenario {
       this.#claims.delete(claim);
       if (claim.owner?.isClosing === true) continue;
       this.seen.ended++;
-      // Monotonic clocks have whole milliseconds.
+      // Tolerate 1 ms, because the monotonic clocks have a resolution of whole milliseconds.
       const earlyMs = claim.bounds()[0] - this.#machine.nowMs;
       if (earlyMs > 1) this.#machine.world.fail(new Error(`the ${claim.what} ended ${earlyMs} ms early`));
     }
@@ -340,7 +349,7 @@ class Scenario {
     );
   }
 
-  /** Allows all current claims to expire `ms` later. */
+  /** Allows all currently expected expiries to happen `ms` later. */
   #excuse(ms: number = Number.POSITIVE_INFINITY): void {
     for (const claim of this.#claims) claim.excusedMs += ms;
   }
@@ -390,13 +399,13 @@ async function check(hasFaults: boolean): Promise<void> {
 }
 
 test(
-  'no deadline expires early or late under random runs, downtime, kills, sleeps and takeovers',
+  'an embedded single node expires no deadline early or late under random downtime, kills, machine suspends and restarts',
   { timeout: 600_000 },
   () => check(false),
 );
 
 test(
-  'no deadline expires early under reboots, clock jumps, a full disk and runs of an older version',
+  'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version',
   { timeout: 600_000 },
   () => check(true),
 );

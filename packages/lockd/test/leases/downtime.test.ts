@@ -14,7 +14,7 @@ import { type Host, SimulatedMachine } from './simulated-machine.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Starts a script, and lets `work` finish. The caller ends the script. */
+/** Starts a process with an embedded node, and waits for `work` to finish. The caller must kill the process. */
 async function start<Result>(
   machine: SimulatedMachine,
   work: (locks: LockClient) => Promise<Result>,
@@ -24,7 +24,7 @@ async function start<Result>(
   return { host, result: await machine.finish(machine.connect(host.process, 15_000).then(work)) };
 }
 
-/** Runs a script that is killed as soon as `work` has finished. */
+/** Starts a process with an embedded node, and kills it as soon as `work` has finished. */
 async function run<Result>(
   machine: SimulatedMachine,
   work: (locks: LockClient) => Promise<Result>,
@@ -41,14 +41,14 @@ async function isFree(locks: LockClient): Promise<boolean> {
   return Boolean(lock);
 }
 
-/** A machine on which a script was killed just now while it held `job`. */
+/** Returns a simulated machine on which a process has just been killed while it held the lock `job`. */
 async function afterKill(isLinux = true): Promise<SimulatedMachine> {
   const machine = new SimulatedMachine(1, isLinux);
   await run(machine, (locks) => locks.acquire('job'));
   return machine;
 }
 
-/** Starts a script every `intervalMs`, and returns how long it takes until one gets `job`. */
+/** Starts a short-lived process every `intervalMs`, and returns how long it takes until one can acquire `job`. */
 async function msUntilFree(machine: SimulatedMachine, intervalMs: number): Promise<number> {
   const startMs = machine.nowMs;
   do await machine.pass(intervalMs);
@@ -61,7 +61,7 @@ describe('downtime between scripts on one machine', () => {
     { uptime: 'hundredths of a second', isLinux: true, latestMs: 19_500 },
     { uptime: 'whole seconds', isLinux: false, latestMs: 22_500 },
   ])(
-    'the lock of a killed script expires after its TTL if the uptime has a resolution of $uptime',
+    'the lock of a killed process expires on time between short runs of a single node, if the system reports its uptime in $uptime',
     async ({ isLinux, latestMs }) => {
       const freeMs = await msUntilFree(await afterKill(isLinux), 700);
       expect(freeMs).toBeGreaterThan(17_500);
@@ -69,7 +69,7 @@ describe('downtime between scripts on one machine', () => {
     },
   );
 
-  test('a lock delay counts from the expiry of the session, not from the start of the next script', async () => {
+  test('if a session expires while the single node is down, lockDelay counts from that expiry and not from the restart', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => [await locks.acquire('job', { lockDelay: '1m' }), await isFree(locks)]);
     await machine.pass(76_000);
@@ -78,7 +78,7 @@ describe('downtime between scripts on one machine', () => {
     expect(await run(machine, isFree)).toBe(true);
   });
 
-  test('a killed waiter whose wait has timed out does not get the lock', async () => {
+  test('a killed waiter whose wait timed out while the single node was down does not get the lock after the restart', async () => {
     const machine = await afterKill();
     await run(machine, async (locks) => {
       locks.keyed.acquire('job', { lease: '24h', wait: '30s' }).catch(() => {});
@@ -92,7 +92,7 @@ describe('downtime between scripts on one machine', () => {
     ['a session', {}, 17_500],
     ['a lease', { lease: 3000 }, 3500],
   ])(
-    'a wait that times out later does not postpone the lock delay after the expiry of %s',
+    'if %s expires while the single node is down, a later wait timeout does not postpone its lockDelay',
     async (_, options, heldMs) => {
       const machine = new SimulatedMachine(1);
       await run(machine, async (locks) => {
@@ -109,7 +109,7 @@ describe('downtime between scripts on one machine', () => {
     },
   );
 
-  test('the lease of a grant that another waiter’s timeout unblocks starts at that timeout', async () => {
+  test('if a wait times out while the single node is down and unblocks another waiter, the new lease counts from that timeout', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => {
       await locks.keyed.acquire('job', { lease: '30s', mode: 'shared' });
@@ -121,7 +121,7 @@ describe('downtime between scripts on one machine', () => {
     expect(24_000 + (await msUntilFree(machine, 4000))).toSatisfy((ms: number) => ms > 90_000 && ms < 100_000);
   });
 
-  test('a short extend during the grace of a long keyed lease stays valid after the node is killed', async () => {
+  test('a short extend of a long keyed lease, sent in its final grace period, stays valid after the single node is killed', async () => {
     const machine = new SimulatedMachine(1);
     const { key } = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '6m' }));
     await machine.pass(415_000);
@@ -131,7 +131,7 @@ describe('downtime between scripts on one machine', () => {
     expect(freeMs).toBeLessThan(70_000);
   });
 
-  test('long downtime is recorded in the log, so that it survives a snapshot and a rollback', async () => {
+  test('a single node records long downtime in the log, so that it still counts toward minHold after a snapshot and a rollback', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => (await locks.acquire('job', { minHold: '10h' })).release());
     await machine.pass(10 * HOUR_MS - 10_000);
@@ -143,7 +143,7 @@ describe('downtime between scripts on one machine', () => {
     expect(old.result.held).toBe(true);
   });
 
-  test('downtime is not recorded in the log if every deadline has expired during it', async () => {
+  test('a restarted single node appends no elapsed-time entries if every lease expired while it was down', async () => {
     const machine = new SimulatedMachine(1);
     const lock = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '10h' }));
     await machine.pass(24 * HOUR_MS);
@@ -151,7 +151,7 @@ describe('downtime between scripts on one machine', () => {
     expect(next.token - lock.token).toBeLessThan(30);
   });
 
-  test('downtime adds no `countMinute` entries if every `keep` has expired during it', async () => {
+  test('a restarted single node appends no elapsed-time entries if every once() record expired while it was down', async () => {
     const machine = new SimulatedMachine(1);
     const job = async (locks: LockClient): Promise<number> => {
       let token = 0;
@@ -169,21 +169,24 @@ describe('downtime between scripts on one machine', () => {
   test.each([
     ['one long gap', 1],
     ['many short gaps', 10],
-  ])('later scripts do not replay the `countMinute` entries of %s', async (_, gaps) => {
-    const machine = new SimulatedMachine(1);
-    await run(machine, (locks) => locks.once('job', { key: 'key', keep: '30d' }, () => {}));
-    for (let gap = 0; gap < gaps; gap++) {
-      await machine.pass((240 * HOUR_MS) / gaps);
-      const { host } = await start(machine, isFree);
-      await machine.pass(100);
-      machine.killHost(host);
-    }
-    const { service } = await machine.startHost();
-    const { lastIndex } = service?.driver.status() ?? { lastIndex: Number.NaN };
-    expect(lastIndex - (service?.driver.snapshotIndex() ?? 0)).toBeLessThan(10_000);
-  });
+  ])(
+    'a single node snapshots the log entries that record %s of downtime, so that later starts do not replay them',
+    async (_, gaps) => {
+      const machine = new SimulatedMachine(1);
+      await run(machine, (locks) => locks.once('job', { key: 'key', keep: '30d' }, () => {}));
+      for (let gap = 0; gap < gaps; gap++) {
+        await machine.pass((240 * HOUR_MS) / gaps);
+        const { host } = await start(machine, isFree);
+        await machine.pass(100);
+        machine.killHost(host);
+      }
+      const { service } = await machine.startHost();
+      const { lastIndex } = service?.driver.status() ?? { lastIndex: Number.NaN };
+      expect(lastIndex - (service?.driver.snapshotIndex() ?? 0)).toBeLessThan(10_000);
+    },
+  );
 
-  test('an expiry that Raft refuses, as on a full disk, is proposed again after a pause', async () => {
+  test('a restarted single node retries an overdue expiry after a pause if Raft refuses it, as on a full disk', async () => {
     const machine = await afterKill();
     await machine.pass(HOUR_MS);
     const host = await machine.startHost();
@@ -200,7 +203,7 @@ describe('downtime between scripts on one machine', () => {
     expect(propose.mock.calls.length).toBeLessThan(100);
   });
 
-  test('a deadline that expires while overdue expiries are being written causes no busy loop', async () => {
+  test('a restarted single node does not busy-loop if a lease expires while overdue expiries are being written', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => [
       await locks.acquire('other'),
@@ -222,7 +225,7 @@ describe('downtime between scripts on one machine', () => {
     expect(host.table?.isTaken('job')).toBe(false);
   });
 
-  test('a sleep between a command and its response does not count towards minHold', async () => {
+  test('a machine suspend between an acquire and its response does not count toward minHold', async () => {
     const machine = new SimulatedMachine(1);
     const { host, result: locks } = await start(machine, async (client) => client);
     await machine.finish(locks.keyed.acquire('something that ages', { lease: '1h' }));
@@ -236,7 +239,7 @@ describe('downtime between scripts on one machine', () => {
     expect(await msUntilFree(machine, 1000)).toBeGreaterThan(10_000);
   });
 
-  test('a sleep right after a deadlock is broken does not count towards the minHold of the next grant', async () => {
+  test('a machine suspend right after a deadlock is broken does not count toward the minHold of the next grant', async () => {
     const machine = new SimulatedMachine(1);
     const { host, result: locks } = await start(machine, async (client) => client);
     await machine.finish(locks.keyed.acquire('something that ages', { lease: '1h' }));
@@ -250,7 +253,7 @@ describe('downtime between scripts on one machine', () => {
       }
       return accept(bytes, ...rest);
     });
-    // A reader of `job` and a writer wait for each other. The abort of the writer lets a second reader in.
+    // A reader of `job` and a writer deadlock. Aborting the writer lets a second reader acquire `job`.
     const pause = (): Promise<void> => new Promise((resolve) => host.process.clock.after(100, resolve));
     const writer = locks.withLock('other', () => pause().then(() => locks.withLock('job', () => {})));
     const reader = locks.withLock('job', { mode: 'shared' }, () => locks.withLock('other', () => {}));
@@ -265,20 +268,26 @@ describe('downtime between scripts on one machine', () => {
 
   test.each<[string, (machine: SimulatedMachine) => unknown]>([
     ['an older version ran in between', (machine) => run(machine, isFree, true)],
-    ['the directory is a copy, or on another host', (machine) => Object.assign(machine, { home: 'elsewhere' })],
-    ['the record is missing', (machine) => Object.assign(machine, { record: undefined })],
-    ['the record is damaged', (machine) => Object.assign(machine, { record: machine.record?.replace('{', '{ ') })],
+    ['the data directory is a copy, or on another host', (machine) => Object.assign(machine, { home: 'elsewhere' })],
+    ['its downtime tracking file is missing', (machine) => Object.assign(machine, { record: undefined })],
+    [
+      'its downtime tracking file is damaged',
+      (machine) => Object.assign(machine, { record: machine.record?.replace('{', '{ ') }),
+    ],
     ['another host has the same name', (machine) => Object.assign(machine, { boots: 7, bootMs: -9 * HOUR_MS })],
-  ])('downtime is not counted if %s, but later downtime is', async (_, disturb) => {
-    const machine = await afterKill();
-    await disturb(machine);
-    await machine.pass(HOUR_MS);
-    expect(await run(machine, isFree)).toBe(false);
-    await machine.pass(20_000);
-    expect(await run(machine, isFree)).toBe(true);
-  });
+  ])(
+    'a restarted single node does not deduct its downtime from sessions if %s, but deducts later downtime',
+    async (_, disturb) => {
+      const machine = await afterKill();
+      await disturb(machine);
+      await machine.pass(HOUR_MS);
+      expect(await run(machine, isFree)).toBe(false);
+      await machine.pass(20_000);
+      expect(await run(machine, isFree)).toBe(true);
+    },
+  );
 
-  test('after a reboot, only the time since boot counts as downtime', async () => {
+  test('after a reboot, a single node counts only the time since boot toward the expiry of a session', async () => {
     const machine = await afterKill();
     await machine.reboot(HOUR_MS, true);
     await machine.pass(10_000);
@@ -287,21 +296,21 @@ describe('downtime between scripts on one machine', () => {
     expect(await run(machine, isFree)).toBe(true);
   });
 
-  test('a reboot that loses the records of renewals does not shorten the session', async () => {
+  test('a session on a single node does not expire early if a reboot loses the saved times of its renewals', async () => {
     const machine = new SimulatedMachine(1);
     await start(machine, (locks) => locks.acquire('job'));
     const { record } = machine;
     await machine.pass(13_000);
     const later = machine.record;
     await machine.reboot(0);
-    // As if the last record had been written just before a renewal, after 13 s of silence.
+    // Simulate a serving record that was written just before a renewal, and shows no renewal for 13 s.
     const [first, last] = [record, later].map((text) => decodeRecord(text ?? '') as ServingRecord);
     machine.record = encodeRecord({ ...(last as ServingRecord), sessions: (first as ServingRecord).sessions });
     await machine.pass(14_000);
     expect(await run(machine, isFree)).toBe(false);
   });
 
-  test('the serving record adds no disk syncs to a script that acquires one lock', async () => {
+  test('downtime tracking adds no disk syncs to a process that embeds a single node and acquires one lock', async () => {
     const syncsOf = async (isOld: boolean): Promise<number> => {
       const machine = new SimulatedMachine(1);
       const script = (locks: LockClient): Promise<void> => isFree(locks).then(() => locks.close());
@@ -313,7 +322,7 @@ describe('downtime between scripts on one machine', () => {
     expect(await syncsOf(false)).toBeLessThanOrEqual(await syncsOf(true));
   });
 
-  test('a node that cannot write the serving record deletes it, keeps serving, and writes it again later', async () => {
+  test('a single node that cannot write its downtime tracking file deletes the file, keeps serving, and writes it again later', async () => {
     const machine = await afterKill();
     const { result: locks } = await start(machine, async (client) => client);
     machine.canWrite = false;
@@ -326,7 +335,7 @@ describe('downtime between scripts on one machine', () => {
     expect(decodeRecord(machine.record ?? '')).toBeDefined();
   });
 
-  test('a node that can neither write nor delete the serving record stops, and the next node serves', async () => {
+  test('a single node that can neither write nor delete its downtime tracking file stops, and the next node serves', async () => {
     const machine = await afterKill();
     const { host } = await start(machine, isFree);
     Object.assign(machine, { canWrite: false, canRemove: false });
@@ -345,7 +354,7 @@ describe('machine time', () => {
     ['nothing if the wall clock has gone back', { wallMs: 0, uptimeMs: 55_000 }, 0],
     ['the full uptime if the uptime has decreased', { wallMs: 9e6, uptimeMs: 20_000 }, 20_000],
     ['the full uptime if the boot ID has changed', { bootId: 'b', wallMs: 9e6, uptimeMs: 55_000 }, 55_000],
-  ])('advances by %s', (_, reading, creditMs) => {
+  ])('the clock that measures downtime across restarts advances by %s', (_, reading, creditMs) => {
     expect(momentAfter(earlier, { ...earlier, ...reading }).timeMs).toBe(creditMs);
   });
 });

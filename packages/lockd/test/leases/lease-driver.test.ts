@@ -12,7 +12,7 @@ import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { takeTurns } from '../support/turns.ts';
 
-/** Creates a lease driver that schedules its own event loop turns. */
+/** Creates a `LeaseDriver` with a minimal main loop that calls `proposeExpiries`. */
 function leaseDriver({
   propose,
   isUpToDate = () => true,
@@ -35,7 +35,7 @@ function leaseDriver({
   return driver;
 }
 
-test('a leader that stalls between its timer and the end of the turn expires no session whose renewal waits in a socket', () => {
+test('a leader that pauses right after its expiry timer fires expires no session whose renewal is unread in a socket', () => {
   const clock = new FakeClock();
   const table = new LockTable();
   const leases = new LeaseManager();
@@ -73,7 +73,7 @@ test('a leader that stalls between its timer and the end of the turn expires no 
   driver.stop();
 });
 
-test('a deadline beyond the maximum timer delay uses several timers, and expires on time', () => {
+test('a once() record that is kept for longer than the maximum setTimeout delay expires on time', () => {
   const delays: number[] = [];
   const clock = new FakeClock();
   const after = clock.after.bind(clock);
@@ -94,7 +94,7 @@ test('a deadline beyond the maximum timer delay uses several timers, and expires
     table,
     propose: (bytes, start, offsets) => {
       for (const end of offsets) {
-        // The driver also proposes `countMinute` entries.
+        // Count only the expiry, because the lease driver also proposes `countMinute` entries.
         if (decodeCommand(bytes, start + 1, end)?.[0] === OP.endOnce) ends++;
         start = end;
       }
@@ -141,7 +141,10 @@ test('the leader proposes no expiry while it has unapplied entries, which may re
 });
 
 describe('the expiry of a session', () => {
-  /** A leader of term 1 with a session of 15 s. */
+  /**
+   * Returns a leader of term 1 with one session that has a TTL of 15 s. `isTaken` decides whether Raft accepts
+   * proposals.
+   */
   function leading(isTaken: () => boolean) {
     const clock = new FakeClock();
     const table = new LockTable();
@@ -162,7 +165,7 @@ describe('the expiry of a session', () => {
     return { clock, driver, status, proposedAtMs };
   }
 
-  test('is proposed again until Raft accepts it', () => {
+  test('the leader proposes a session expiry again until Raft accepts it', () => {
     let hasRoom = false;
     const { clock, driver, proposedAtMs } = leading(() => hasRoom);
     clock.advance(17_620);
@@ -172,7 +175,7 @@ describe('the expiry of a session', () => {
     driver.stop();
   });
 
-  test('is not proposed during a leadership transfer, and is proposed once the transfer is aborted', () => {
+  test('the leader proposes no session expiry during a leadership transfer, and proposes it once the transfer is aborted', () => {
     const { clock, driver, status, proposedAtMs } = leading(() => true);
     driver.onStatus({ ...status, transferringTo: 'n2' as NodeId });
     clock.advance(17_900);
@@ -225,7 +228,7 @@ describe('a leader whose process is stopped and continued', () => {
     [150, 20],
     [300, 30],
   ])(
-    'expires only the dead client’s session, and on time, with pauses of %i ms after every %i ms',
+    'a leader that is paused for %i ms after every %i ms of running expires only the dead client’s session, and on time',
     async (stoppedMs, runsMs) => {
       const { world, process, proposals } = throttled();
       const stop = (): void => {
@@ -240,7 +243,7 @@ describe('a leader whose process is stopped and continued', () => {
     },
   );
 
-  test('expires no live session after a stall that is longer than the TTL', async () => {
+  test('a leader that is paused for longer than the session TTL expires no session whose client kept renewing', async () => {
     const { world, process, proposals } = throttled();
     world.in(1_000_000, () => process.stall(60_000_000));
     await world.run(120_000_000);

@@ -10,7 +10,7 @@ import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { tableAt } from '../lock-table/table-fixture.ts';
 
 export const TTL_MS = 15_000;
-/** How long the leader keeps a session with that TTL after a renewal. */
+/** How long the leader keeps a session with `TTL_MS` after a renewal, including the grace for clock drift. */
 export const KEPT_MS: number = withGrace(TTL_MS);
 
 interface Entry {

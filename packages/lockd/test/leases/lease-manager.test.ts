@@ -12,7 +12,7 @@ import { KEPT_MS, LeaseFixture, type LeaseNode, TTL_MS } from './lease-fixture.t
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
-/** A leader of term 1 with one session. */
+/** Returns a leader of term 1 with one open session. */
 function led() {
   const fixture = new LeaseFixture();
   const leader = fixture.node();
@@ -28,7 +28,7 @@ const PLAIN: Options = [0, 0, 0, 0, 0, [], [], [], 0, ''];
 const endOf = (session: number, term: number, attachment = session) => [OP.endSession, session, term, attachment];
 
 describe('session deadlines', () => {
-  test('the leader proposes the expiry once, when the TTL and the grace have passed', () => {
+  test('the leader proposes the expiry of a session once, when its TTL and the grace period have passed', () => {
     const { leader, session } = led();
     expect(leader.leases.nextDeadlineMs()).toBe(leader.nowMs + KEPT_MS);
     leader.pass(KEPT_MS - 1);
@@ -39,7 +39,7 @@ describe('session deadlines', () => {
     expect(leader.due()).toEqual([]);
   });
 
-  test('a renewal moves the deadline when it arrives, not when it is acknowledged', () => {
+  test('a renewal extends a session from when it reaches the leader, not from when it is acknowledged', () => {
     const { leader, session } = led();
     leader.pass(10_000);
     leader.leases.renewalArrived(session, 1, leader.nowMs);
@@ -49,7 +49,7 @@ describe('session deadlines', () => {
     expect(leader.due()).toEqual([endOf(session, 1)]);
   });
 
-  test('an attach counts like a renewal', () => {
+  test('attaching a session to a new connection restarts its TTL, like a renewal', () => {
     const { fixture, leader, session } = led();
     leader.pass(10_000);
     const attachment = fixture.commit(1, [OP.attach, session, 'n', 2]);
@@ -70,7 +70,7 @@ describe('session deadlines', () => {
 });
 
 describe('acknowledging a renewal', () => {
-  test('requires a heartbeat round that started after the renewal arrived', () => {
+  test('the leader acknowledges a session renewal only after a heartbeat round that started after the renewal arrived', () => {
     const { fixture, leader, session } = led();
     const early = fixture.nextRound();
     leader.leases.roundFor(early);
@@ -84,7 +84,7 @@ describe('acknowledging a renewal', () => {
     expect(leader.leases.confirmed(later)).toEqual([]);
   });
 
-  test('a later heartbeat round also acknowledges the renewals of an earlier one', () => {
+  test('a confirmed heartbeat round also acknowledges the session renewals that waited for an earlier round', () => {
     const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     leader.leases.roundFor(fixture.nextRound());
@@ -97,7 +97,7 @@ describe('acknowledging a renewal', () => {
     ]);
   });
 
-  test('a renewal is not acknowledged if its session is closed before the round completes', () => {
+  test('a renewal is not acknowledged if its session is closed before the leader’s heartbeat round completes', () => {
     const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = fixture.nextRound();
@@ -138,7 +138,7 @@ describe('races between renewal, expiry and leader change', () => {
     expect(leader.renew(session, 2)).toEqual([]);
   });
 
-  test('a renewal that arrives after the expiry was proposed is acknowledged once the table rejects that expiry', () => {
+  test('a renewal that arrives after its session’s expiry was proposed is acknowledged once the lock table rejects that expiry', () => {
     const { fixture, leader, session } = led();
     leader.pass(KEPT_MS);
     // An attach precedes the expiry in the log, and is not applied yet.
@@ -156,26 +156,29 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test.each([
-    ['a repeated open', (session: number): Command => [OP.open, 'n', TTL_MS, session - 1, 0, []]],
-    ['an operation', (session: number): Command => [OP.acquire, session, 1, 1, 0, 'a', 0]],
-  ])('%s that precedes the expiry of a detached session voids that expiry and restarts the TTL', (_what, sign) => {
-    const { fixture, leader, session } = led();
-    fixture.commit(1, [OP.detach, session, 1]);
-    leader.catchUp();
-    leader.pass(KEPT_MS);
-    // This entry precedes the expiry in the log, and is not applied yet.
-    const attachment = fixture.commit(1, sign(session));
-    const [end] = leader.due();
-    expect(end).toEqual(endOf(session, 1));
-    fixture.commit(1, end!);
-    leader.catchUp();
-    expect(leader.table.isAlive(session)).toBe(true);
-    expect(leader.renew(session, 1)).toEqual([1]);
-    leader.pass(KEPT_MS);
-    expect(leader.due()).toEqual([endOf(session, 1, attachment)]);
-  });
+    ['a retried open request', (session: number): Command => [OP.open, 'n', TTL_MS, session - 1, 0, []]],
+    ['a client operation', (session: number): Command => [OP.acquire, session, 1, 1, 0, 'a', 0]],
+  ])(
+    '%s that precedes a disconnected session’s expiry in the log cancels that expiry and restarts the TTL',
+    (_what, sign) => {
+      const { fixture, leader, session } = led();
+      fixture.commit(1, [OP.detach, session, 1]);
+      leader.catchUp();
+      leader.pass(KEPT_MS);
+      // This entry precedes the expiry in the log, and is not applied yet.
+      const attachment = fixture.commit(1, sign(session));
+      const [end] = leader.due();
+      expect(end).toEqual(endOf(session, 1));
+      fixture.commit(1, end!);
+      leader.catchUp();
+      expect(leader.table.isAlive(session)).toBe(true);
+      expect(leader.renew(session, 1)).toEqual([1]);
+      leader.pass(KEPT_MS);
+      expect(leader.due()).toEqual([endOf(session, 1, attachment)]);
+    },
+  );
 
-  test('if Raft refuses an expiry, a renewal that arrived meanwhile is acknowledged and restarts the TTL', () => {
+  test('if Raft refuses a session expiry, a renewal that arrived meanwhile is acknowledged and restarts the TTL', () => {
     const { leader, session } = led();
     leader.pass(KEPT_MS);
     const [proposal] = leader.proposals();
@@ -189,7 +192,7 @@ describe('races between renewal, expiry and leader change', () => {
     expect(leader.due()).toEqual([endOf(session, 1)]);
   });
 
-  test('a lease expiry and a `continueWork` that Raft refused are proposed again', () => {
+  test('the leader proposes a lease expiry and deferred session cleanup again after Raft has refused them', () => {
     const { fixture, leader, session } = led();
     fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
     for (let seq = 2; seq <= 1100; seq++) fixture.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
@@ -206,7 +209,7 @@ describe('races between renewal, expiry and leader change', () => {
     expect(leader.due()).toEqual(ends);
   });
 
-  test('an expiry that was proposed in one term and appended in the next has no effect', () => {
+  test('a session expiry that was proposed in one term and appended in the next has no effect', () => {
     const { fixture, leader, session } = led();
     leader.pass(KEPT_MS);
     const [end] = leader.due();
@@ -260,7 +263,7 @@ describe('races between renewal, expiry and leader change', () => {
     expect(leader.due()).toEqual([[OP.endGrant, session, 1, 3, 0]]);
   });
 
-  test('a leadership transfer suspends expiries and acknowledgements, and an aborted one requires a new heartbeat round', () => {
+  test('a leadership transfer suspends session expiries and renewal acknowledgements, which need a new heartbeat round if it is aborted', () => {
     const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = fixture.nextRound();
@@ -300,7 +303,7 @@ describe('clock rates', () => {
     }
   }
 
-  test('within the drift bound, the client’s lease ends before the leader expires the session', () => {
+  test('within the supported clock drift, a client considers its session lost before the leader expires it', () => {
     for (const [leaderRate, clientRate] of [
       [1, 1],
       [FAST, 1],
@@ -312,7 +315,7 @@ describe('clock rates', () => {
     }
   });
 
-  test('beyond the drift bound, the leader can expire the session before the client’s lease ends', () => {
+  test('beyond the supported clock drift, the leader can expire a session while the client still relies on it', () => {
     const { lostAt, endedAt } = race(1.1, 0.9);
     expect(lostAt).toBeGreaterThan(endedAt);
   });
@@ -343,19 +346,19 @@ describe('deadlines of grants and names', () => {
     return log;
   }
 
-  test('minHold, the wait, the lease and the lock delay each expire when due', () => {
+  test('the leader expires minHold, a wait, a lease and lockDelay each when it is due', () => {
     const { fixture, leader } = holding();
     expect(run(fixture, leader, 1, 1000)).toEqual([
       `300:${OP.endReserve}`,
       `400:${OP.endWait}`,
-      // Due at 584 ms, and polled every 50 ms.
+      // The lease is due at 584 ms, and the test polls every 50 ms.
       `600:${OP.endGrant}`,
       `800:${OP.endReserve}`,
     ]);
     expect(leader.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0 });
   });
 
-  test('a new leader restarts each deadline at its full length', () => {
+  test('at cluster level 1, a new leader restarts minHold, waits and leases at their full length', () => {
     const { fixture, leader } = holding();
     run(fixture, leader, 1, 250);
     const next = fixture.node();
@@ -363,7 +366,7 @@ describe('deadlines of grants and names', () => {
     expect(run(fixture, next, 2, 1000)).toEqual([
       `300:${OP.endReserve}`,
       `400:${OP.endWait}`,
-      // Due at 584 ms, and polled every 50 ms.
+      // The lease is due at 584 ms, and the test polls every 50 ms.
       `600:${OP.endGrant}`,
       `800:${OP.endReserve}`,
     ]);
@@ -404,7 +407,7 @@ describe('deadlines of grants and names', () => {
     ]);
   });
 
-  test('a completion expires on time although each leader’s term is shorter than its `keep`', () => {
+  test('a once() record expires on time although each leader’s term is shorter than its `keep`', () => {
     const { fixture, leader, session } = led();
     fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0]);
     fixture.commit(1, [OP.complete, session, 1, 2, 0, 1, 'key', 10 * MINUTE_MS]);
@@ -417,11 +420,11 @@ describe('deadlines of grants and names', () => {
       node = fixture.node();
       node.lead(term + 1);
     }
-    // After 10.5 minutes and before 14.
+    // The record expires in the fourth term, between 10.5 and 14 minutes.
     expect(term).toBe(4);
   });
 
-  test('from level 2 on, a reservation keeps its age across leader changes, to within a few seconds', () => {
+  test('from cluster level 2 on, a minHold reservation keeps its age across leader changes, to within a few seconds', () => {
     const fixture = new LeaseFixture(2);
     const minHoldMs = 100 * STEP_MS;
     let node = fixture.node();
@@ -446,7 +449,7 @@ describe('deadlines of grants and names', () => {
     expect(run(fixture, node, term, reignMs)).toEqual([]);
   });
 
-  test('an extend restarts the lease, and the old expiry is not proposed', () => {
+  test('extending a lock restarts its lease, and the leader does not propose the old expiry', () => {
     const { fixture, leader, session } = holding();
     run(fixture, leader, 1, 450);
     fixture.commit(1, [OP.extend, session, 1, 2, 0, 1, 600]);
@@ -455,7 +458,7 @@ describe('deadlines of grants and names', () => {
     expect(run(fixture, leader, 1, 600)).toEqual([`600:${OP.endMaxHold}`]);
   });
 
-  test('the leader proposes `continueWork` immediately, and again for as long as deferred work remains', () => {
+  test('the leader, or its successor, keeps proposing cleanup entries until all 2,500 locks of a closed session are freed', () => {
     const { fixture, leader, session } = led();
     for (let seq = 1; seq <= 2500; seq++) fixture.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
     leader.catchUp();
@@ -466,7 +469,7 @@ describe('deadlines of grants and names', () => {
     expect(leader.due()).toEqual([]);
     fixture.commit(1, [OP.continueWork]);
     leader.catchUp();
-    // A new leader detects the deferred work from the table.
+    // A new leader finds the unfinished cleanup in the lock table.
     const next = fixture.node();
     next.lead(2);
     expect(next.due()).toEqual([[OP.continueWork]]);
@@ -478,7 +481,7 @@ describe('deadlines of grants and names', () => {
 });
 
 describe('large numbers of deadlines', () => {
-  test('of 100,000 sessions, all that were not renewed expire, in bounded batches', () => {
+  test('the leader expires all unrenewed sessions out of 100,000, in batches of at most 1,000', () => {
     const fixture = new LeaseFixture();
     const leader = fixture.node(1000);
     leader.lead(1);
@@ -496,13 +499,13 @@ describe('large numbers of deadlines', () => {
     expect(ended).toBe(100_000 - 49_998);
   });
 
-  test('a new leader arms the deadlines of 20,000 sessions in slices, and checks them for expiry in slices', () => {
+  test('a new leader starts and checks the deadlines of 20,000 sessions in bounded batches', () => {
     const fixture = new LeaseFixture();
     for (let i = 0; i < 20_000; i++) fixture.open(1, `n${i}`);
     const leader = fixture.node();
     leader.lead(2);
     expect(leader.leases.pendingDeadlines).toBe(5000);
-    // A renewal arms the deadline of a session that has none yet.
+    // A renewal starts the deadline of a session that the new leader has not reached yet.
     expect(leader.renew(20_000, 1)).toEqual([1]);
     for (let pieces = 1; pieces <= 4; pieces++) {
       expect(leader.leases.nextDeadlineMs()).toBe(0);
@@ -524,7 +527,7 @@ describe('large numbers of deadlines', () => {
     expect(ends).toEqual([endOf(20_000, 2)]);
   });
 
-  test('a new leader arms the deadlines of 20,000 waits, leases and completions in slices', () => {
+  test('a new leader starts the deadlines of 20,000 waits, leases and once() records in bounded batches', () => {
     const { fixture, leader, session } = led();
     const lease = [0, 0, 0, 0, 0, [], [], [], 0, ''] as const;
     let seq = 0;
@@ -544,7 +547,7 @@ describe('large numbers of deadlines', () => {
     expect(next.leases.pendingDeadlines).toBe(20_001);
   });
 
-  test('a renewal beyond `maxWaitingRenewals` moves its deadline but is not acknowledged', () => {
+  test('a renewal that arrives while the leader’s renewal queue is full extends its session, but is not acknowledged', () => {
     const { leader, session } = led();
     const leases = new LeaseManager({ ...DEFAULT_LEASE_OPTIONS, maxWaitingRenewals: 2 });
     leases.becameReady(1, 0, leader.table);
@@ -555,7 +558,7 @@ describe('large numbers of deadlines', () => {
     expect(leases.renewalArrived(session, 4, 3000)).toBe(true);
   });
 
-  test('repeated extends of a lease do not accumulate deadlines', () => {
+  test('extending a lease 20,000 times does not accumulate stale deadlines in the leader’s memory', () => {
     const { fixture, leader, session } = led();
     fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 600_000, [0, 0, 0, 0, 0, [], [], [], 0, '']]);
     for (let seq = 2; seq < 20_000; seq++) fixture.commit(1, [OP.extend, session, 1, seq, seq - 1, 1, 600_000]);
@@ -567,30 +570,33 @@ describe('large numbers of deadlines', () => {
   test.each([
     ['sessions', (fixture: LeaseFixture, place: number) => void fixture.open(1, `n${place}`)],
     [
-      'completions',
+      'once() records',
       (fixture: LeaseFixture, place: number) =>
         void fixture.commit(1, [OP.complete, 1, 1, place + 1, place, 1, `k${place}`, 600_000]),
     ],
-  ])('deadlines of cancelled waits are cleaned up independently of those of 20,000 %s', (_what, add) => {
-    const fixture = new LeaseFixture();
-    const session = fixture.open(1);
-    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
-    for (let place = 1; place < 20_000; place++) add(fixture, place);
-    const leader = fixture.node();
-    leader.lead(1);
-    while (leader.leases.nextDeadlineMs() === 0) leader.due();
-    const other = fixture.open(1, 'other');
-    leader.catchUp();
-    for (let seq = 1; seq < 10_000; seq += 2) {
-      fixture.commit(1, [OP.acquire, other, 1, seq, seq - 1, 'x', 600_000]);
-      fixture.commit(1, [OP.cancel, other, 1, seq + 1, seq - 1, seq]);
+  ])(
+    'the leader frees the deadlines of cancelled waits although the deadlines of 20,000 %s are running',
+    (_what, add) => {
+      const fixture = new LeaseFixture();
+      const session = fixture.open(1);
+      fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
+      for (let place = 1; place < 20_000; place++) add(fixture, place);
+      const leader = fixture.node();
+      leader.lead(1);
+      while (leader.leases.nextDeadlineMs() === 0) leader.due();
+      const other = fixture.open(1, 'other');
       leader.catchUp();
-      leader.leases.nextDeadlineMs();
-    }
-    expect(leader.leases.pendingDeadlines).toBeLessThan(20_001 + 2000);
-  });
+      for (let seq = 1; seq < 10_000; seq += 2) {
+        fixture.commit(1, [OP.acquire, other, 1, seq, seq - 1, 'x', 600_000]);
+        fixture.commit(1, [OP.cancel, other, 1, seq + 1, seq - 1, seq]);
+        leader.catchUp();
+        leader.leases.nextDeadlineMs();
+      }
+      expect(leader.leases.pendingDeadlines).toBeLessThan(20_001 + 2000);
+    },
+  );
 
-  test('cancelled waits do not accumulate deadlines', () => {
+  test('cancelled waits do not accumulate stale deadlines in the leader’s memory', () => {
     const { fixture, leader, session } = led();
     fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
     const other = fixture.open(1, 'other');
@@ -638,10 +644,10 @@ describe('bounded leases, over random executions', () => {
         const sessions = [fixture.open(1, 'a'), fixture.open(1, 'b'), fixture.open(1, 'c')];
         leader.catchUp();
         const epochs = sessions.map(() => 1);
-        // Renewals are stamped with the true time of their sending.
+        // The latest acknowledged renewal of each session. A renewal's stamp is the time at which it was sent.
         const acknowledged = new Map<number, number>();
         let round = 0;
-        // Entries after this index are in the log but uncommitted, so a round does not wait for them.
+        // Entries after this index are in the log but uncommitted, so a heartbeat round does not wait for them.
         let committed = fixture.log.length;
         let readIndex = committed;
         let isTransferring = false;
@@ -671,7 +677,7 @@ describe('bounded leases, over random executions', () => {
               }
               break;
             case 'confirm':
-              // A confirmed round implies that the log is applied up to the commit index at its start.
+              // A confirmed heartbeat round implies that the log is applied up to the commit index at its start.
               leader.catchUp(readIndex);
               take(leader.leases.confirmed(round));
               break;

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { DeadlineHeap } from '../../src/leases/deadline-heap.ts';
 import { RenewalQueue } from '../../src/leases/renewal-queue.ts';
 
-test('the heap returns deadlines in order after a clean-up', () => {
+test('DeadlineHeap returns deadlines in order after cleanUp() has removed its root', () => {
   const heap = new DeadlineHeap<{ dueMs: number; isOver: boolean }>();
   // The clean-up removes the root. Of its two children, the later deadline comes first in the array.
   for (const [dueMs, isOver] of [

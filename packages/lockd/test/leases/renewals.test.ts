@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 
-test('a renewal that is forwarded to a new leader before it is ready is acknowledged once it is ready', () => {
+test('a session renewal that is forwarded to a new leader is acknowledged once that leader has applied its first entry', () => {
   const fixture = new GatewayFixture();
   const client = fixture.connect('n2');
   client.send(['open', 1, 'secret', 15_000, 0, null]);
@@ -24,7 +24,7 @@ test.each([
   ['recent', 3000, 1],
   ['stale', 4000, 0],
 ])(
-  'after a partition, a follower forwards only recent renewals (%s: %i ms old, forwarded %i times)',
+  'after a partition, a follower resends only recent session renewals (a %s renewal, %i ms old, is sent %i times)',
   (_of, cutMs, times) => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');

@@ -21,13 +21,16 @@ export interface Host {
   table?: LockTable;
 }
 
-/** One machine in virtual time: its clocks, a data directory, and the processes of `'this-machine'`. */
+/**
+ * One machine in virtual time: its clocks, a data directory, and the processes that use `embed({ peers: 'this-machine'
+ * })`.
+ */
 export class SimulatedMachine {
   readonly world: World = new World();
   readonly disk: SimulatedDisk;
   /** The wall clock at the start of the simulation. */
   wallOriginMs = 1_800_000_000_000;
-  /** When the uptime was 0. */
+  /** Simulated time of the last boot, at which the uptime was 0. */
   bootMs = -3_600_000;
   boots = 0;
   home = 'home';
@@ -41,7 +44,7 @@ export class SimulatedMachine {
   readonly #internet: Internet;
   readonly #isLinux: boolean;
   readonly #processes = new Set<SimulatedProcess>();
-  /** Recent contents of the file. A power loss can restore any of them. */
+  /** Recent contents of the serving record's file. A power loss can restore any of them. */
   #versions: (string | undefined)[] = [];
   #started = 0;
 
@@ -54,7 +57,7 @@ export class SimulatedMachine {
     this.disk = newDisk(this.world, chance.split('disk'), () => chance.between(100, 2000));
   }
 
-  /** True time. */
+  /** Simulated real time, which no clock error affects. */
   get nowMs(): number {
     return this.world.nowUs / 1000;
   }
@@ -81,7 +84,10 @@ export class SimulatedMachine {
     return process;
   }
 
-  /** Starts a process with the node, and resolves when it listens. An `isOld` node ignores the record, like version 0.3. */
+  /**
+   * Starts a process with the node, and resolves when it listens. An `isOld` node ignores the serving record, like
+   * version 0.3.
+   */
   async startHost(isOld = false): Promise<Host> {
     const host: Host = { process: this.startProcess() };
     const { process } = host;
@@ -176,14 +182,20 @@ export class SimulatedMachine {
     this.disk.kill();
   }
 
-  /** Stops all processes and their monotonic clocks. The uptime of a paused virtual machine stops too. */
+  /**
+   * Suspends the machine: stops all processes and their monotonic clocks. With `stopsUptime`, the uptime stops too, as
+   * in a paused virtual machine.
+   */
   async sleep(ms: number, stopsUptime = false): Promise<void> {
     for (const process of this.#processes) process.suspend(ms * 1000);
     await this.pass(ms - 0.001);
     if (stopsUptime) this.bootMs += ms - 0.001;
   }
 
-  /** Cuts the power, and boots again after `offMs`. Unless `keepsRecord`, the record is then an earlier version, and may be torn. */
+  /**
+   * Cuts the power, and boots again after `offMs`. Unless `keepsRecord`, the serving record is then an earlier version,
+   * and may be torn.
+   */
   async reboot(offMs: number, keepsRecord = false): Promise<void> {
     for (const process of this.#processes) this.kill(process);
     this.disk.losePower();

@@ -6,10 +6,10 @@ import { type Call, recordingSink } from './recording-sink.ts';
 
 describe('the details of a grant with a deadline', () => {
   for (const [what, leaseMs, maxHoldMs] of [
-    ['an own lease', 5000, 0],
+    ['its own lease', 5000, 0],
     ['maxHold', 0, 5000],
   ] as const) {
-    test(`a deferred grant with ${what} reports the session’s highest applied sequence number`, () => {
+    test(`a lock with ${what} that is granted after a wait reports the session’s last applied operation, from which its time counts`, () => {
       const { apply, open } = table();
       const [holder, waiter] = [open('h'), open('w')];
       apply([OP.acquire, holder, 1, 1, 0, 'x', 0]);
@@ -21,7 +21,7 @@ describe('the details of a grant with a deadline', () => {
     });
   }
 
-  test('a later status query returns the same `after` as the grant', () => {
+  test('a status query for a lock with maxHold reports the same starting operation as its grant did', () => {
     const { table: locks, apply, open } = table();
     const session = open('s');
     apply([OP.acquire, session, 1, 1, 0, 'x', 0, 0, options(5000)]);

@@ -21,7 +21,7 @@ const lock = (state: TableState, owner: Session, seq: number): void =>
   acquire(state, owner, seq, 'a', 1000, 0, undefined);
 
 describe('a name with a single holder and no waiters', () => {
-  test('has no NameRecord, also after a restore from a snapshot', () => {
+  test('an uncontended lock is stored without a holder list or wait queue, also after a restore from a snapshot', () => {
     const owner = session(1);
     const state = stateWith(owner);
     lock(state, owner, 1);
@@ -37,7 +37,7 @@ describe('a name with a single holder and no waiters', () => {
     expect(restored.sessions.get(1)?.requests.get(1)?.isAlone).toBe(true);
   });
 
-  test('gets a NameRecord when a second request arrives', () => {
+  test('an uncontended lock gets a wait queue when a second request arrives', () => {
     const [first, second] = [session(1), session(2)];
     const state = stateWith(first, second);
     lock(state, first, 1);
@@ -47,7 +47,7 @@ describe('a name with a single holder and no waiters', () => {
     expect(record).toMatchObject({ holder: first.requests.get(1), queue: { head: second.requests.get(1), count: 1 } });
   });
 
-  test('is free after the release', () => {
+  test('releasing an uncontended lock removes it from the lock table and from its session', () => {
     const owner = session(1);
     const state = stateWith(owner);
     lock(state, owner, 1);

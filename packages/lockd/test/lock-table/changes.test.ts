@@ -11,7 +11,7 @@ import { chunksOf, restored, tableAt } from './table-fixture.ts';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 
-test('each entry that changes the version of a name reports that name, and a restored table has the same versions', () => {
+test('the lock table reports every lock whose watched state a log entry changes, and a restored table has the same watched state', () => {
   fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
       const limits = { ...TABLE_LIMITS, maxWorkPerEntry };

@@ -56,7 +56,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
 ) as fc.Arbitrary<Command>;
 
 describe('the encoding of commands', () => {
-  test('decode(encode(c)) equals c', () => {
+  test('decoding an encoded log command returns the original command', () => {
     fc.assert(
       fc.property(command, (given) => {
         expect(decodeCommand(encodeCommand(given))).toEqual(given);
@@ -65,7 +65,7 @@ describe('the encoding of commands', () => {
     );
   });
 
-  test('applying arbitrary bytes never throws', () => {
+  test('the lock table never throws when it applies a log entry of arbitrary bytes', () => {
     const table = new LockTable();
     let index = 0;
     const bytes = fc.oneof(
@@ -87,7 +87,7 @@ describe('the encoding of commands', () => {
     expect(table.counters().unreadableCommands).toBeGreaterThan(0);
   });
 
-  test('a command with an unknown version has no effect, and is counted as unreadable', () => {
+  test('a log command with an unknown version has no effect, and is counted as unreadable', () => {
     const table = new LockTable();
     const bytes = encodeCommand([OP.open, 'n', 15_000, 0, 0, []]);
     bytes[0] = 2;
@@ -95,7 +95,7 @@ describe('the encoding of commands', () => {
     expect(table.counters()).toMatchObject({ sessions: 0, unreadableCommands: 1 });
   });
 
-  test('MAX_SAFE_INTEGER round-trips, and larger, negative and fractional numbers are rejected', () => {
+  test('log commands round-trip MAX_SAFE_INTEGER, and fail to decode with larger, negative or fractional numbers', () => {
     const most: Command = [OP.detach, Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER];
     expect(decodeCommand(encodeCommand(most))).toEqual(most);
     for (const wrong of [Number.MAX_SAFE_INTEGER + 1, -1, 0.5, Number.NaN]) {
@@ -110,7 +110,7 @@ describe('requests from the wire', () => {
     return isProblem(result) ? `${result.code}: ${result.message}` : 'accepted';
   };
 
-  test('are converted to commands', () => {
+  test('acquire, release and open requests from clients are converted to the expected log commands', () => {
     expect(toCommand(['acquire', 7, 3, 1, 'a', 500, null, null], 4, 1)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 500]);
     expect(toCommand(['release', 7, 3, 1, 2], 4, 1)).toEqual([OP.release, 7, 4, 3, 1, 2]);
     expect(
@@ -120,11 +120,11 @@ describe('requests from the wire', () => {
     const message = ['acquire', 7, 3, 1, 'a', 0, 250, options];
     const first = [2, 3, 0, 5, 0, [], [], [1], 0, 'k'];
     expect(toCommand(message, 4, 2)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 0, 250, [...first, 1, 1, 0]]);
-    // Options of a later level are omitted, or refused if omitting them would change the request's meaning.
+    // Options of a later cluster level are omitted, or refused if omitting them would change the request's meaning.
     expect(toCommand(message, 4, 1)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 0, 250, first]);
   });
 
-  test('with lone surrogates round-trip through the log, and stay distinct', () => {
+  test('lock names and metadata with lone surrogates round-trip through the log, and stay distinct', () => {
     const made = toCommand(
       ['acquire', 7, 3, 1, 'x\ud800', 500, null, { metadata: { '\udc00': '\ud801' } }],
       1,
@@ -137,34 +137,46 @@ describe('requests from the wire', () => {
 
   test.each<[string, readonly unknown[], string]>([
     ['no name', ['acquire', 1, 1, 0, '', 0], 'LOCKD_INVALID: a name must not be empty'],
-    ['a name too long', ['acquire', 1, 1, 0, 'é'.repeat(300), 0], 'LOCKD_INVALID: a name must be at most 512'],
-    ['a name that is no string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name must be a string'],
+    ['an overlong name', ['acquire', 1, 1, 0, 'é'.repeat(300), 0], 'LOCKD_INVALID: a name must be at most 512'],
+    ['a name that is not a string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name must be a string'],
     ['a negative wait', ['acquire', 1, 1, 0, 'a', -1], 'LOCKD_INVALID: wait'],
-    ['a wait too long', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait must be at most'],
+    ['an overlong wait', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait must be at most'],
     ['a lease of 0', ['acquire', 1, 1, 0, 'a', 0, 0], 'LOCKD_INVALID: lease must be at least 1 ms'],
-    ['seq 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
-    ['acked not below seq', ['release', 1, 3, 3, 1], 'LOCKD_INVALID: an operation must begin'],
-    ['a handle that is not below seq', ['cancel', 1, 3, 0, 3], 'LOCKD_INVALID: a handle must be the seq of an earlier'],
-    ['a fraction', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
+    ['the sequence number 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
+    [
+      'an acknowledgement of its own sequence number',
+      ['release', 1, 3, 3, 1],
+      'LOCKD_INVALID: an operation must begin',
+    ],
+    [
+      'a reference to a request that is not earlier',
+      ['cancel', 1, 3, 0, 3],
+      'LOCKD_INVALID: a handle must be the seq of an earlier',
+    ],
+    ['a fractional session ID', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
     ['an unknown mode', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'x' }], 'LOCKD_INVALID: mode'],
     [
       'shared permits',
       ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'shared', permits: 2 }],
       'LOCKD_INVALID: a semaphore permit',
     ],
-    ['too many slots', ['acquire', 1, 1, 0, 'a', 0, null, { permits: 1e6 }], 'LOCKD_INVALID: a semaphore has at most'],
+    [
+      'too many permits',
+      ['acquire', 1, 1, 0, 'a', 0, null, { permits: 1e6 }],
+      'LOCKD_INVALID: a semaphore has at most',
+    ],
     [
       'a shared steal',
       ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'shared', steal: true }],
       'LOCKD_INVALID: only an exclusive',
     ],
     [
-      'metadata too long',
+      'overlong metadata',
       ['acquire', 1, 1, 0, 'a', 0, null, { metadata: { a: 'x'.repeat(5000) } }],
       'LOCKD_LIMIT: metadata',
     ],
     [
-      'metadata of numbers',
+      'a number as a metadata value',
       ['acquire', 1, 1, 0, 'a', 0, null, { metadata: { a: 5 } }],
       'LOCKD_INVALID: metadata values must be strings',
     ],
@@ -178,26 +190,26 @@ describe('requests from the wire', () => {
       ['acquire-all', 1, 1, 0, Array.from({ length: 65 }, (_, i) => `n${i}`), 0],
       'LOCKD_INVALID: acquire-all takes 1 to 64',
     ],
-    ['a job key too long', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
-    ['a keep too long', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
+    ['an overlong job key', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
+    ['an overlong `keep`', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
     [
-      'too many handles',
+      'too many declared held locks',
       ['acquire', 1, 2000, 0, 'a', 0, null, { holding: Array.from({ length: 1025 }, () => 1) }],
       'LOCKD_INVALID: holding must be an array of at most 1024',
     ],
     [
-      'a hold too long',
+      'an overlong maxHold',
       ['acquire', 1, 1, 0, 'a', 0, null, { maxHoldMs: 1e12 }],
       'LOCKD_INVALID: maxHoldMs must be at most',
     ],
-    ['a ttl too short', ['open', 1, 'n', 10, 0, null], "LOCKD_INVALID: a session's ttl"],
+    ['a TTL below the minimum', ['open', 1, 'n', 10, 0, null], "LOCKD_INVALID: a session's ttl"],
     [
-      'a latch at level 1',
+      'a latch at cluster level 1',
       ['acquire', 1, 1, 0, 'a', 0, null, { latch: 2 }],
       'LOCKD_INVALID: a latch needs cluster level 2',
     ],
     [
-      'several permits at level 1',
+      'several permits at cluster level 1',
       ['acquire', 1, 1, 0, 'a', 0, null, { permits: 3, count: 2 }],
       'LOCKD_INVALID: several permits in one acquire need',
     ],
@@ -206,12 +218,12 @@ describe('requests from the wire', () => {
       ['acquire', 1, 1, 0, 'a', 0, null, { permits: 3, count: 4 }],
       'LOCKD_INVALID: cannot acquire 4 permits of a semaphore with a limit of 3',
     ],
-    ['an operation of a later level', ['confirm', 1, 2, 0, 1], 'LOCKD_PROTOCOL: there is no operation'],
-  ])('are refused with a specific message for %s', (_, message, expected) => {
+    ['an operation of a later cluster level', ['confirm', 1, 2, 0, 1], 'LOCKD_PROTOCOL: there is no operation'],
+  ])('request validation rejects a request with %s, and names the problem', (_, message, expected) => {
     expect(problem(message)).toContain(expected);
   });
 
-  test('arbitrary fields yield either an error or a command that round-trips through the log', () => {
+  test('a client request with arbitrary fields yields either an error or a command that round-trips through the log', () => {
     const name = fc.constantFrom(
       'acquire',
       'acquire-all',

@@ -36,7 +36,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     return { fixture, a: fixture.open('a'), b: fixture.open('b'), c: fixture.open('c') };
   }
 
-  test('a nested acquire-all that overtakes another one takes linear time', () => {
+  test('an acquireAll of 999 names that overtakes another waiting acquireAll takes linear time', () => {
     const { fixture, a, b } = start();
     const [users, items] = [namesOf('user', 1000), namesOf('item', 999)];
     a.acquireAll(users);
@@ -45,7 +45,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     expect(fixture.holders('item0')).toEqual([`${a.id}/2`]);
   });
 
-  test('a release that leaves each waiter blocked by its last name takes linear time', () => {
+  test('releasing 999 names takes linear time if an acquireAll that waits for them stays blocked by its last name', () => {
     const { a, b, c } = start();
     const names = namesOf('n', 999);
     a.acquireAll(names);
@@ -54,7 +54,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     expect(stepsOf(() => a.release(1))).toBeLessThan(30_000);
   });
 
-  test('acquire-all waits of callers that hold nothing need no deadlock search', () => {
+  test('waiting acquireAll requests trigger no deadlock search if their callers hold no locks', () => {
     const { fixture, a, b } = start();
     a.acquireAll(namesOf('n', 64));
     for (let count = 0; count < 1000; count++) b.acquireAll(namesOf('n', 64), 60_000);
@@ -62,7 +62,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
   });
 
   test.each(['detach', 'close'] as const)(
-    'the %s of a session with many waiting acquire-alls takes linear time',
+    'the %s of a session with 1,000 waiting acquireAll requests takes linear time',
     (action) => {
       const { fixture, a, b, c } = start();
       const names = namesOf('n', 50);
@@ -79,7 +79,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     },
   );
 
-  test('a deadlock search over 400 re-entries with 400 waits takes fewer than 100 slices', () => {
+  test('a deadlock search over 400 re-entrant holds and 400 waits yields to the event loop between 10 and 100 times', () => {
     const { fixture, a, b } = start();
     b.acquire('busy');
     const holding = [a.acquire('tree').handle];
@@ -93,7 +93,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
   });
 });
 
-test('overtaking has a work budget per entry, and the deadlock search grants a request that exceeded it', () => {
+test('a request that is too expensive to move ahead in its queues within one log entry is granted by the deadlock search instead', () => {
   const fixture = new TableFixture();
   fixture.checkedCount = 0;
   const [a, b] = [fixture.open('a'), fixture.open('b')];

@@ -27,8 +27,9 @@ const programs = fc.array(fc.array(call, { minLength: 1, maxLength: 3 }), { minL
 const schedule = fc.array(fc.nat(5), { maxLength: 30 });
 
 /**
- * Removes the names that a program must not request: those it already holds and, if `isOrdered`, those that sort before
- * one it holds. Level 2 misses some deadlocks that involve only some of the permits.
+ * Removes the locks that a generated program must not request: those it already holds and, if `isOrdered`, those that
+ * sort before a lock it holds. At cluster level 2, requests take all permits, because that level misses some deadlocks
+ * over only some permits.
  */
 function sound(calls: readonly Call[], isOrdered: boolean, level: number): Call[] {
   const had: number[] = [];
@@ -39,7 +40,7 @@ function sound(calls: readonly Call[], isOrdered: boolean, level: number): Call[
   });
 }
 
-/** Acquires its locks one after another, and then releases them all. */
+/** A simulated client program that acquires its locks one after another, and then releases them all. */
 class Program {
   readonly #client: Client;
   readonly #calls: Call[];
@@ -125,14 +126,14 @@ function runAll(
 }
 
 describe.each([2, 3])('at level %i, programs that hold one lock while they wait for the next', (level) => {
-  test('always terminate', () => {
+  test('random programs that hold locks while waiting for more always terminate, because deadlocks are broken', () => {
     fc.assert(
       fc.property(programs, schedule, (given, order) => void runAll(level, given, order, false)),
       { numRuns },
     );
   });
 
-  test('are never refused if all of them lock in the same order', () => {
+  test('random programs that all acquire their locks in the same order never get a deadlock error', () => {
     fc.assert(
       fc.property(programs, schedule, (given, order) => {
         expect(runAll(level, given, order, true)).toBe(0);

@@ -18,7 +18,7 @@ function breakUp(fixture: TableFixture): boolean {
 }
 
 describe('callers that wait for each other', () => {
-  test('the newest wait of the cycle is refused, and the others proceed', () => {
+  test('in a deadlock of three callers, the newest wait fails with LOCKD_DEADLOCK and the others proceed', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('y');
@@ -38,7 +38,7 @@ describe('callers that wait for each other', () => {
     expect(fixture.holders('z')).toEqual([`${b.id}/2`]);
   });
 
-  test('no wait is refused if the cycle has dissolved since it was detected', () => {
+  test('no wait is aborted if its deadlock has dissolved since it was detected', () => {
     const { fixture, a, b } = three();
     a.acquire('x');
     b.acquire('y');
@@ -50,7 +50,7 @@ describe('callers that wait for each other', () => {
     expect(b.state(2)).toEqual([2, 'waiting', 1]);
   });
 
-  test('a wait for a permit is deadlocked only if all permit holders are', () => {
+  test('a wait for a semaphore permit counts as deadlocked only if all permit holders are deadlocked', () => {
     const { fixture, a, b, c } = three();
     const permit = { permits: 2 };
     a.acquire('x');
@@ -63,7 +63,7 @@ describe('callers that wait for each other', () => {
     expect(breakUp(fixture)).toBe(true);
   });
 
-  test('a shared request for a name that a waiting caller holds shared is granted', () => {
+  test('a shared request is granted, and no deadlock is reported, if the lock’s shared holder is waiting for the requester', () => {
     const { fixture, a, b } = three();
     const shared = { mode: 'shared' } as const;
     a.acquire('x', 0, shared);
@@ -74,11 +74,11 @@ describe('callers that wait for each other', () => {
   });
 });
 
-test('a request overtakes an acquire-all that is waiting for a lock which the same caller holds', () => {
+test('a request overtakes an acquireAll that is waiting for a lock which the same caller holds', () => {
   const { fixture, a, b, c } = three();
   a.acquire('x');
   b.acquireAll(['x', 'y'], 60_000);
-  // A caller that holds nothing does wait.
+  // A caller that holds no lock cannot overtake.
   expect(c.acquire('y', 60_000)).toMatchObject({ waiting: 2 });
   expect(a.acquire('y', 60_000, holding(1))).toHaveProperty('granted');
   a.release(2);
@@ -87,7 +87,7 @@ test('a request overtakes an acquire-all that is waiting for a lock which the sa
   expect(fixture.holders('y')).toEqual([`${b.id}/1`]);
 });
 
-test('a queued request overtakes an acquire-all that is blocked by its caller, once the name is released', () => {
+test('when a lock is released, a waiter overtakes an acquireAll that is blocked by another lock of the waiter’s caller', () => {
   const { fixture, a, b, c } = three();
   a.acquire('x');
   c.acquire('y');
@@ -98,7 +98,7 @@ test('a queued request overtakes an acquire-all that is blocked by its caller, o
 });
 
 describe('callers that lock in the same order', () => {
-  test('no caller is refused if an acquire-all is queued behind another acquire-all', () => {
+  test('callers that lock in the same order get no deadlock error if an acquireAll is queued behind another acquireAll', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquireAll(['x', 'z'], 60_000);
@@ -109,7 +109,7 @@ describe('callers that lock in the same order', () => {
     expect(breakUp(fixture)).toBe(false);
   });
 
-  test('no caller is refused if an acquire-all needs a lock whose holder is queued behind another acquire-all', () => {
+  test('callers that lock in the same order get no deadlock error if one acquireAll needs a lock whose holder is queued behind another', () => {
     const { fixture, a, b, c } = three();
     const d = fixture.open('d');
     a.acquire('w');
@@ -136,7 +136,7 @@ test('a deadlock is resolved by letting a reader overtake a waiting writer that 
 });
 
 describe('deadlocks over several permits', () => {
-  test('a wait is deadlocked if the callers that are not blocked hold too few permits', () => {
+  test('a wait for several permits is deadlocked if the holders that are not blocked cannot free enough permits', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('jobs', 0, { permits: 3, count: 2 });
@@ -147,7 +147,7 @@ describe('deadlocks over several permits', () => {
     expect(fixture.outcomeOf(b.id, 2)).toMatchObject({ refused: 'LOCKD_DEADLOCK' });
   });
 
-  test('callers that together hold all permits and each wait for another are deadlocked', () => {
+  test('two callers that together hold all permits of a semaphore, and each wait for one more, are deadlocked', () => {
     const { fixture, a, b } = three();
     for (const client of [a, b]) client.acquire('jobs', 0, { permits: 2 });
     a.acquire('jobs', 60_000, { permits: 2, ...holding(1) });
@@ -159,7 +159,7 @@ describe('deadlocks over several permits', () => {
 });
 
 describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) => {
-  test('no deadlock is reported if a reservation will free a permit', () => {
+  test('no deadlock is reported if the end of a minHold period will free a semaphore permit', () => {
     const fixture = new TableFixture(undefined, level);
     const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
     c.release(c.acquire('jobs', 0, { permits: 2, minHoldMs: 8000 }).handle);
@@ -171,7 +171,7 @@ describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) 
   });
 
   test.each(['a waiter in the cycle', 'another client'])(
-    'no deadlock is reported if %s will steal a lock of the cycle',
+    'no deadlock is reported if %s is about to steal one of the locks in a wait cycle',
     (who) => {
       const fixture = new TableFixture(undefined, level);
       const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
@@ -185,7 +185,7 @@ describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) 
     },
   );
 
-  test('no deadlock is reported if the waiting caller needs only a shared re-entry of an exclusive hold', () => {
+  test('no deadlock is reported for a reader if the blocked holder of an exclusive lock needs only its shared re-entry', () => {
     const fixture = new TableFixture(undefined, level);
     const [a, b] = [fixture.open('a'), fixture.open('b')];
     a.acquire('x');
@@ -197,7 +197,7 @@ describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) 
   });
 });
 
-test('one search finds all independent deadlocks, also behind thousands of other waits', () => {
+test('one deadlock search finds all of 60 independent deadlocks among thousands of other waits', () => {
   const { fixture, a, b, c } = three();
   fixture.checkedCount = 0;
   c.acquire('popular');
@@ -220,7 +220,7 @@ test('one search finds all independent deadlocks, also behind thousands of other
   }
 });
 
-test('a search survives entries that are applied between its slices', () => {
+test('an incremental deadlock search tolerates log entries that cancel waits while it runs', () => {
   const { fixture, a, b } = three();
   fixture.checkedCount = 0;
   const names = Array.from({ length: 1000 }, (_, number) => `n${number}`);

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { EndedNonces } from '../../src/lock-table/state/ended-nonces.ts';
 
-test('the oldest nonce is evicted first, without iterating over those evicted earlier', () => {
+test('the cache of ended sessions’ nonces evicts the oldest first, without iterating over those evicted earlier', () => {
   const nonces = new EndedNonces(3);
   for (let index = 1; index <= 3; index++) expect(nonces.add(`n${index}`, index)).toBeUndefined();
   const walks = vi.spyOn(Map.prototype, 'entries');

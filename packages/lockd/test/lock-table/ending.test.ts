@@ -3,7 +3,7 @@ import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { chunksOf, restored, TableFixture } from './table-fixture.ts';
 
-test('an ending session loses its waits and gets no grants, but keeps its locks until it expires', () => {
+test('a session that an operator is ending loses its waits and gets no grants, but keeps its locks until it expires', () => {
   const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 2 });
   const [victim, other] = [fixture.open('victim'), fixture.open('other')];
   victim.acquire('held');
@@ -13,7 +13,7 @@ test('an ending session loses its waits and gets no grants, but keeps its locks 
   other.acquire('held');
   const attachment = fixture.table.attachmentOf(victim.id);
   fixture.apply([OP.beginEnding, victim.id, ['by', 'ops']]);
-  // The wait for this name has not been cancelled yet.
+  // Release the last lock before the incremental cleanup has cancelled the victim's wait for it.
   other.release(names.length);
   fixture.finishWork();
   expect(names.flatMap((name) => fixture.waiters(name))).toEqual([]);
@@ -35,7 +35,7 @@ test('an ending session loses its waits and gets no grants, but keeps its locks 
   expect([fixture.table.firstHolder('held')?.session, fixture.holders('permits')]).toEqual([other.id, []]);
 });
 
-test('an ending session gets no lock of the Redis adapter, but can release one', () => {
+test('a session that an operator is ending cannot acquire a Redis adapter lock, but can release one', () => {
   const fixture = new TableFixture();
   const victim = fixture.open('victim');
   const head = () => [victim.id, victim.epoch, ++victim.seq, 0] as const;

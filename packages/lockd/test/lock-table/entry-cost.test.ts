@@ -13,7 +13,7 @@ test.each([
   [2, 10],
   [3, 4],
 ])(
-  'at level %i, the entry that lowers a limit refuses %i of 10 waiters, and later entries the rest',
+  'at cluster level %i, lowering a semaphore’s limit rejects %i of 10 oversized waiters at once, and the rest in later log entries',
   (level, count) => {
     const fixture = new TableFixture(LIMITS, level);
     const client = fixture.open('client');
@@ -28,21 +28,24 @@ test.each([
 test.each([
   [2, 0],
   [3, 3],
-])('at level %i, reattaching a session with three acquire-all waits takes %i further entries', (level, entries) => {
-  const fixture = new TableFixture(LIMITS, level);
-  const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];
-  const held = holder.acquire('d');
-  const first = waiter.acquireAll(['a', 'b', 'c', 'd']);
-  for (let more = 0; more < 2; more++) waiter.acquireAll(['a', 'b', 'c', 'd']);
-  waiter.detach();
-  fixture.finishWork();
-  waiter.attach();
-  expect(fixture.finishWork()).toBe(entries);
-  holder.release(held.handle);
-  expect(fixture.holders('a')).toEqual([`${waiter.id}/${first.handle}`]);
-});
+])(
+  'at cluster level %i, reconnecting a session with three waiting acquireAll requests takes %i additional log entries',
+  (level, entries) => {
+    const fixture = new TableFixture(LIMITS, level);
+    const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];
+    const held = holder.acquire('d');
+    const first = waiter.acquireAll(['a', 'b', 'c', 'd']);
+    for (let more = 0; more < 2; more++) waiter.acquireAll(['a', 'b', 'c', 'd']);
+    waiter.detach();
+    fixture.finishWork();
+    waiter.attach();
+    expect(fixture.finishWork()).toBe(entries);
+    holder.release(held.handle);
+    expect(fixture.holders('a')).toEqual([`${waiter.id}/${first.handle}`]);
+  },
+);
 
-test('the state hash of large records takes several steps', () => {
+test('hashing a lock table with large metadata is split into several steps', () => {
   const fixture = new TableFixture(undefined, 2);
   fixture.checkedCount = 0;
   const client = fixture.open('client');
@@ -55,14 +58,14 @@ test('the state hash of large records takes several steps', () => {
 test.each([
   ['names with a common start and end', (place: number) => `user:${place}:profile-lock`],
   ['log indexes at a fixed distance', (place: number) => 1_800_000_000_000_000 + 256 * place],
-])('%s are spread over all the shards', (_, keyAt) => {
+])('ShardedMap spreads %s evenly over its shards', (_, keyAt) => {
   const map = new ShardedMap<string | number, number>();
   for (let place = 0; place < 25_600; place++) map.set(keyAt(place), place);
   expect([map.size, map.get(keyAt(7))]).toEqual([25_600, 7]);
   expect(Math.max(...map.maps().map(({ size }) => size))).toBeLessThan(200);
 });
 
-test('`LimitTally` reports the smallest remaining limit as permits are removed', () => {
+test('a semaphore’s limit counter reports the smallest limit among the remaining permits as they are released', () => {
   const tally = new LimitTally();
   for (const limit of [5, 3, 9, 3, 7]) tally.add(limit, 1);
   const smallest = [7, 3, 3, 5, 9].map((limit) => {
@@ -72,7 +75,7 @@ test('`LimitTally` reports the smallest remaining limit as permits are removed',
   expect(smallest).toEqual([3, 3, 5, 9, Number.POSITIVE_INFINITY]);
 });
 
-test('sorting in steps gives the result of a stable sort', () => {
+test('the incremental merge sort gives the same result as a stable sort', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(50), { maxLength: 500, size: 'max' }), (keys) => {
       const items = keys.map((key, place) => ({ key, place }));

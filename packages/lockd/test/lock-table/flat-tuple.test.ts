@@ -35,7 +35,7 @@ function unpack(bytes: Uint8Array): unknown {
 }
 
 describe('tuples of integers, ASCII strings and lists of one such string', () => {
-  test('are encoded to the same bytes as by msgpackr', () => {
+  test('the fast log codec encodes arrays of integers and ASCII strings to the same bytes as msgpackr', () => {
     fc.assert(
       fc.property(flatTuple, (tuple) => {
         const encoded = encodeFlat(tuple);
@@ -46,7 +46,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
     );
   });
 
-  test('fall back to msgpackr if they contain any other value', () => {
+  test('the fast log codec leaves arrays with negative numbers, fractions, non-ASCII strings or other values to msgpackr', () => {
     fc.assert(
       fc.property(anyTuple, (tuple) => {
         const encoded = encodeFlat(tuple);
@@ -73,7 +73,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
     }
   });
 
-  test('arbitrary bytes either decode as in msgpackr or fall back to it', () => {
+  test('the fast log codec either decodes arbitrary bytes as msgpackr does, or leaves them to msgpackr', () => {
     const tuples = fc.oneof(flatTuple, anyTuple).map((tuple) => Uint8Array.from(packr.pack(tuple)));
     const damaged = fc.tuple(tuples, fc.nat(), fc.nat(255)).map(([bytes, place, byte]) => {
       const changed = Uint8Array.from(bytes);

@@ -12,7 +12,7 @@ import { type Client, chunksOf, restored, TableFixture, tableAt } from './table-
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
 
 test.each(LEVELS)(
-  'at level %i, the running memory estimate equals that of a restored table after each entry',
+  'at cluster level %i, the lock table’s running memory estimate equals that of a restored snapshot after each log entry',
   (level) => {
     fc.assert(
       fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
@@ -39,36 +39,39 @@ const TEXT = 'x'.repeat(500);
 const NAMES = Array.from({ length: 100 }, (_, place) => `${place}${TEXT}`);
 
 const GROWTH: readonly (readonly [what: string, leastBytes: number, act: (client: Client) => unknown])[] = [
-  ['a long name', 500, (client) => client.acquire(TEXT)],
+  ['a long lock name', 500, (client) => client.acquire(TEXT)],
   [
-    'text that needs two bytes for each character',
+    'metadata with two-byte characters',
     1000,
     (client) => client.acquire('a', 0, { metadata: ['k', '鍵'.repeat(500)] }),
   ],
-  ['an acquire-all', 50_000, (client) => client.acquireAll(NAMES, 0, { minHoldMs: 1000 })],
-  ['many permits', 8000, (client) => client.acquire('a', 0, { permits: 1000, count: 1000 })],
-  ['a key of a latch', 500, (client) => client.countDown('latch', TEXT)],
-  ['a session', 500, ({ fixture }) => fixture.apply([OP.open, 'other', 15_000, 0, 0, ['k', TEXT]])],
+  ['an acquireAll', 50_000, (client) => client.acquireAll(NAMES, 0, { minHoldMs: 1000 })],
+  ['acquiring many permits', 8000, (client) => client.acquire('a', 0, { permits: 1000, count: 1000 })],
+  ['counting a latch key', 500, (client) => client.countDown('latch', TEXT)],
+  ['opening a session', 500, ({ fixture }) => fixture.apply([OP.open, 'other', 15_000, 0, 0, ['k', TEXT]])],
 ];
 
-test.each(GROWTH)('%s adds to the memory estimate, by no more than the gateway predicts', (_, leastBytes, act) => {
-  const fixture = new TableFixture(undefined, LATEST_LEVEL);
-  const client = fixture.open('client');
-  const before = fixture.table.estimatedBytes;
-  const apply = fixture.apply.bind(fixture);
-  let expectedBytes = 0;
-  fixture.apply = (command: Command) => {
-    expectedBytes += commandBytes(command);
-    return apply(command);
-  };
+test.each(GROWTH)(
+  '%s raises the lock table’s memory estimate by no more than admission control predicts',
+  (_, leastBytes, act) => {
+    const fixture = new TableFixture(undefined, LATEST_LEVEL);
+    const client = fixture.open('client');
+    const before = fixture.table.estimatedBytes;
+    const apply = fixture.apply.bind(fixture);
+    let expectedBytes = 0;
+    fixture.apply = (command: Command) => {
+      expectedBytes += commandBytes(command);
+      return apply(command);
+    };
 
-  act(client);
+    act(client);
 
-  expect(fixture.table.estimatedBytes - before).toBeGreaterThan(leastBytes);
-  expect(fixture.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
-});
+    expect(fixture.table.estimatedBytes - before).toBeGreaterThan(leastBytes);
+    expect(fixture.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
+  },
+);
 
-test('the memory estimate of a waiter includes the reservations that its grant will create', () => {
+test('the memory estimate of a waiter already includes the minHold reservations that its grant will create', () => {
   const fixture = new TableFixture(undefined, LATEST_LEVEL);
   const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];
   holder.acquire(NAMES[0] as string);
@@ -78,7 +81,7 @@ test('the memory estimate of a waiter includes the reservations that its grant w
   expect(fixture.table.estimatedBytes).toBeLessThanOrEqual(before);
 });
 
-test('refusals count toward the memory estimate until acknowledged, and closed sessions count nothing', () => {
+test('stored error responses count toward the lock table’s memory estimate until acknowledged, and closed sessions count nothing', () => {
   const fixture = new TableFixture(undefined, LATEST_LEVEL);
   const [holder, other] = [fixture.open('holder'), fixture.open('other')];
   holder.acquire('name', 0, { metadata: ['k', TEXT] });

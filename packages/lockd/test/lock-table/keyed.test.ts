@@ -20,7 +20,7 @@ function operate(client: Client, op: number, ...fields: unknown[]) {
   return client.fixture.outcomeOf(client.id, seq);
 }
 
-test('every extend voids an expiry that was already proposed', () => {
+test('extending a keyed lock invalidates a lease expiry that was already proposed', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'k');
   const id = fixture.index;
@@ -31,7 +31,7 @@ test('every extend voids an expiry that was already proposed', () => {
   expect(fixture.holders('a')).toEqual([]);
 });
 
-test('a repeated keyed acquire voids the timeout of the earlier wait', () => {
+test('retrying a waiting keyed acquire invalidates the timeout of the earlier wait', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'first');
   acquire(fixture, 'k', ['a'], 6000, 1000);
@@ -41,7 +41,7 @@ test('a repeated keyed acquire voids the timeout of the earlier wait', () => {
   expect(answerTo(fixture, [OP.endKeyedWait, id, fixture.term, 1])).toMatchObject({ type: 'timeout' });
 });
 
-test('only the newest ended keys are remembered', () => {
+test('the lock table remembers only the most recently released keys of keyed locks, and lets older keys acquire again', () => {
   const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 2 });
   for (const key of ['1', '2', '3']) fixture.apply([OP.keyedRelease, key, 0]);
   expect(['3', '2', '1'].map((key) => acquire(fixture, key))).toMatchObject([
@@ -62,23 +62,26 @@ test('the ID of a keyed lock cannot be attached or closed as a session', () => {
   expect(fixture.table.counters()).toMatchObject({ sessions: 0, held: 1 });
 });
 
-test.each(['key', 'value'])('after a steal, the other names stay reserved until the %s releases them', (secret) => {
-  const fixture = new TableFixture();
-  const client = fixture.open('client');
-  const emptyBytes = fixture.table.estimatedBytes;
-  if (secret === 'key') acquire(fixture, 'k', ['a', 'b'], 60_000);
-  else operate(client, OP.redisAcquire, ['a', 'b'], 'v', 60_000);
-  client.release(client.acquire('a', 0, { steal: true }).handle);
-  expect(fixture.table.inspect('b')?.reservations).toMatchObject([{ why: 'break', restMs: 70_000 }]);
-  expect(answerTo(fixture, [OP.keyedExtend, 'k', 0, 1000])).toMatchObject({ code: 'LOCKD_NOT_HELD' });
-  expect(operate(client, OP.redisExtend, ['a', 'b'], 'v', 0, 1000)).toEqual({ ok: { count: 0 } });
-  if (secret === 'key') fixture.apply([OP.keyedRelease, 'k', 0]);
-  else operate(client, OP.redisRelease, ['a', 'b'], 'v', 0);
-  expect(fixture.list('', 10)).toEqual([]);
-  client.acked = client.seq;
-  client.cancel(1);
-  expect(fixture.table.estimatedBytes).toBe(emptyBytes);
-});
+test.each(['key', 'value'])(
+  'after one name of a multi-name keyed lock is stolen, the other names stay reserved until released with the %s',
+  (secret) => {
+    const fixture = new TableFixture();
+    const client = fixture.open('client');
+    const emptyBytes = fixture.table.estimatedBytes;
+    if (secret === 'key') acquire(fixture, 'k', ['a', 'b'], 60_000);
+    else operate(client, OP.redisAcquire, ['a', 'b'], 'v', 60_000);
+    client.release(client.acquire('a', 0, { steal: true }).handle);
+    expect(fixture.table.inspect('b')?.reservations).toMatchObject([{ why: 'break', restMs: 70_000 }]);
+    expect(answerTo(fixture, [OP.keyedExtend, 'k', 0, 1000])).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+    expect(operate(client, OP.redisExtend, ['a', 'b'], 'v', 0, 1000)).toEqual({ ok: { count: 0 } });
+    if (secret === 'key') fixture.apply([OP.keyedRelease, 'k', 0]);
+    else operate(client, OP.redisRelease, ['a', 'b'], 'v', 0);
+    expect(fixture.list('', 10)).toEqual([]);
+    client.acked = client.seq;
+    client.cancel(1);
+    expect(fixture.table.estimatedBytes).toBe(emptyBytes);
+  },
+);
 
 test('the Redis adapter cannot change only some names of a lock, or a lock with another fencing token', () => {
   const fixture = new TableFixture();
@@ -91,7 +94,7 @@ test('the Redis adapter cannot change only some names of a lock, or a lock with 
   expect(operate(client, OP.redisRelease, ['b', 'a', 'c'], 'v', token)).toEqual({ ok: { count: 2 } });
 });
 
-test('recovery reserves each keyed lock for its full lease, and one without expiry until unreserve', () => {
+test('recovery from a backup reserves each keyed lock for its full lease, and a lock without expiry indefinitely', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'k', ['a'], 60_000);
   acquire(fixture, 'waiter', ['a'], 60_000, 1000);
@@ -111,15 +114,18 @@ test('recovery reserves each keyed lock for its full lease, and one without expi
 test.each([
   [360_000, 420_000, []],
   [3_600_000, 600_000, [expect.stringContaining('--pause 4200s')]],
-])('after a released keyed lease of %i ms, the recovery pause is %i ms', (leaseMs, pauseMs, warnings) => {
-  const fixture = new TableFixture();
-  acquire(fixture, 'k');
-  fixture.apply([OP.keyedExtend, 'k', 0, leaseMs]);
-  fixture.apply([OP.keyedRelease, 'k', 0]);
-  acquire(fixture, 'later and shorter');
-  expect(pauseAfter(recoveredState(fixture.table, 1000, 2))).toBe(pauseMs);
-  expect(pauseAssumptions(pauseCoverage(fixture.table, pauseMs)).slice(1)).toEqual([
-    expect.stringContaining('no keyed lock'),
-    ...warnings,
-  ]);
-});
+])(
+  'if a keyed lock once had a lease of %i ms, recovery from a backup pauses for %i ms',
+  (leaseMs, pauseMs, warnings) => {
+    const fixture = new TableFixture();
+    acquire(fixture, 'k');
+    fixture.apply([OP.keyedExtend, 'k', 0, leaseMs]);
+    fixture.apply([OP.keyedRelease, 'k', 0]);
+    acquire(fixture, 'later and shorter');
+    expect(pauseAfter(recoveredState(fixture.table, 1000, 2))).toBe(pauseMs);
+    expect(pauseAssumptions(pauseCoverage(fixture.table, pauseMs)).slice(1)).toEqual([
+      expect.stringContaining('no keyed lock'),
+      ...warnings,
+    ]);
+  },
+);

@@ -30,14 +30,14 @@ test('a latch wait is independent of waits for another count, and of a lock with
   expect(a.acquire('parts', 0, { latch: 3 })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
 
-test('a key stays counted after its session has expired', () => {
+test('a key stays counted in a latch after the session that counted it has expired', () => {
   const { a, b } = two();
   a.countDown('parts', 'one');
   a.expire();
   expect(b.acquire('parts', 0, { latch: 1 })).toMatchObject({ ok: { done: true } });
 });
 
-test('a lock whose name resembles the queue of a latch is independent of it', () => {
+test('a lock named like the internal wait queue of a latch does not interfere with that latch', () => {
   const { fixture, a, b } = two();
   a.acquire('y', 1000, { latch: 1 });
   expect(b.acquire('latch:1:y', 0)).toHaveProperty('granted');
@@ -46,7 +46,7 @@ test('a lock whose name resembles the queue of a latch is independent of it', ()
   expect(fixture.outcomeOf(a.id, 1)).toEqual({ ok: { done: true } });
 });
 
-test('a latch wait from before level 3 is answered after the upgrade', () => {
+test('a latch wait that began at cluster level 2 completes after the upgrade to level 3', () => {
   const fixture = new TableFixture(undefined, 2);
   const a = fixture.open('a');
   a.acquire('a:b', 1000, { latch: 1 });

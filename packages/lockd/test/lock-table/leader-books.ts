@@ -2,7 +2,7 @@ import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 import { ScriptWriter } from './scripts.ts';
 
-/** Tracks deadlines from the sink's calls, as a leader does. The script writer uses them to generate expiries. */
+/** Tracks deadlines from the lock table's events, as a leader does. `ScriptWriter` uses them to generate expiries. */
 export class LeaderBooks {
   readonly table: LockTable;
   readonly sink = recordingSink();

@@ -9,7 +9,7 @@ function three() {
 const of = (permits: number) => ({ permits });
 
 describe('different limits on one semaphore', () => {
-  test('a holder’s smaller limit applies to a requester with a larger one', () => {
+  test('a semaphore holder’s smaller limit also applies to a request with a larger limit', () => {
     const { fixture, a, b, c } = three();
     a.acquire('jobs', 0, of(2));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('granted');
@@ -22,7 +22,7 @@ describe('different limits on one semaphore', () => {
     expect(a.acquire('jobs', 0, of(5))).toHaveProperty('refused', 'LOCKD_BUSY');
   });
 
-  test('a requester’s smaller limit applies although the holders have a larger one', () => {
+  test('a semaphore request’s smaller limit applies although the holders gave a larger limit', () => {
     const { a, b } = three();
     for (let count = 0; count < 3; count++) a.acquire('jobs', 0, of(5));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('refused', 'LOCKD_BUSY');
@@ -42,7 +42,7 @@ describe('different limits on one semaphore', () => {
     expect(a.acquireAll(['jobs', 'mails'])).toMatchObject({ waiting: 1 });
   });
 
-  test('the smaller limit of a permit still applies while its slot is only reserved', () => {
+  test('the smaller limit of a released semaphore permit still applies while minHold reserves its slot', () => {
     const { a, b } = three();
     a.acquire('api', 0, { ...of(1), minHoldMs: 1000 });
     a.release(1);
@@ -50,7 +50,7 @@ describe('different limits on one semaphore', () => {
   });
 });
 
-test('setLimit applies to current holders and waiters, but not to later requests', () => {
+test('setLimit() on a semaphore applies to current holders and waiters, but not to later requests', () => {
   const { fixture, a, b, c } = three();
   a.acquire('jobs', 0, of(1));
   b.acquire('jobs', 1000, of(1));
@@ -60,7 +60,7 @@ test('setLimit applies to current holders and waiters, but not to later requests
   expect(c.acquire('jobs', 0, of(3))).toHaveProperty('granted');
 });
 
-test('existing permits keep their limit when the table is raised to level 2', () => {
+test('existing semaphore permits keep their limit when the cluster level is raised to 2', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('jobs', 0, of(2));
@@ -76,7 +76,7 @@ test('existing permits keep their limit when the table is raised to level 2', ()
 });
 
 describe('several permits in one acquire', () => {
-  test('are granted together, in FIFO order', () => {
+  test('several semaphore permits in one acquire are granted together, in FIFO order', () => {
     const { fixture, a, b, c } = three();
     expect(a.acquire('jobs', 0, { ...of(5), count: 3 }).detail).toEqual({ slot: 1, slots: [1, 2, 3] });
     expect(b.acquire('jobs', 1000, { ...of(5), count: 3 })).toMatchObject({ waiting: 1 });
@@ -88,7 +88,7 @@ describe('several permits in one acquire', () => {
     expect(fixture.table.inspect('jobs')?.holders[0]).toMatchObject({ permits: 3 });
   });
 
-  test('are refused when setLimit lowers the limit below the requested count', () => {
+  test('a wait for several semaphore permits fails with LOCKD_LIMIT when setLimit() lowers the limit below their number', () => {
     const { fixture, a, b, c } = three();
     a.acquire('jobs', 0, of(3));
     b.acquire('jobs', 1000, { ...of(3), count: 3 });

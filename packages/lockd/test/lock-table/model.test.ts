@@ -54,7 +54,10 @@ function toldSender(command: Command, calls: readonly Call[]): string | undefine
   return answerOf(calls, session, seq);
 }
 
-/** Set `withTokens` to false if work is spread over several entries, because later entries then supply the tokens. */
+/**
+ * Compares the lock table with the model. Set `withTokens` to false if work is spread over several log entries, because
+ * the fencing tokens then differ.
+ */
 function compare(table: LockTable, model: Model, withTokens: boolean): void {
   for (const name of ['a', 'b', 'c', 'd']) {
     const info = table.inspect(name);
@@ -144,21 +147,21 @@ function checkTokens(calls: readonly Call[], table: LockTable, highest: Map<stri
 }
 
 describe.each(LEVELS)('the table at level %i against a naive model', (level) => {
-  test('random scripts give the same responses, holders, waiters and tokens', () => {
+  test('random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model', () => {
     fc.assert(
       fc.property(script(60), (steps) => run(level, steps)),
       { numRuns: 150 },
     );
   });
 
-  test('short scripts in which three clients contend for two names give the same results', () => {
+  test('the lock table matches a reference model when three clients contend for two locks', () => {
     fc.assert(
       fc.property(story, (steps) => run(level, steps)),
       { numRuns: 500 },
     );
   });
 
-  test('a skipped waiter is granted the lock when it repeats its acquire', () => {
+  test('a waiter that was skipped while disconnected is granted the lock when it resends its acquire', () => {
     const acquire = { do: 'acquire', name: 0, waits: true, lease: false, options: null } as const;
     run(level, [
       { do: 'open', nonce: 0, flags: 0 },
@@ -171,7 +174,7 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     ]);
   });
 
-  test('a waiter for more permits than the lowered limit is refused when it reaches the head of the queue', () => {
+  test('a waiter for more permits than a semaphore’s lowered limit is refused when it reaches the head of the queue', () => {
     const options = { mode: MODE.permit, limit: 2, several: true } as const;
     run(level, [
       { do: 'open', nonce: 0, flags: 0 },
@@ -184,14 +187,14 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     ]);
   });
 
-  test('spreading work over many entries gives the same holders and waiters', () => {
+  test('the lock table has the same holders and waiters as a reference model if its work is spread over many log entries', () => {
     fc.assert(
       fc.property(script(80), (steps) => run(level, steps, { ...TABLE_LIMITS, maxWorkPerEntry: 1 })),
       { numRuns: 80 },
     );
   });
 
-  test('scripts of up to 600 steps give the same results', () => {
+  test('the lock table matches a reference model for random sequences of up to 600 commands', () => {
     fc.assert(
       fc.property(script(600), (steps) => run(level, steps)),
       { numRuns: 6 },

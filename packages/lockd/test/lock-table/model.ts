@@ -36,7 +36,7 @@ export interface ModelRequest {
   readonly root: ModelRequest | undefined;
   /** The owner has not confirmed the grant yet. If the grant ends before that, it leaves no reservation. */
   isUnconfirmed: boolean;
-  /** The owner released it, but re-entries still share it. */
+  /** Whether the outer acquire was released while re-entries still hold the lock. */
   isOrphan: boolean;
   /** A shared request that bypassed the queue, because its caller already held the name shared. */
   bypasses: boolean;
@@ -49,7 +49,7 @@ export interface ModelReservation {
   readonly slot: number;
   readonly why: 'minHold' | 'delay';
   readonly of: ModelRequest;
-  /** The grant is over, and only the reservation is left. */
+  /** Whether the grant has ended, so that only the reservation is left. */
   isAlone: boolean;
   /** The reservation ends when the owner of the grant has released all these handles. */
   readonly revoked?: Set<number>;
@@ -185,7 +185,7 @@ export class Model {
       case 42:
         break;
       default:
-        // Keyed locks have tests of their own.
+        // The model does not cover keyed locks, which have their own tests.
         this.operation(command as Parameters<typeof this.operation>[0]);
     }
     this.grantAll();
@@ -468,7 +468,7 @@ export class Model {
     const holds = (handle: number, name: string): ModelRequest | undefined => {
       const held = this.request(session.id, handle);
       if (held?.state !== 'held' || held.isOrphan) return undefined;
-      // A re-entry shares the whole hold, with all the names of an acquire-all.
+      // A re-entry shares the entire outer lock, including all names of an acquire-all.
       const root = held.root ?? held;
       return root.names.includes(name) ? root : undefined;
     };
@@ -595,7 +595,8 @@ export class Model {
   }
 
   /**
-   * From level 2 on, a request overtakes an acquire-all that is waiting for a lock which the request's caller holds.
+   * From cluster level 2 on, a request overtakes an acquire-all that is waiting for a lock which the request's caller
+   * holds.
    */
   private waitsForCaller(waiting: ModelRequest, request: ModelRequest): boolean {
     if (this.level < 2 || waiting.names.length < 2) return false;
@@ -608,7 +609,10 @@ export class Model {
     return first === undefined || first === request || request.bypasses || this.waitsForCaller(first, request);
   }
 
-  /** The first waiter whose session is attached. From level 3 on, a steal whose notice period has ended goes first. */
+  /**
+   * The first waiter whose session is attached. From cluster level 3 on, a steal whose notice period has ended goes
+   * first.
+   */
   private firstOf(name: string): ModelRequest | undefined {
     const waiters = this.waitersOf(name).filter((waiter) => this.listens(waiter));
     const stealers = this.level < 3 ? [] : waiters.filter((waiter) => waiter.steal);
@@ -620,8 +624,8 @@ export class Model {
   }
 
   /**
-   * Revokes the holders of the name; with a notice period, only those that got the notice. Returns whether there were
-   * any.
+   * Evicts the lock's holders for a steal. With a notice period, only holders that got the notice are evicted. Returns
+   * whether there were any.
    */
   private takesAway(stealer: ModelRequest): boolean {
     const name = stealer.names[0]!;
@@ -646,7 +650,7 @@ export class Model {
     );
   }
 
-  /** Grants the first grantable request, until none is left. */
+  /** Repeatedly grants the first grantable request, until none is left. */
   private grantAll(): void {
     for (;;) {
       const waiting = this.requests.filter((r) => r.state === 'waiting').sort((a, b) => a.place - b.place);
@@ -716,7 +720,8 @@ export class Model {
   }
 
   /**
-   * The remaining time of a `minHold`. The first two steps do not count, because their time may not have passed yet.
+   * Returns the remaining time of a `minHold`. The first two time steps in the log do not count, because their time may
+   * not have fully passed.
    */
   private left({ ms, step }: ModelRequest['inner']): number {
     return Math.max(0, ms - 2000 * Math.max(0, this.steps - step - 2));
@@ -740,12 +745,13 @@ export class Model {
     for (const reservation of this.reservations) {
       if (reservation.of !== root) continue;
       reservation.isAlone = true;
-      // The mode may have changed during the hold. The name stays reserved in the last one.
+      // The lock may have been upgraded or downgraded while held. The name stays reserved in its final mode.
       (reservation as { mode: number }).mode = root.mode;
     }
-    // From level 2 on, after a steal of one name the others stay reserved until the holder has been notified.
+    // From cluster level 2 on, after a steal of one name of an acquire-all, the other names stay reserved until the
+    // holder has been notified.
     for (const name of root.names) {
-      // From level 3 on, every handle that holds the name must be notified.
+      // From cluster level 3 on, every acquire that holds the name, including re-entries, must be notified.
       const holders = [root, ...sharers].filter((r) => !r.isOrphan && r.names.includes(name));
       const handles = (this.level < 3 ? [root] : holders).map((r) => r.handle);
       const isTold = this.level < 2 || stolen === undefined || handles.length === 0;

@@ -22,20 +22,20 @@ describe('mutual exclusion', () => {
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('two requests of one session exclude each other', () => {
+  test('two exclusive requests of one session for the same lock exclude each other', () => {
     const { a } = three();
     a.acquire('x');
     expect(a.acquire('x')).toMatchObject({ waiting: 1 });
   });
 
-  test('a request that does not wait gets BUSY, with the holder and the reason', () => {
+  test('an acquire of a held lock that does not wait fails with LOCKD_BUSY, and names the holder', () => {
     const { a, b } = three();
     const { granted } = a.acquire('x', 0, { metadata: ['host', 'h1'] });
     const holder = { session: a.id, handle: 1, token: granted, mode: 'exclusive', metadata: { host: 'h1' } };
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { because: 'holder', holder } });
   });
 
-  test('a shared try that is blocked only by a waiter is refused with the reason `waiter`', () => {
+  test('a shared acquire that does not wait, and is blocked only by a queued writer, fails with the reason `waiter`', () => {
     const { a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -44,7 +44,7 @@ describe('mutual exclusion', () => {
 });
 
 describe('FIFO order', () => {
-  test('shared requests behind an exclusive one wait for it', () => {
+  test('a shared request that is queued behind an exclusive request waits for it', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -55,7 +55,7 @@ describe('FIFO order', () => {
     expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
   });
 
-  test('the last waiter gets its exact position, and other positions are capped at 1,001', () => {
+  test('the last waiter of a long queue gets its exact position, and other positions are capped at 1,001', () => {
     const { a, b } = three();
     a.acquire('x');
     for (let place = 1; place <= 3000; place++) {
@@ -67,7 +67,7 @@ describe('FIFO order', () => {
     expect(b.state(2500)).toEqual([2500, 'waiting', 1001]);
   });
 
-  test('all shared requests at the head are granted together', () => {
+  test('all shared requests at the head of a wait queue are granted together', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('x', 1000, shared);
@@ -94,7 +94,7 @@ describe('FIFO order', () => {
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('each of many disconnected waiters is skipped once, not at every release', () => {
+  test('a queue with 1,000 disconnected waiters is scanned once, not at every release', () => {
     const { fixture, a, b } = three();
     a.acquire('x');
     const gone = Array.from({ length: 1000 }, (_, place) => fixture.open(`gone ${place}`));
@@ -118,7 +118,7 @@ describe('FIFO order', () => {
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('reattaching a waiter does not scan all the waiters that are still detached', () => {
+  test('reconnecting a waiter does not scan all the waiters that are still disconnected', () => {
     const { fixture, a } = three();
     a.acquire('x');
     const away = Array.from({ length: 1000 }, (_, place) => fixture.open(`away ${place}`));
@@ -132,7 +132,7 @@ describe('FIFO order', () => {
     expect(fixture.holders('x')).toEqual([`${away[500]?.id}/1`]);
   });
 
-  test('a waiter that reattaches is granted a lock that became free while it was detached', () => {
+  test('a waiter that reconnects is granted a lock that became free while it was disconnected', () => {
     const { fixture, a, b } = three();
     a.acquire('x');
     b.acquire('x');
@@ -152,7 +152,7 @@ describe('FIFO order', () => {
     expect(fixture.outcomeOf(c.id, 1)).toHaveProperty('granted');
   });
 
-  test('a cancelled or timed-out wait lets those behind it through', () => {
+  test('cancelling or timing out a waiting writer grants the lock to the readers queued behind it', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -166,7 +166,7 @@ describe('FIFO order', () => {
     expect(fixture.holders('x')).toHaveLength(3);
   });
 
-  test('a steal overtakes the waiters and notifies the holders', () => {
+  test('an acquire with `steal` overtakes the waiters, and notifies the holder that it has lost the lock', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
@@ -176,7 +176,7 @@ describe('FIFO order', () => {
     expect(a.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
   });
 
-  test('stealing one name of an acquire-all keeps the others reserved for their lockDelay', () => {
+  test('stealing one name of an acquireAll keeps the other names reserved for their lockDelay', () => {
     const { fixture, a, b, c } = three();
     a.acquireAll(['x', 'y'], 0, { lockDelayMs: 200 });
     b.acquire('y');
@@ -187,7 +187,7 @@ describe('FIFO order', () => {
 });
 
 describe('fencing tokens', () => {
-  test('the token is the index of the granting entry, also after the name was removed from the table', () => {
+  test('a fencing token is the log index of its grant, so it keeps increasing after the lock was removed from the table', () => {
     const { fixture, a } = three();
     const first = a.acquire('x').granted;
     expect(first).toBe(fixture.index);
@@ -198,7 +198,7 @@ describe('fencing tokens', () => {
     expect(second).toBeGreaterThan(first as number);
   });
 
-  test('overlapping shared grants all carry the token of the first of them', () => {
+  test('overlapping shared grants all carry the fencing token of the first of them', () => {
     const { a, b, c } = three();
     const { granted } = a.acquire('x', 0, shared);
     expect(b.acquire('x', 0, shared).granted).toBe(granted);
@@ -209,17 +209,18 @@ describe('fencing tokens', () => {
     expect(a.acquire('x', 0, shared).granted).toBeGreaterThan(granted as number);
   });
 
-  test('a shared grant does not inherit the token of an expired session’s hold', () => {
+  test('a shared grant does not inherit the fencing token of a holder whose session has expired', () => {
     const { fixture, a, b } = three();
     a.acquire('x', 0, shared, 0, 2);
-    // Requests are removed in handle order, so the waiter goes before the hold, and unblocks the next waiter.
+    // The expiry removes requests in handle order. So the session's waiter is removed before its held lock, and
+    // unblocks the next waiter.
     a.acquire('x', 1000, undefined, 0, 1);
     b.acquire('x', 1000, shared);
     a.expire();
     expect(fixture.outcomeOf(b.id, 1).granted).toBe(fixture.index);
   });
 
-  test('a shared acquire does not scan the reservations of earlier shared grants', () => {
+  test('a shared acquire does not scan the minHold reservations of earlier shared grants', () => {
     const { fixture, a, b } = three();
     for (let handle = 1; handle < 1000; handle += 2) {
       a.acquire('x', 0, { ...shared, minHoldMs: 3_600_000 });
@@ -234,7 +235,7 @@ describe('fencing tokens', () => {
     looks.mockRestore();
   });
 
-  test('a downgrade keeps the token, and shared waiters at the head of the queue are granted with it', () => {
+  test('downgrading a lock keeps its fencing token, and grants the shared waiters at the head of the queue with that token', () => {
     const { fixture, a, b, c } = three();
     const { granted } = a.acquire('x');
     b.acquire('x', 1000, shared);
@@ -244,7 +245,7 @@ describe('fencing tokens', () => {
     expect(fixture.waiters('x')).toEqual([`${c.id}/1`]);
   });
 
-  test('an upgrade gets a new token, and fails immediately if there are other shared holders', () => {
+  test('upgrading a shared lock gives a new fencing token, and fails immediately if there are other shared holders', () => {
     const { fixture, a, b } = three();
     const { granted } = a.acquire('x', 0, shared);
     b.acquire('x', 0, shared);
@@ -259,7 +260,7 @@ describe('fencing tokens', () => {
 describe('semaphores', () => {
   const two = { permits: 2 };
 
-  test('grant the lowest free slot, each with a token of its own', () => {
+  test('a semaphore grants the lowest free slot, with a new fencing token', () => {
     const { fixture, a, b, c } = three();
     expect(a.acquire('s', 0, two).detail).toEqual({ slot: 1 });
     expect(b.acquire('s', 0, two).detail).toEqual({ slot: 2 });
@@ -268,13 +269,13 @@ describe('semaphores', () => {
     expect(fixture.outcomeOf(c.id, 1)).toMatchObject({ granted: fixture.index, detail: { slot: 1 } });
   });
 
-  test('at level 1, a request with a different limit is refused with LOCKD_CONFLICT', () => {
+  test('at cluster level 1, a semaphore request with a different limit is refused with LOCKD_CONFLICT', () => {
     const { a, b } = three(1);
     a.acquire('s', 0, two);
     expect(b.acquire('s', 0, { permits: 3 })).toMatchObject({ refused: 'LOCKD_CONFLICT', refusal: { limit: 2 } });
   });
 
-  test('raising the limit grants permits to waiters, and lowering it revokes none', () => {
+  test('raising a semaphore’s limit grants permits to waiters, and lowering it revokes none', () => {
     const { fixture, a, b, c } = three();
     a.acquire('s', 0, { permits: 1 });
     b.acquire('s', 1000, { permits: 1 });
@@ -284,13 +285,13 @@ describe('semaphores', () => {
     expect(fixture.holders('s')).toHaveLength(2);
     c.acquire('s', 1000, { permits: 1 });
     a.release(1);
-    // Slot 2 is above the limit, but it is in use, and the limit is one.
+    // Slot 1 is free now, but the permit in slot 2 still uses up the limit of one.
     expect(fixture.holders('s')).toEqual([`${b.id}/1`]);
     b.release(1);
     expect(fixture.outcomeOf(c.id, c.seq)).toMatchObject({ detail: { slot: 1 } });
   });
 
-  test('at level 1, a name in use cannot be both a lock and a semaphore', () => {
+  test('at cluster level 1, a name in use cannot be both a lock and a semaphore', () => {
     const { a, b } = three(1);
     a.acquire('x');
     expect(b.acquire('x', 0, two)).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
@@ -301,7 +302,7 @@ describe('semaphores', () => {
     expect(a.acquireAll(['y', 'x'])).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
   });
 
-  test('reuse released slots in ascending order, also with 300 slots', () => {
+  test('a semaphore with 300 slots reuses released slots in ascending order', () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     for (let i = 1; i <= 300; i++) expect(a.acquire('s', 0, { permits: 300 }).detail).toEqual({ slot: i });
@@ -311,7 +312,7 @@ describe('semaphores', () => {
 });
 
 describe('several names at once', () => {
-  test('are granted in one entry under one token', () => {
+  test('acquireAll grants all its names in one log entry, with one fencing token', () => {
     const { fixture, a } = three();
     expect(a.acquireAll(['x', 'y', 'z'])).toMatchObject({ granted: fixture.index });
     for (const name of ['x', 'y', 'z']) expect(fixture.holders(name)).toEqual([`${a.id}/1`]);
@@ -319,7 +320,7 @@ describe('several names at once', () => {
     expect(fixture.table.counters()).toMatchObject({ names: 0, held: 0 });
   });
 
-  test('wait until all are free, hold none meanwhile, and are not overtaken', () => {
+  test('acquireAll waits until all its names are free, holds none meanwhile, and is not overtaken by later requests', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('y');
@@ -335,7 +336,7 @@ describe('several names at once', () => {
 });
 
 describe('re-entry', () => {
-  test('shares the hold and its token, and the last release frees the name', () => {
+  test('a re-entrant acquire shares the outer lock’s fencing token, and only the last release frees the lock', () => {
     const { fixture, a, b } = three();
     const { granted } = a.acquire('x');
     expect(a.acquire('x', 0, { reenter: [1] })).toMatchObject({ granted, detail: { shares: 1, holdCount: 2 } });
@@ -346,7 +347,7 @@ describe('re-entry', () => {
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('ends when the lease of the outer hold expires', () => {
+  test('a re-entrant acquire ends when the lease of the outer lock expires', () => {
     const { fixture, a, b } = three();
     a.acquire('x', 0, undefined, 500);
     a.acquire('x', 0, { reenter: [1] });
@@ -365,7 +366,7 @@ describe('re-entry', () => {
     expect(a.acquireAll(['w', 'x'], 1000, { holding: [1] })).toMatchObject({ refused: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('below level 3 a shared request inside a shared hold is refused if a writer waits', () => {
+  test('below cluster level 3, a shared holder’s second shared request fails with LOCKD_SELF_DEADLOCK if a writer waits', () => {
     const { a, b } = three(2);
     a.acquire('x', 0, { mode: 'shared' });
     expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ granted: expect.any(Number) });
@@ -407,7 +408,7 @@ describe('leases, hold times and completions', () => {
     expect(fixture.outcomeOf(b.id, 2)).toHaveProperty('granted');
   });
 
-  test('minHold that passes during the hold reserves nothing after it', () => {
+  test('a lock is free right after its release if its minHold passed while it was held', () => {
     const { fixture, a, b } = three();
     a.acquire('x', 0, { minHoldMs: 1000 });
     fixture.apply([OP.endReserve, started(fixture, 'reserve')[0]![6] as number, fixture.term]);
@@ -415,7 +416,7 @@ describe('leases, hold times and completions', () => {
     expect(b.acquire('x', 0)).toHaveProperty('granted');
   });
 
-  test('minHold on a permit reserves its slot, which acts as a rate limit', () => {
+  test('minHold on a semaphore permit keeps its slot reserved after the release, which acts as a rate limit', () => {
     const { fixture, a, b } = three();
     const rate = { permits: 2, minHoldMs: 1000 };
     a.acquire('api', 0, rate);
@@ -427,7 +428,7 @@ describe('leases, hold times and completions', () => {
     expect(fixture.outcomeOf(a.id, 3).detail).toEqual({ slot: 1 });
   });
 
-  test('a refusal does not scan all of 1,000 permits that minHold reserves', () => {
+  test('refusing a semaphore request does not scan the 999 permits that minHold reserves', () => {
     const { fixture, a, b } = three();
     const rate = { permits: 1000, minHoldMs: 60_000 };
     for (let count = 0; count < 1000; count++) {
@@ -476,7 +477,7 @@ describe('leases, hold times and completions', () => {
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toMatchObject({ refusal: { because: 'delay' } });
   });
 
-  test('once: below level 3, a waiter gets `done` at the release, and a later request gets it immediately', () => {
+  test('below cluster level 3, a waiter for a completed once() job gets `done` at the release, and a later request gets it immediately', () => {
     const { fixture, a, b, c } = three(2);
     const once = { onceKey: '2026-11-23' };
     a.acquire('nightly', 0, once);
@@ -488,7 +489,7 @@ describe('leases, hold times and completions', () => {
     expect(c.acquire('nightly', 0, { onceKey: 'tomorrow' })).toHaveProperty('granted');
   });
 
-  test('once: a waiter runs the job if the holder’s session expires before the completion', () => {
+  test('a waiter for a once() job gets the lock if the holder’s session expires before the job completes', () => {
     const { fixture, a, b } = three();
     a.acquire('nightly', 0, { onceKey: 'k' });
     b.acquire('nightly', 1000, { onceKey: 'k' });
@@ -502,7 +503,7 @@ describe('inspection', () => {
     [10, 'a few'],
     [5000, 'most'],
   ])(
-    'a listing in several steps returns the final state, although %i of its first names are released meanwhile',
+    'an incremental lock listing returns the final state although its first %i locks are released while it runs',
     (gone) => {
       const fixture = new TableFixture();
       const a = fixture.open('a');
@@ -528,7 +529,7 @@ describe('inspection', () => {
     },
   );
 
-  test('lists names by prefix in the order of UTF-16 code units, page by page', () => {
+  test('the lock table lists locks by prefix, page by page, in the order of UTF-16 code units', () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     const names = ['p:\uff5e', 'p:b', 'q', 'p:a', 'p:\ud83d\ude00', 'p:a1', 'o'];
@@ -544,7 +545,7 @@ describe('inspection', () => {
     expect(paged).toEqual(expected);
   });
 
-  test('shows the first 1,000 holders and waiters of a name, 20 in a list, and counts the rest', () => {
+  test('inspect returns the first 1,000 holders and waiters of a lock, list returns 20, and both count the rest', () => {
     const { fixture, a, b } = three();
     for (let count = 0; count < 1001; count++) {
       a.acquire('x', 0, shared);
@@ -563,7 +564,7 @@ describe('inspection', () => {
     for (const info of shown) expect(info).toMatchObject({ holderCount: 1001, waiterCount: 1001 });
   });
 
-  test('merges the metadata of a session into that of each of its holds', () => {
+  test('a lock listing merges a session’s metadata into the metadata of each lock that it holds', () => {
     const fixture = new TableFixture();
     fixture.apply([OP.open, 'a', 15_000, 0, 0, ['host', 'web-1', 'job', 'any']]);
     const a = new Client(fixture, fixture.index, 'a');
@@ -576,7 +577,7 @@ describe('inspection', () => {
     ]);
   });
 
-  test('omits the metadata of holders if the response would exceed a frame', () => {
+  test('a lock listing omits the metadata of further holders once the response would get too large', () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     const metadata = ['note', 'x'.repeat(4000)];

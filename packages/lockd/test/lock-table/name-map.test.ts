@@ -6,7 +6,7 @@ const MANY = 10_000;
 const entry = (number: number): { readonly name: string } => ({ name: `name/${number}` });
 
 describe('NameMap', () => {
-  test('finds, counts and deletes names before and after it is split into several maps', () => {
+  test('NameMap finds, counts and deletes lock names before and after it is split into shards', () => {
     const names = new NameMap<{ readonly name: string }>();
     const entries = Array.from({ length: MANY }, (_, number) => entry(number));
     for (const [position, added] of entries.entries()) {
@@ -23,7 +23,7 @@ describe('NameMap', () => {
     expect([...names.values()]).toEqual([]);
   });
 
-  test('an iteration visits every name that is present throughout, despite concurrent additions and deletions', () => {
+  test('iterating over a NameMap visits every name that is present throughout, despite concurrent additions and deletions', () => {
     const names = new NameMap<{ readonly name: string }>();
     for (let number = 0; number < 100; number++) names.add(entry(number));
     const visited = new Set<string>();

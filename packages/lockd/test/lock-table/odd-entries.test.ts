@@ -34,14 +34,14 @@ function restored(...records: readonly StateRecord[]): LockTable {
 }
 
 test.each(['at', 'length', 'constructor', '__proto__', ''])(
-  'a command whose opcode is the string "%s" is not decoded',
+  'a log command whose opcode is the string "%s" is rejected by the decoder',
   (name) => {
     const text = new TextEncoder().encode(name);
     expect(decodeCommand(Uint8Array.of(1, 0x91, 0xa0 | text.length, ...text))).toBeUndefined();
   },
 );
 
-test('an entry with internal references is rejected, because a few bytes could expand to gigabytes', () => {
+test('a log entry with msgpackr’s reference extension is rejected, because a few bytes could expand to gigabytes', () => {
   const [named, again] = [0x69, 0x70].map((type) => [0xd6, type, 0, 0, 0, 1]) as [number[], number[]];
   expect(decodeCommand(Uint8Array.of(1, 0x92, ...named, 0x91, 0, ...again))).toBeUndefined();
 });
@@ -51,12 +51,15 @@ describe('sequence numbers near 2^53', () => {
     ['acquire', 1, MOST, MOST - 1, 'a', 0, null, null],
     ['close', 1, MOST - 1024, 0],
     ['attach', 1, 1, 'n', MOST],
-  ])('%s is refused before it is in the log', (...message) => {
-    expect(isProblem(toCommand(message, 1, 1))).toBe(true);
-  });
+  ])(
+    'the request `%s` with a sequence number or epoch near 2^53 is refused before it reaches the log',
+    (...message) => {
+      expect(isProblem(toCommand(message, 1, 1))).toBe(true);
+    },
+  );
 
   test.each([MOST, MOST - 1, MOST - 7])(
-    'a log with the sequence number %d can be applied, snapshotted and restored',
+    'a log with the operation sequence number %d, near 2^53, can be applied, snapshotted and restored',
     (seq) => {
       const table = tableOf(OPEN, [OP.acquire, 1, 1, seq, seq - 1, 'a', 0]);
       expect(table.counters().held).toBe(1);
@@ -73,7 +76,7 @@ describe('snapshot records with a valid checksum', () => {
     return [RECORD.request, 1, 1, 's', 6, 6, 1, 0, 0, 0, 1, 0, 0, 0, slot, '', [], [], 0];
   };
 
-  test('are restored for a re-entered permit, although the re-entry has no slot of its own', () => {
+  test('a snapshot with a re-entered semaphore permit is restored, although the re-entry has no slot of its own', () => {
     const permits = [[], [1]].map((reenter, place): Command => {
       return [OP.acquire, 1, 1, place + 1, 0, 's', 0, 0, [MODE.permit, 1, 0, 0, 0, [], reenter, [], 0, '']];
     });
@@ -82,7 +85,7 @@ describe('snapshot records with a valid checksum', () => {
     expect(copyOf(table).describe()).toEqual(table.describe());
   });
 
-  test('are restored for a permit in slot 2^40', () => {
+  test('a snapshot with a semaphore permit in slot 2^40 is restored', () => {
     expect(restored(session, [RECORD.limit, 's', 3], permit(2 ** 40)).counters().held).toBe(1);
   });
 
@@ -94,7 +97,7 @@ describe('snapshot records with a valid checksum', () => {
     ['with a response that is not JSON', [session, [RECORD.answer, 1, 1, 'done', '{']]],
     ['with a permit in no slot', [session, [RECORD.limit, 's', 3], permit(0)]],
     ['with deferred work of an unknown kind', [session, [RECORD.work, 1, 'constructor', 1]]],
-  ])('%s are refused with a reason', (_what, records) => {
+  ])('restoring a snapshot rejects records %s, and gives a reason', (_what, records) => {
     expect(() => restored(...records)).toThrow(/^the snapshot has an invalid record of kind .*: /);
   });
 });

@@ -4,7 +4,7 @@ import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { chunksOf, restored, TableFixture } from './table-fixture.ts';
 
-test('a new leader keeps a completion for its full `keep` if a `countMinute` entry directly followed it', () => {
+test('a new leader keeps a once() record for its full `keep` if the log’s minute counter advanced right after it was written', () => {
   const fixture = new TableFixture();
   const a = fixture.open('a');
   const lock = a.acquire('job', 0, { onceKey: 'today' });
@@ -22,7 +22,7 @@ test('a new leader keeps a completion for its full `keep` if a `countMinute` ent
   expect(lengths).toEqual([60_000]);
 });
 
-test('a completion answers all waiters with its key, at any position in the queue', () => {
+test('completing a once() job answers all waiters with the same key, at any position in the queue', () => {
   const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 2 });
   const [a, b, away] = [fixture.open('a'), fixture.open('b'), fixture.open('away')];
   a.acquire('job', 0, { onceKey: 'today', minHoldMs: 300_000 });
@@ -38,7 +38,7 @@ test('a completion answers all waiters with its key, at any position in the queu
   expect(fixture.outcomeOf(away.id, 1)).toEqual({ ok: { done: true } });
 });
 
-test('a restored table shows the same latest completions', () => {
+test('a lock table that is restored from a snapshot reports the same latest job completion records', () => {
   const fixture = new TableFixture();
   const a = fixture.open('a');
   const { handle } = a.acquire('job', 0);

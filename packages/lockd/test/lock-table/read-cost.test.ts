@@ -14,7 +14,10 @@ function setUp(): [TableFixture, Client, Client] {
   return [fixture, fixture.open('one'), fixture.open('other')];
 }
 
-/** Repeats an operation, and acknowledges its answers so that the session's window stays open. */
+/**
+ * Repeats an operation, and acknowledges the responses so that the session does not reach its limit of unacknowledged
+ * operations.
+ */
 function repeat(client: Client, count: number, operate: (place: number) => unknown): void {
   for (let place = 0; place < count; place++) {
     client.acked = client.seq;
@@ -22,7 +25,7 @@ function repeat(client: Client, count: number, operate: (place: number) => unkno
   }
 }
 
-/** Counts how often `read` examines a request, independently of the table's own accounts. */
+/** Counts how often `read` examines a request, independently of the work that the lock table itself reports. */
 function visitsOf(read: () => unknown): number {
   const getters = (['isGranted', 'isReservation', 'mode'] as const).map((key) =>
     vi.spyOn(LockRequest.prototype, key, 'get'),
@@ -34,7 +37,7 @@ function visitsOf(read: () => unknown): number {
 }
 
 test.each(['under another lock', 'under this lock', 'under no lock'])(
-  'the work of an inspection does not grow with the waits of its holder %s',
+  'the cost of inspecting a lock does not grow with the number of requests that its holder’s session waits for %s',
   (where) => {
     const [few, many] = [50, 3000].map((count) => {
       const [fixture, worker, other] = setUp();
@@ -53,7 +56,7 @@ test.each(['under another lock', 'under this lock', 'under no lock'])(
   },
 );
 
-test('the index of waits is counted as memory, rebuilt from a snapshot, and freed', () => {
+test('the lock table’s index of waiting requests is counted as memory, rebuilt from a snapshot, and freed when the waits end', () => {
   const [fixture, worker, other] = setUp();
   other.acquire('busy');
   const outer = worker.acquire('outer').handle;
@@ -79,7 +82,7 @@ test('the index of waits is counted as memory, rebuilt from a snapshot, and free
   expect(stateBytes()).toBe(before);
 });
 
-test('a turn answers fewer watches if their small responses are expensive to compute', () => {
+test('a node answers fewer watches per main loop iteration if their responses are small but expensive to compute', () => {
   const [source, reader] = setUp();
   // Finding the only reservation of a name requires a scan of all its holders.
   repeat(reader, 5000, () => reader.acquire('0', 0, { mode: 'shared' }));
@@ -102,7 +105,7 @@ test('a turn answers fewer watches if their small responses are expensive to com
   expect(connection.all('result').length).toBeGreaterThan(1);
 });
 
-test('a list whose first names are released meanwhile searches again in slices', () => {
+test('a lock listing whose first results are released while it runs scans again, still in bounded batches', () => {
   const [fixture, client] = setUp();
   const handles: number[] = [];
   const nameOf = (place: number): string => String(place).padStart(5, '0');
@@ -119,7 +122,7 @@ test('a list whose first names are released meanwhile searches again in slices',
   } while (step.done !== true);
   startsWith.mockRestore();
   expect(step.value.map(({ name }) => name)).toEqual([nameOf(1000)]);
-  // One search takes three slices.
+  // One scan takes three batches, so more than four show that a second scan ran.
   expect(slices.length).toBeGreaterThan(4);
   expect(Math.max(...slices)).toBeLessThan(30_000);
 });

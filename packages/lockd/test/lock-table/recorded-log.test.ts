@@ -1,7 +1,7 @@
 /**
- * Recorded logs replay to the same state for ever. A line of a fixture is `TERM HEX` for an entry's command, or
- * `# INDEX HASH` for the hash of the state after that entry. When a command gets a new meaning, it gets a new version, and a
- * fixture is added; no fixture is ever changed. To record one: LOCKD_RECORD=log-v2 with this test alone.
+ * Recorded logs must always replay to the same state. A fixture line is either `TERM HEX` for a log command, or `#
+ * INDEX HASH` for the state hash after that entry. Never change a fixture: a command with a new meaning gets a new
+ * version and a new fixture. To record one, run only this file with LOCKD_RECORD=log-v2.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
@@ -34,7 +34,7 @@ function record(): string {
     const command = writer.next(step);
     if (command !== undefined) add(encodeCommand(command));
   }
-  // Adds what the scripts do not generate: metadata, long names, non-ASCII text and unreadable entries.
+  // Add what the random commands do not cover: metadata, long names, non-ASCII text and unreadable entries.
   writer.index++;
   add(encodeCommand([OP.open, 'last', 15_000, writer.index - 1, 1, ['host', 'höst', '__proto__', 'x']]));
   const session = writer.index;
@@ -66,11 +66,11 @@ if (wanted !== undefined) {
 
 describe('a recorded log replays to the same state', () => {
   const files = readdirSync(folder).filter((file) => file.endsWith('.txt'));
-  test('a fixture exists for command version 1', () => {
+  test('a recorded log exists as a fixture for version 1 of the log commands', () => {
     expect(files).toContain('log-v1.txt');
   });
 
-  test.each(files)('replaying %s gives the recorded state hashes', (file) => {
+  test.each(files)('replaying the recorded log %s gives the recorded state hashes', (file) => {
     const table = new LockTable();
     let index = 0;
     let hashes = 0;

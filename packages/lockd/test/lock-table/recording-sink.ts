@@ -2,7 +2,7 @@ import type { TableSink } from '../../src/lock-table/state/sink.ts';
 
 export type Call = readonly [name: keyof TableSink, ...args: readonly unknown[]];
 
-/** A sink that records every call. */
+/** A `TableSink` that records every event of the lock table. */
 export interface RecordingSink extends TableSink {
   /** The calls since the last `take`. */
   take(): Call[];
@@ -38,7 +38,7 @@ export function recordingSink(): RecordingSink {
   const methods = Object.fromEntries(METHODS.map((name) => [name, record(name)])) as unknown as TableSink;
   return {
     ...methods,
-    // Not recorded, because it is not a response. The deadline tests cover it.
+    // `sessionHeard` is not recorded, because it is not a response to a client. The lease tests cover it.
     sessionHeard() {},
     take() {
       const taken = calls;

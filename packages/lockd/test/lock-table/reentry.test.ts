@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TableFixture } from './table-fixture.ts';
 
-/** Session a holds x twice: as handle 1, and by re-entry as handle 2. */
+/** Returns a table in which session `a` holds `x` twice: as handle 1, and by a re-entry as handle 2. */
 function twice(outer = {}, inner = {}) {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
@@ -13,7 +13,7 @@ function twice(outer = {}, inner = {}) {
 
 const shared = { mode: 'shared' } as const;
 
-test('a hold cannot be downgraded while it has a re-entry', () => {
+test('a lock cannot be downgraded while it is re-entered', () => {
   const { a, b } = twice();
   for (const handle of [1, 2]) expect(a.downgrade(handle)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
   a.release(2);
@@ -22,7 +22,7 @@ test('a hold cannot be downgraded while it has a re-entry', () => {
   expect(b.acquire('x', 0, shared)).toHaveProperty('granted');
 });
 
-test('releasing an exclusive hold that has only a shared re-entry admits other readers', () => {
+test('releasing an exclusive lock whose only re-entry is shared admits other readers', () => {
   const { fixture, a, b } = twice({}, shared);
   b.acquire('x', 1000, shared);
   expect(fixture.holders('x')).toEqual([`${a.id}/1`]);
@@ -32,7 +32,7 @@ test('releasing an exclusive hold that has only a shared re-entry admits other r
   expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('readers keep waiting while an exclusive re-entry remains', () => {
+test('readers keep waiting after the outer lock is released while an exclusive re-entry remains', () => {
   const { fixture, a, b } = twice({}, shared);
   a.acquire('x', 0, { reenter: [1] });
   b.acquire('x', 1000, shared);
@@ -42,13 +42,13 @@ test('readers keep waiting while an exclusive re-entry remains', () => {
   expect(fixture.holders('x')).toContain(`${b.id}/1`);
 });
 
-test('the longer lockDelay of a hold and its re-entry applies', () => {
+test('if a lock and its re-entry have different lockDelay values, the longer one applies', () => {
   const { fixture, a } = twice({ lockDelayMs: 10 }, { lockDelayMs: 2000 });
   a.expire();
   expect(fixture.table.inspect('x')?.reservations).toMatchObject([{ why: 'delay', restMs: 2000 }]);
 });
 
-test('minHold of a re-entry counts from the re-entry', () => {
+test('the minHold of a re-entrant acquire keeps the lock reserved, counted from the re-entry', () => {
   const { fixture, a, b } = twice({}, { minHoldMs: 20_000 });
   for (let step = 0; step < 7; step++) fixture.apply([OP.countStep]);
   a.release(1);
@@ -56,14 +56,14 @@ test('minHold of a re-entry counts from the re-entry', () => {
   expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { retryAfterMs: 10_000 } });
 });
 
-test('an upgraded re-entry stays exclusive when the outer handle is released', () => {
+test('a shared re-entry that was upgraded stays exclusive when the outer lock is released', () => {
   const { a, b } = twice({}, { mode: 'shared' });
   a.upgrade(2);
   a.release(1);
   expect(b.acquire('x', 0, { mode: 'shared' })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
 
-test('a shared request inside a shared hold bypasses a waiting writer, but a request nested inside it does not', () => {
+test('a shared holder’s nested shared request bypasses a waiting writer, but a request nested inside that one does not', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('x', 0, { mode: 'shared' });

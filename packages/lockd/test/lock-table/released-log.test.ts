@@ -27,38 +27,41 @@ test.each([
   [1, '2201029'],
   [2, '2201029'],
   [3, '8708b40'],
-])('a log of level %i gives the same answers and the same state as in release %s', async (level, commit) => {
-  const { LockTable } = await releasedService(commit);
-  fc.assert(
-    fc.property(fc.oneof(script(120), story), (steps) => {
-      const books = new LeaderBooks(tableAt(level));
-      const writer = books.writer();
-      const released = new LockTable();
-      const releasedSink = recordingSink();
-      released.raiseLevel(level, 0, 0);
-      const apply = (command: Service.Command): void => {
-        books.table.apply(command, writer.index, writer.term, books.sink);
-        released.apply(command, writer.index, writer.term, releasedSink);
-        const calls = books.sink.take();
-        expect(calls).toEqual(releasedSink.take());
-        books.note(calls);
-      };
-      for (const step of steps) {
-        const command = writer.next(step);
-        if (command !== undefined) apply(command);
-        // Either version may be the leader that finds a deadlock.
-        const deadlock = (writer.index % 2 === 0 ? released : books.table).findDeadlock(writer.index);
-        if (level < 2 || deadlock === undefined) continue;
-        writer.index++;
-        apply([OP.breakDeadlock, writer.term, deadlock]);
-      }
-      expect(books.table.describe()).toEqual(released.describe());
-    }),
-    { numRuns: Number(process.env['FC_RUNS'] ?? 200) },
-  );
-});
+])(
+  'a log of cluster level %i gives the same responses and the same lock table as in the release at commit %s',
+  async (level, commit) => {
+    const { LockTable } = await releasedService(commit);
+    fc.assert(
+      fc.property(fc.oneof(script(120), story), (steps) => {
+        const books = new LeaderBooks(tableAt(level));
+        const writer = books.writer();
+        const released = new LockTable();
+        const releasedSink = recordingSink();
+        released.raiseLevel(level, 0, 0);
+        const apply = (command: Service.Command): void => {
+          books.table.apply(command, writer.index, writer.term, books.sink);
+          released.apply(command, writer.index, writer.term, releasedSink);
+          const calls = books.sink.take();
+          expect(calls).toEqual(releasedSink.take());
+          books.note(calls);
+        };
+        for (const step of steps) {
+          const command = writer.next(step);
+          if (command !== undefined) apply(command);
+          // Either version may be the leader that finds a deadlock.
+          const deadlock = (writer.index % 2 === 0 ? released : books.table).findDeadlock(writer.index);
+          if (level < 2 || deadlock === undefined) continue;
+          writer.index++;
+          apply([OP.breakDeadlock, writer.term, deadlock]);
+        }
+        expect(books.table.describe()).toEqual(released.describe());
+      }),
+      { numRuns: Number(process.env['FC_RUNS'] ?? 200) },
+    );
+  },
+);
 
-test('a sink with only the methods of release 2201029 gives the same state as a complete one', () => {
+test('the lock table reaches the same state with an event listener that has only the methods of release 0.2.0', () => {
   fc.assert(
     fc.property(fc.oneof(script(120), story), (steps) => {
       const books = new LeaderBooks(tableAt(3));
@@ -79,7 +82,7 @@ test('a sink with only the methods of release 2201029 gives the same state as a 
   );
 });
 
-test('lockd/service exports the same names as in release 8708b40', async () => {
+test('lockd/service exports the same names as in release 0.3.0', async () => {
   const [released, current] = await Promise.all([releasedService('8708b40'), import('../../src/service.ts')]);
   expect(Object.keys(current).sort()).toEqual(Object.keys(released).sort());
 });

@@ -22,7 +22,7 @@ const operation = fc.record({
 const pageHandles = fc.constantFrom(4, undefined);
 
 describe('the requests of a session', () => {
-  test('match a plain Map and are listed in ascending order, with any number of pages', () => {
+  test('a session’s request map matches a plain Map and lists requests in ascending order, with any number of pages', () => {
     fc.assert(
       fc.property(pageHandles, fc.array(operation, { maxLength: 120 }), (handles, operations) => {
         const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
@@ -47,7 +47,7 @@ describe('the requests of a session', () => {
     );
   });
 
-  test('are all visited by an iteration if present throughout, despite concurrent additions and deletions', () => {
+  test('iterating over a session’s requests visits all that are present throughout, despite concurrent additions and deletions', () => {
     fc.assert(
       fc.property(pageHandles, fc.nat(30), fc.array(operation, { maxLength: 60 }), (handles, count, operations) => {
         const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
@@ -72,7 +72,7 @@ describe('the requests of a session', () => {
     );
   });
 
-  test('are not visited for deadlines if a session has plain locks only', () => {
+  test('a new leader’s scan for deadlines skips sessions that hold only locks without a lease or maxHold', () => {
     const table = new LockTable();
     let index = 0;
     const apply = (command: Parameters<typeof encodeCommand>[0]): void =>

@@ -9,10 +9,10 @@ function two() {
 }
 
 const HOUR_MS = 3_600_000;
-/** The options as the SDK sends them. */
+/** Acquire options with `minHold` and `lockDelay`, as the SDK sends them. */
 const report = { minHoldMs: HOUR_MS, lockDelayMs: 1000, confirms: true };
 
-/** Returns the deadlines that a new leader would arm, except waits. */
+/** Returns the deadlines that a new leader would start, except waits. */
 function deadlines(fixture: TableFixture): [kind: string, lengthMs: number][] {
   const found: [string, number][] = [];
   const steps = fixture.table.deadlines((kind, _session, _handle, _key, lengthMs) => {
@@ -23,7 +23,7 @@ function deadlines(fixture: TableFixture): [kind: string, lengthMs: number][] {
 }
 
 describe('grant confirmation', () => {
-  test('an unconfirmed grant leaves no reservation if it is cancelled', () => {
+  test('a grant that its client has not confirmed leaves no minHold reservation if it is cancelled', () => {
     const { fixture, a, b } = two();
     expect(a.acquire('x', 0, report).detail).toEqual({ unconfirmed: true });
     a.cancel(1);
@@ -31,7 +31,7 @@ describe('grant confirmation', () => {
     expect(deadlines(fixture)).toEqual([]);
   });
 
-  test('an unconfirmed grant leaves no reservation if its session expires', () => {
+  test('a grant that its client has not confirmed leaves no minHold reservation if its session expires', () => {
     const { a, b } = two();
     b.acquire('x');
     a.acquire('x', 1000, report);
@@ -40,14 +40,14 @@ describe('grant confirmation', () => {
     expect(b.acquire('x', 0)).toHaveProperty('granted');
   });
 
-  test('an unconfirmed acquire-all leaves no reservation on any name', () => {
+  test('an acquireAll that its client has not confirmed leaves no reservation on any name if its session expires', () => {
     const { a, b } = two();
     a.acquireAll(['x', 'y'], 0, report);
     a.expire();
     expect(b.acquireAll(['x', 'y'], 0)).toHaveProperty('granted');
   });
 
-  test('an acquire-all that waited and was then confirmed reserves all its names', () => {
+  test('an acquireAll that waited and was then confirmed by its client keeps all its names reserved after its session expires', () => {
     const { fixture, a, b } = two();
     b.acquire('y');
     a.acquireAll(['x', 'y'], 1000, report);
@@ -58,7 +58,7 @@ describe('grant confirmation', () => {
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toHaveProperty('refused', 'LOCKD_BUSY');
   });
 
-  test('a grant that was confirmed or released leaves its reservation', () => {
+  test('a grant that its client confirmed or released stays reserved for minHold after the session expires', () => {
     const { fixture, a, b } = two();
     a.acquire('x', 0, report);
     expect(a.confirm(1)).toEqual({ ok: null, handle: 2 });
@@ -72,7 +72,7 @@ describe('grant confirmation', () => {
     });
   });
 
-  test('a client that does not use confirmations, such as 0.1, always leaves its reservation', () => {
+  test('the grant of a client that sends no confirmations, such as version 0.1, always stays reserved for minHold', () => {
     const { a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.expire();
@@ -80,7 +80,7 @@ describe('grant confirmation', () => {
   });
 });
 
-test('a new leader subtracts the counted steps, except the last two, from leases and reservations', () => {
+test('a new leader deducts the elapsed time that the log records, less a safety margin, from leases and reservations', () => {
   const { fixture, a } = two();
   a.acquire('x', 0, { maxHoldMs: 60_000 }, 30_000);
   a.acquire('y', 0, { minHoldMs: HOUR_MS });
@@ -96,7 +96,7 @@ test('a new leader subtracts the counted steps, except the last two, from leases
   expect(deadlines(fixture)[0]).toEqual(['lease', 30_000]);
 });
 
-test('a re-entry’s minHold requires `countStep` entries until it has passed, also after a restore', () => {
+test('the lock table asks the leader to record elapsed time until a re-entry’s minHold has passed, also after a restore', () => {
   const { fixture, a } = two();
   a.acquire('x', 0);
   a.acquire('x', 0, { reenter: [1], minHoldMs: 3 * STEP_MS });
@@ -119,7 +119,7 @@ describe('stealing one name of an acquire-all', () => {
     return { fixture, holder, stealer, waiter };
   }
 
-  test('ends the whole grant, and reserves the other names until the holder releases it', () => {
+  test('stealing one name of an acquireAll ends the whole grant, and reserves the other names until the former holder releases', () => {
     const { fixture, holder, stealer, waiter } = robbed();
     expect(holder.state(1)).toEqual([1, 'ended', 'stolen']);
     expect(['x', 'y', 'z'].map((name) => fixture.holders(name))).toEqual([[`${stealer.id}/1`], [], []]);
@@ -130,7 +130,7 @@ describe('stealing one name of an acquire-all', () => {
     expect(stealer.acquire('z', 0)).toHaveProperty('granted');
   });
 
-  test('frees the other names after the session TTL if the holder never releases', () => {
+  test('after one name of an acquireAll is stolen, the other names are freed after the session TTL if the holder never releases', () => {
     const { fixture, waiter } = robbed();
     expect(deadlines(fixture)).toEqual([
       ['reserve', 17_500],
@@ -146,7 +146,7 @@ describe('stealing one name of an acquire-all', () => {
     expect(fixture.table.inspect('z')).toBeUndefined();
   });
 
-  test('keeps the other names reserved for their lockDelay even if the holder releases', () => {
+  test('after one name of an acquireAll is stolen, the other names stay reserved for their lockDelay even if the holder releases', () => {
     const { fixture, holder } = robbed({ lockDelayMs: 1000 });
     holder.release(1);
     expect(fixture.holders('y')).toEqual([]);
@@ -154,7 +154,7 @@ describe('stealing one name of an acquire-all', () => {
 });
 
 describe('unreserve', () => {
-  test('ends the reservation, and grants the lock to the waiter', () => {
+  test('`unreserve` ends a minHold reservation, and grants the lock to the waiter', () => {
     const { fixture, a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.release(1);
@@ -164,7 +164,7 @@ describe('unreserve', () => {
     expect(a.unreserve('x')).toMatchObject({ ok: { ended: 0 } });
   });
 
-  test('does not affect permits that are held', () => {
+  test('`unreserve` frees a semaphore’s reserved slots, and does not affect permits that are held', () => {
     const { fixture, a, b } = two();
     const rate = { permits: 2, minHoldMs: HOUR_MS };
     a.acquire('x', 0, rate);

@@ -69,7 +69,7 @@ interface OptionsDraw {
   readonly holding: readonly number[];
   readonly steal: boolean;
   readonly once: boolean;
-  /** With `once`: uses another key, and skips at level 3. */
+  /** If set with `once`, the job uses another key, and from cluster level 3 on also `skipIfRunning`. */
   readonly skips?: boolean;
   readonly confirms: boolean;
   readonly several: boolean;
@@ -212,7 +212,10 @@ const operatorStep: fc.Arbitrary<Step> = fc.record({
   isLate: rarely,
 });
 
-/** Like `script`, with keyed locks, identities and ending sessions. Below level 3 their steps do nothing. */
+/**
+ * Like `script`, with keyed locks, client identities, and sessions that an operator ends. Below cluster level 3, those
+ * steps do nothing.
+ */
 export const keyedScript = (maxLength: number): fc.Arbitrary<Step[]> =>
   fc.array(fc.oneof({ weight: 10, arbitrary: step }, { weight: 9, arbitrary: keyedStep }, theft, operatorStep), {
     maxLength,
@@ -312,7 +315,8 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   },
   {
     weight: 3,
-    // A tick arrives before or after the completion of a job, which is then reset.
+    // A scheduled run with `skipIfRunning` arrives before or after a job completes, and the completion record is then
+    // reset.
     arbitrary: fc
       .tuple(actor, actor, fc.boolean())
       .map(([by, other, isCompleted]): Step[] => [
@@ -354,7 +358,7 @@ export interface ScriptView {
   epochOf(session: number): number | undefined;
   generationOf(session: number, handle: number): number;
   completionGenerationOf(key: string): number;
-  /** Generations of the current reservations. */
+  /** Returns the identifiers (generations) of the running `minHold` and `lockDelay` reservations. */
   reservations(): readonly number[];
   /** The current leases or waits of keyed locks. */
   keyedDeadlines?(kind: 'lease' | 'wait'): readonly { readonly lock: number; readonly generation: number }[];
@@ -481,7 +485,7 @@ export class ScriptWriter {
       }
       default:
     }
-    // Acknowledges with a lag, as clients do.
+    // Acknowledge responses with a lag, as real clients do.
     const seq = ++author.seq;
     const acked = Math.max(author.acked, seq - 6);
     author.acked = acked;

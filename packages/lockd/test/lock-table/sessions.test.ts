@@ -9,7 +9,7 @@ function two() {
 }
 
 describe('sessions', () => {
-  test('get the index of their open entry as ID, and are opened only once per nonce', () => {
+  test('a session’s ID is the log index of its open, and a second open with the same nonce returns the same session', () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     expect(a.id).toBe(1);
@@ -18,7 +18,7 @@ describe('sessions', () => {
     expect(fixture.table.counters().sessions).toBe(2);
   });
 
-  test('a delayed open of a closed session does not revive it', () => {
+  test('a delayed duplicate of an open request does not revive a closed session', () => {
     const { fixture, a } = two();
     a.close();
     expect(fixture.apply([OP.open, 'a', 15_000, 0, 0, []])[0]).toMatchObject([
@@ -29,7 +29,7 @@ describe('sessions', () => {
     ]);
   });
 
-  test('a delayed open does not revive a closed session whose nonce has been evicted', () => {
+  test('a delayed duplicate of an open request does not revive a closed session whose nonce the table has forgotten', () => {
     const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 3 });
     fixture.open('old').close();
     for (let i = 0; i < 5; i++) fixture.open(`n${i}`).close();
@@ -39,7 +39,7 @@ describe('sessions', () => {
     expect(fixture.open('fresh').id).toBe(fixture.index);
   });
 
-  test('an open that carries a future log index is refused', () => {
+  test('a request to open a session is refused if it claims to have seen a future log index', () => {
     const fixture = new TableFixture();
     expect(fixture.apply([OP.open, 'a', 15_000, 99, 0, []])[0]).toMatchObject([
       'openRefused',
@@ -49,7 +49,7 @@ describe('sessions', () => {
     ]);
   });
 
-  test('can be attached only with their nonce and a higher epoch', () => {
+  test('a session can be attached to a new connection only with its secret nonce and a higher connection epoch', () => {
     const { fixture, a } = two();
     expect(fixture.apply([OP.attach, a.id, 'guess', 2])[0]).toMatchObject([
       'attachRefused',
@@ -78,7 +78,7 @@ describe('sessions', () => {
     expect(fixture.holders('x')).toEqual([]);
   });
 
-  test('a detach from a superseded connection is ignored', () => {
+  test('the close of a superseded connection does not mark its session as disconnected', () => {
     const { fixture, a } = two();
     a.attach(2);
     a.detach(1);
@@ -100,7 +100,7 @@ describe('sessions', () => {
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('a session with releaseOnDisconnect ends as soon as it is detached', () => {
+  test('a session with releaseOnDisconnect ends as soon as its connection closes', () => {
     const { fixture, b } = two();
     const bound = fixture.open('bound', OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect);
     bound.acquire('x');
@@ -110,7 +110,7 @@ describe('sessions', () => {
     expect(fixture.table.isAlive(bound.id)).toBe(false);
   });
 
-  test('an expiry is ignored if it is from an earlier term, or if the session was attached since', () => {
+  test('a session expiry is ignored if it is from an earlier term, or if the session has reconnected since', () => {
     const { fixture, a } = two();
     const attachment = fixture.table.attachmentOf(a.id) as number;
     fixture.term = 2;
@@ -134,7 +134,7 @@ describe('sessions', () => {
 });
 
 describe('at-most-once operations', () => {
-  test('a repeated operation gets the response of the original', () => {
+  test('a resent operation gets the stored response of the original, and is not applied again', () => {
     const { fixture, a, b } = two();
     a.acquire('x');
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY' });
@@ -145,7 +145,7 @@ describe('at-most-once operations', () => {
     expect(fixture.holders('x')).toEqual([]);
   });
 
-  test('a repeated acquire gets the current state of its request', () => {
+  test('a resent acquire gets the current state of the original request: waiting or granted', () => {
     const { fixture, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -156,7 +156,7 @@ describe('at-most-once operations', () => {
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('an acquire that is repeated after its grant ended gets the reason, and acquires nothing', () => {
+  test('an acquire that is resent after its lease has expired gets the reason `lease-expired`, and acquires nothing', () => {
     const { fixture, a } = two();
     a.acquire('x', 0, undefined, 500);
     fixture.apply([OP.endGrant, a.id, 1, fixture.term, 0]);
@@ -164,7 +164,7 @@ describe('at-most-once operations', () => {
     expect(fixture.table.inspect('x')).toBeUndefined();
   });
 
-  test('a waiting request stays queued after the client acknowledges it, and is granted later', () => {
+  test('a waiting request stays queued after the client acknowledges its `waiting` response, and is granted later', () => {
     const { fixture, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -190,21 +190,21 @@ describe('at-most-once operations', () => {
     expect(fixture.holders('x')).toEqual([]);
   });
 
-  test('an operation beyond the sequence window is refused without effect, and can be retried', () => {
+  test('an operation more than 1,024 ahead of the last acknowledged one is refused without effect, and can be retried', () => {
     const { a } = two();
     expect(a.acquire('x', 0, undefined, 0, 1025)).toMatchObject({ refused: 'LOCKD_LIMIT' });
     a.acked = 1;
     expect(a.acquire('x', 0, undefined, 0, 1025)).toHaveProperty('granted');
   });
 
-  test('a cancel that overtakes its acquire leaves a tombstone', () => {
+  test('if a cancel arrives before its acquire, the acquire is answered as cancelled and takes no lock', () => {
     const { fixture, a } = two();
     expect(a.cancel(1, 2)).toMatchObject({ ok: null });
     expect(a.acquire('x', 1000, undefined, 0, 1)).toMatchObject({ ended: 'cancelled' });
     expect(fixture.table.inspect('x')).toBeUndefined();
   });
 
-  test('a cancel that arrives after the grant releases the lock in the same entry', () => {
+  test('a cancel that arrives after the grant releases the lock in the same log entry', () => {
     const { fixture, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -215,7 +215,7 @@ describe('at-most-once operations', () => {
 });
 
 describe('a release affects only its own grant', () => {
-  test('a release by another session, of an old handle or of a waiting request fails with LOCKD_NOT_HELD', () => {
+  test('releasing another session’s lock, an already released lock or a waiting request fails with LOCKD_NOT_HELD', () => {
     const { fixture, a, b } = two();
     a.acquire('x');
     expect(b.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
@@ -228,7 +228,7 @@ describe('a release affects only its own grant', () => {
 });
 
 describe('bounded work', () => {
-  test('a session with 100,000 locks ends in pieces of 1,000, and waiters get them in order', () => {
+  test('an expired session’s 100,000 locks are freed in batches of 1,000, and waiters get them in order', () => {
     const { fixture, a, b } = two();
     for (let i = 0; i < 100_000; i++) {
       a.acquire(`n${i}`);
@@ -256,10 +256,10 @@ describe('bounded work', () => {
     expect(fixture.table.counters()).toMatchObject({ held: 20_000, names: 20_000, waiting: 0 });
   });
 
-  test('the end of a session does not visit all the deferred work of others', () => {
+  test('expiring a session does not scan the pending cleanup work of all other sessions', () => {
     const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 1 });
     const clients = Array.from({ length: 1000 }, (_, place) => fixture.open(`client ${place}`));
-    // The others hold nothing.
+    // Only half of the sessions hold locks, so that only their expiry leaves deferred work.
     for (const client of clients.slice(0, 500)) {
       client.acquire(`${client.id}`);
       client.acquire(`also ${client.id}`);
@@ -277,7 +277,7 @@ describe('bounded work', () => {
     expect(fixture.table.counters()).toMatchObject({ sessions: 0, held: 0, names: 0 });
   });
 
-  test('no request overtakes the waiters while many shared requests are granted', () => {
+  test('a new request does not overtake shared waiters whose grants are spread over several log entries', () => {
     const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
     a.acquire('x');
@@ -291,7 +291,7 @@ describe('bounded work', () => {
     expect(new Set(fixture.table.inspect('x')!.holders.map((holder) => holder.token))).toEqual(new Set([token]));
   });
 
-  test('a steal from many shared holders is spread over several entries, and is then granted', () => {
+  test('a steal from many shared holders is spread over several log entries, and is then granted', () => {
     const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b] = [fixture.open('a'), fixture.open('b')];
     for (let i = 0; i < 25; i++) a.acquire('x', 0, { mode: 'shared' });
@@ -315,7 +315,7 @@ describe('bounded work', () => {
     expect(fixture.holders('x')).toHaveLength(1);
   });
 
-  test('re-entries count toward the work budget of an entry when a session expires', () => {
+  test('when a session expires, its re-entrant acquires count toward the work limit of each log entry', () => {
     const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const a = fixture.open('a');
     for (const name of ['x', 'y', 'z', 'w']) a.acquire(name);
@@ -340,7 +340,7 @@ describe('limits', () => {
     maxReentries: 1,
   };
 
-  test('a request that exceeds a table limit is refused with LOCKD_LIMIT, and changes nothing', () => {
+  test('a request that exceeds a lock table limit is refused with LOCKD_LIMIT, and changes nothing', () => {
     const fixture = new TableFixture(small);
     const [a, b] = [fixture.open('a'), fixture.open('b')];
     expect(fixture.apply([OP.open, 'c', 15_000, 0, 0, []])[0]).toMatchObject([

@@ -7,7 +7,7 @@ function three() {
   return { fixture, a: fixture.open('a'), b: fixture.open('b'), c: fixture.open('c') };
 }
 
-test('a request that is queued behind an acquire-all gets its free name when the acquire-all is cancelled', () => {
+test('a request that is queued behind an acquireAll gets its free lock when the acquireAll is cancelled', () => {
   const { fixture, a, b, c } = three();
   a.acquire('x');
   const all = b.acquireAll(['x', 'y']);
@@ -18,7 +18,7 @@ test('a request that is queued behind an acquire-all gets its free name when the
   expect(fixture.holders('y')).toEqual([`${c.id}/1`]);
 });
 
-test('an upgrade of an acquire-all fails if another client shares any of its names', () => {
+test('upgrading a downgraded acquireAll fails if another client shares any of its names', () => {
   const { a, b } = three();
   const all = a.acquireAll(['x', 'y']);
   a.downgrade(all.handle);
@@ -26,7 +26,7 @@ test('an upgrade of an acquire-all fails if another client shares any of its nam
   expect(a.upgrade(all.handle)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
 });
 
-test('the slot of a released permit is free again when its reservation ends', () => {
+test('the slot of a released semaphore permit is free again when its minHold ends', () => {
   const { fixture, a, b, c } = three();
   const rate = { permits: 2, minHoldMs: 1000 } as const;
   const first = a.acquire('s', 0, rate);
@@ -37,7 +37,7 @@ test('the slot of a released permit is free again when its reservation ends', ()
   expect(b.acquire('s', 0, rate).detail).toEqual({ slot: 1 });
 });
 
-test('maxHold ends a hold that only a re-entry still keeps', () => {
+test('maxHold ends a lock whose outer acquire was released while a re-entry still holds it', () => {
   const { fixture, a } = three();
   const first = a.acquire('x', 0, { maxHoldMs: 1000 });
   a.acquire('x', 0, { reenter: [first.handle] });

@@ -13,7 +13,7 @@ import { restored, tableAt } from './table-fixture.ts';
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
-/** Limits that scripts reach, so that work is often deferred and nonces are evicted. */
+/** Limits small enough for random commands to reach, so that work is often deferred and nonces are evicted. */
 const SMALL: TableLimits = {
   ...TABLE_LIMITS,
   maxWorkPerEntry: 2,
@@ -56,7 +56,7 @@ function applyTo(table: LockTable, log: readonly Entry[], from: number, to: numb
   }
 }
 
-/** Reads a snapshot begun after `at` entries while further entries are applied, `pace` entries between two slices. */
+/** Starts a snapshot after `at` log entries, and applies `pace` further entries before each chunk that it reads. */
 function snapshotDuring(
   table: LockTable,
   log: readonly Entry[],
@@ -91,13 +91,13 @@ function recut(chunks: readonly Uint8Array[], size: number): Uint8Array[] {
 describe('snapshots', () => {
   for (const [what, limits, level] of [
     ['the default limits', TABLE_LIMITS, 1],
-    ['limits that every script reaches', SMALL, 1],
+    ['very small limits', SMALL, 1],
     ['the default limits', TABLE_LIMITS, 2],
-    ['limits that every script reaches', SMALL, 2],
+    ['very small limits', SMALL, 2],
     ['the default limits', TABLE_LIMITS, 3],
-    ['limits that every script reaches', SMALL, 3],
+    ['very small limits', SMALL, 3],
   ] as const) {
-    test(`restoring a snapshot and replaying the rest equals replaying the whole log, with ${what} at level ${level}`, () => {
+    test(`restoring a snapshot and replaying the rest equals replaying the whole log, with ${what} at cluster level ${level}`, () => {
       fc.assert(
         fc.property(
           level < 3 ? script(120) : fc.oneof(script(120), keyedScript(120)),
@@ -135,7 +135,7 @@ describe('snapshots', () => {
     });
   }
 
-  test('a snapshot does not include a re-entry that is applied while it is being read', () => {
+  test('a snapshot does not include a re-entrant acquire that is applied while the snapshot is being read', () => {
     const commands: Command[] = [
       [OP.open, 'n', 15_000, 0, 0, []],
       [OP.acquire, 1, 1, 1, 0, 'x', 0],
@@ -162,20 +162,20 @@ describe('snapshots', () => {
     ['a wait times out', [openedBy('a'), openedBy('b'), takes(1, 1), takes(2, 1, 1000)], [OP.endWait, 2, 1, 1]],
     ['a lease expires', [openedBy('a'), takes(1, 1, 0, 500)], [OP.endGrant, 1, 1, 1, 0]],
     ['a lease is extended', [openedBy('a'), takes(1, 1, 0, 500)], [OP.extend, 1, 1, 2, 1, 1, 800]],
-    ['a hold is downgraded', [openedBy('a'), takes(1, 1)], [OP.downgrade, 1, 1, 2, 1, 1]],
+    ['a lock is downgraded', [openedBy('a'), takes(1, 1)], [OP.downgrade, 1, 1, 2, 1, 1]],
     [
       'a downgrade of a re-entry is applied',
       [openedBy('a'), takes(1, 1), reenters(2, 1)],
       [OP.downgrade, 1, 1, 3, 2, 1],
     ],
-    ['a hold is upgraded', [openedBy('a'), takes(1, 1), [OP.downgrade, 1, 1, 2, 1, 1]], [OP.upgrade, 1, 1, 3, 2, 1]],
+    ['a lock is upgraded', [openedBy('a'), takes(1, 1), [OP.downgrade, 1, 1, 2, 1, 1]], [OP.upgrade, 1, 1, 3, 2, 1]],
     [
       'the limit of a semaphore changes',
       [openedBy('a'), [OP.acquire, 1, 1, 1, 0, 'x', 0, 0, [MODE.permit, 1, 0, 0, 0, [], [], [], 0, '']]],
       [OP.setLimit, 1, 1, 2, 1, 'x', 2],
     ],
     [
-      'a completion expires',
+      'a once() record expires',
       [openedBy('a'), takes(1, 1), [OP.complete, 1, 1, 2, 1, 1, 'nightly', 500]],
       [OP.endOnce, completionKey('x', 'nightly'), 3, 1],
     ],
@@ -184,7 +184,7 @@ describe('snapshots', () => {
       [openedBy('a'), openedBy('b'), takes(1, 1, 0, 0, 500), [OP.release, 1, 1, 2, 1, 1]],
       takes(2, 1, 0, 0, 0, 1),
     ],
-  ])('a snapshot keeps the earlier state if %s while it is being read', (_what, commands, then) => {
+  ])('a snapshot keeps the earlier state if %s while the snapshot is being read', (_what, commands, then) => {
     const log = [...commands, then].map((command) => ({ command, term: 1 }));
     const before = new LockTable();
     applyTo(before, log, 1, commands.length);
@@ -200,11 +200,10 @@ describe('snapshots', () => {
   ];
   const acquires = (session: number, seq: number): Command => [OP.acquire, session, 1, seq, seq - 1, `x${seq}`, 1000];
 
-  test('a snapshot keeps the earlier state if a session’s request map is split into pages while it is being read', () => {
+  test('a snapshot keeps the earlier state if a session acquires and releases thousands of locks while the snapshot is being read', () => {
     const at = 4002;
     const commands = [...opened, ...Array.from({ length: at - 2 }, (_, place) => acquires(1, place + 1))];
-    // The session gets its 4,097th request while the snapshot is being read, and some of its early requests are
-    // released.
+    // The session acquires more locks while the snapshot is being read, and releases some of its early locks.
     for (let seq = 4001; seq <= 6000; seq++)
       commands.push(seq % 4 === 0 ? [OP.release, 1, 1, seq, seq - 1, seq - 3000] : acquires(1, seq));
     const log = commands.map((command) => ({ command, term: 1 }));
@@ -218,7 +217,7 @@ describe('snapshots', () => {
     expect(replayed.counters().held).toBe(5000);
   });
 
-  test('a restore gives the same state whether its final work is done in slices or at once', () => {
+  test('restoring a snapshot gives the same lock table whether its records are linked incrementally or all at once', () => {
     const seqs = Array.from({ length: 1000 }, (_, place) => place + 1);
     const commands = [...opened, ...seqs.flatMap((seq) => [acquires(1, seq), acquires(2, seq)])];
     const log = commands.map((command) => ({ command, term: 1 }));
@@ -237,11 +236,14 @@ describe('snapshots', () => {
     expect(tables[0]).toEqual(tables[1]);
   });
 
-  // Work is deferred for a name or a session that is removed before the work runs.
+  // In the following cases, work is deferred for a lock or a session that is removed before the work runs.
   const SHARED: Options = [MODE.shared, 0, 0, 0, 0, [], [], [], 0, ''];
   const waitsBehind = (session: number, seqs: readonly number[]): Command[] =>
     seqs.map((seq) => [OP.acquire, session, 1, seq, 0, 'x', 1000, 0, SHARED]);
-  /** Session 1 has released x, for which session 2 has five waits. The budget of 2 has deferred three of the grants. */
+  /**
+   * Session 1 has released `x`, for which session 2 has five waits. A work budget of 2 per entry has deferred three of
+   * the grants.
+   */
   const leftBehind: Command[] = [
     [OP.open, 'a', 15_000, 0, 0, []],
     [OP.open, 'b', 15_000, 0, 0, []],
@@ -255,8 +257,8 @@ describe('snapshots', () => {
   const cancels: Command[] = [3, 4, 5].map((handle): Command => [OP.cancel, 2, 1, handle + 3, 0, handle]);
   const releases: Command[] = [1, 2].map((handle): Command => [OP.release, 2, 1, handle + 8, 0, handle]);
   test.each([
-    ['a name whose last waiter left before its turn', [...releases, ...cancels]],
-    ['a name whose last holder left before its waiters had their turn', [...cancels, ...releases]],
+    ['a lock whose last waiter left before it was granted', [...releases, ...cancels]],
+    ['a lock whose last holder left before its waiters were granted', [...cancels, ...releases]],
     [
       'a session that ended before its waits were processed',
       [
@@ -265,18 +267,21 @@ describe('snapshots', () => {
         [OP.endSession, 3, 1, 3],
       ],
     ],
-  ] as [string, Command[]][])('deferred work for %s gives the same state after a restore', (_what, then) => {
-    const limits = { ...TABLE_LIMITS, maxWorkPerEntry: 2 };
-    const ending: Command[] = [[OP.close, 1, 1, 4, 0], [OP.continueWork], [OP.continueWork]];
-    const log = [...leftBehind, ...then, ...ending].map((command) => ({ command, term: 1 }));
-    const replayed = new LockTable(limits);
-    applyTo(replayed, log, 1, log.length);
-    for (let at = 0; at <= log.length; at++) {
-      const copy = restored(snapshotDuring(new LockTable(limits), log.slice(0, at), at, 0, 100), limits);
-      applyTo(copy, log, at + 1, log.length);
-      expect(copy.describe(), `from ${at}`).toEqual(replayed.describe());
-    }
-  });
+  ] as [string, Command[]][])(
+    'a snapshot taken with deferred work pending for %s replays to the same lock table',
+    (_what, then) => {
+      const limits = { ...TABLE_LIMITS, maxWorkPerEntry: 2 };
+      const ending: Command[] = [[OP.close, 1, 1, 4, 0], [OP.continueWork], [OP.continueWork]];
+      const log = [...leftBehind, ...then, ...ending].map((command) => ({ command, term: 1 }));
+      const replayed = new LockTable(limits);
+      applyTo(replayed, log, 1, log.length);
+      for (let at = 0; at <= log.length; at++) {
+        const copy = restored(snapshotDuring(new LockTable(limits), log.slice(0, at), at, 0, 100), limits);
+        applyTo(copy, log, at + 1, log.length);
+        expect(copy.describe(), `from ${at}`).toEqual(replayed.describe());
+      }
+    },
+  );
 
   const some = logOf(
     Array.from(
@@ -315,7 +320,7 @@ describe('snapshots', () => {
     }
   });
 
-  test('a refused restore leaves the table as it was', () => {
+  test('restoring an incomplete snapshot fails, and leaves the lock table unchanged', () => {
     const table = restored(chunks, TABLE_LIMITS);
     const before = table.stateHash();
     const writer = table.beginRestore();
@@ -324,7 +329,7 @@ describe('snapshots', () => {
     expect(table.stateHash()).toBe(before);
   });
 
-  test('a new snapshot can start after the running one is cancelled', () => {
+  test('a new lock table snapshot can start only after the running one is cancelled', () => {
     const table = restored(chunks, TABLE_LIMITS);
     const reader = table.beginSnapshot();
     reader.next();

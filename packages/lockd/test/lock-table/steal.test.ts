@@ -10,7 +10,7 @@ function asked() {
   return { fixture, a, b, c };
 }
 
-test('a steal with notice notifies the holders, and takes the lock from them later', () => {
+test('a steal with a notice period notifies the holders, and takes the lock from them when the period ends', () => {
   const { fixture, a, b } = asked();
   expect(fixture.calls.filter(([name]) => name === 'wanted')).toEqual([['wanted', a.id, 1]]);
   // A holder that missed the notice gets it with its next status query.
@@ -20,7 +20,7 @@ test('a steal with notice notifies the holders, and takes the lock from them lat
   expect(a.state(1)).toEqual([1, 'ended', 'stolen']);
 });
 
-test('a steal with notice is granted as soon as the holder releases', () => {
+test('a steal with a notice period is granted as soon as the holder releases', () => {
   const { fixture, a, b, c } = asked();
   c.acquire('x');
   a.release(1);
@@ -29,7 +29,7 @@ test('a steal with notice is granted as soon as the holder releases', () => {
   expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('a steal does not revoke a holder that acquired after the notice, or any holder once it is cancelled', () => {
+test('a steal with a notice period does not evict a holder that acquired after the notice, or any holder once it is cancelled', () => {
   const { fixture, a, b, c } = asked();
   b.detach();
   a.release(1);
@@ -43,7 +43,7 @@ test('a steal does not revoke a holder that acquired after the notice, or any ho
   expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
 });
 
-test('a short notice ends on time although a request with a longer one came later', () => {
+test('a steal takes the lock when its short notice period ends, although a steal with a longer period arrived later', () => {
   const { fixture, b, c } = asked();
   c.acquire('x', 60_000, { steal: true, stealAfterMs: 3_600_000 });
   fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
@@ -57,7 +57,7 @@ test('a nested shared grant that bypasses a waiting steal gets the notice, and i
   expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('after a steal of one name, each other name stays reserved until all handles that hold it are given back', () => {
+test('after one name of an acquireAll is stolen, each other name stays reserved until all acquires that held it are released', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquireAll(['x', 'y', 'z']);

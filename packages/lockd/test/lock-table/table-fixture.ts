@@ -91,7 +91,7 @@ export class TableFixture {
   term = 1;
   /** Only this many entries get the snapshot check, because it is slow. */
   checkedCount = 100;
-  /** The sink calls that the last entry caused. */
+  /** The events that the lock table reported for the last log entry. */
   calls: Call[] = [];
 
   constructor(limits?: TableLimits, level = LATEST_LEVEL) {
@@ -165,7 +165,10 @@ export class TableFixture {
   }
 }
 
-/** A session that numbers its operations. It acknowledges responses only when the test sets `acked`. */
+/**
+ * A test client for one session, which assigns sequence numbers to its operations. It acknowledges responses only when
+ * the test sets `acked`.
+ */
 export class Client {
   readonly fixture: TableFixture;
   readonly id: number;

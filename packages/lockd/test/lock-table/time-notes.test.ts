@@ -3,12 +3,12 @@ import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TimeNotes } from '../../src/lock-table/state/time-notes.ts';
 import { TableFixture } from './table-fixture.ts';
 
-test('an entry gets the time of the first time note after it, or none if no note follows', () => {
+test('a log entry’s display time is the first timestamp logged after it, or undefined if none follows', () => {
   const notes = new TimeNotes([10, 5000, 20, 9000]);
   expect([1, 9, 10, 19, 20].map((index) => notes.timeOf(index))).toEqual([5000, 5000, 9000, 9000, undefined]);
 });
 
-test('ages stay accurate to 6 % although fewer than 1,000 of 200,000 time notes are kept', () => {
+test('lock ages stay accurate to 6 % although fewer than 1,000 of 200,000 logged timestamps are kept', () => {
   const notes = new TimeNotes();
   const end = 200_000;
   for (let index = 1; index <= end; index++) notes.add(index, index * 5000);
@@ -35,7 +35,7 @@ test('inspect reports since when each holder has held and each waiter has waited
   expect(info?.waiters.map(({ since }) => since)).toEqual([3000]);
 });
 
-test('inspect reports no start time for a lock that was acquired before the upgrade to level 2', () => {
+test('inspect reports no start time for a lock that was acquired before the upgrade to cluster level 2', () => {
   const fixture = new TableFixture();
   const client = fixture.open('a');
   client.acquire('x');
@@ -46,7 +46,7 @@ test('inspect reports no start time for a lock that was acquired before the upgr
   expect([sinceOf('x'), sinceOf('y')]).toEqual([undefined, 3000]);
 });
 
-test('inspect reports the names that a holder is itself waiting for', () => {
+test('inspect reports the locks that a holder is itself waiting for', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('x');

@@ -41,7 +41,7 @@ describe('unref()', () => {
     return (await promisify(execFile)(process.execPath, args, { timeout: 25_000 })).stdout;
   }
 
-  test('lets the process exit without close(), after its pending calls and bodies', async () => {
+  test('client.unref() lets the process exit without close(), once its pending calls and callbacks have finished', async () => {
     const program = `
       await client.acquire('left', { lease: '300ms' });
       await client.withLock('left', () => new Promise((resolve) => setTimeout(resolve, 200).unref()));
@@ -52,14 +52,14 @@ describe('unref()', () => {
     expect(await outputOf({ endpoints: [url], credentials, sessionTtl: '1h' }, program)).toBe('1\n');
   });
 
-  test('lets the process exit with a schedule, also while another instance holds its lock', async () => {
+  test('client.unref() lets the process exit despite a schedule, also while another client holds the schedule’s lock', async () => {
     await using other = await connect({ endpoints: [url], credentials });
     await other.acquire('busy');
     const program = "for (const name of ['idle', 'busy']) client.schedule(name, '@yearly', () => {});";
     expect(await outputOf({ endpoints: [url], credentials }, program)).toBe('');
   });
 
-  test('lets the process exit while a server accepts connections and never responds', async () => {
+  test('client.unref() lets the process exit while a server accepts connections and never responds', async () => {
     const server = createTcpServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1');
     await once(server, 'listening');
     onTestFinished(() => void server.close());
@@ -69,7 +69,7 @@ describe('unref()', () => {
   });
 });
 
-test('a schedule keeps the process alive after its cluster has stopped', async () => {
+test('client.schedule() keeps the process alive after the cluster has stopped', async () => {
   const own = await TestNodes.start(1);
   const source = `import { connect } from '${SDK}';
     const client = await connect({ endpoints: ['${(await own.leader()).clientUrl}'], releaseTimeout: 100 });
@@ -83,7 +83,7 @@ test('a schedule keeps the process alive after its cluster has stopped', async (
   expect((await running).stdout).toBe('connected\nalive\n');
 });
 
-test('a background client with a wrong auth token emits a warning, and its calls fail with LOCKD_UNAUTHORIZED', async () => {
+test('a client with `background: true` and a wrong auth token emits a warning, and its calls fail with LOCKD_UNAUTHORIZED', async () => {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   await using client = await connect({
     endpoints: [url],
@@ -109,7 +109,7 @@ test('the SDK opens its connections through the `agent` option', async () => {
 });
 
 describe('headers', () => {
-  test('are sent by the SDK, from the option or the environment', async () => {
+  test('the SDK sends custom HTTP headers from the `headers` option or from LOCKD_HEADER', async () => {
     const { endpoint, seen } = await webServer(403);
     const connectTimeout = 4000;
     vi.stubEnv('LOCKD_ENDPOINTS', endpoint);
@@ -119,7 +119,7 @@ describe('headers', () => {
     expect(seen).toContainEqual(expect.objectContaining({ 'x-key': 'a:b, c', 'x-other': '2' }));
   });
 
-  test('are sent by CLI commands, which report an HTTP redirect', async () => {
+  test('lockd status sends the headers of --header, and reports an HTTP redirect', async () => {
     const { endpoint, seen } = await webServer(302, { location: 'https://login.example/?secret=1' });
     const { stdout, stderr } = await lockd('status', '--endpoints', endpoint, '--header', 'A: 1', '--header', 'B: 2');
     expect(seen).toMatchObject([{ a: '1', b: '2' }]);
@@ -133,13 +133,13 @@ describe('headers', () => {
     [{ headers: new Map([['a', 'b']]) }, 'an object of strings'],
     [{ headers: { Upgrade: 'h2c' } }, 'handshake'],
     [{ agent: 'http://proxy:3128' }, 'http.Agent'],
-  ])('connect refuses %j without showing a value', async (options, cause) => {
+  ])('connect() rejects the invalid options %j without revealing a header value', async (options, cause) => {
     const error = await connect({ endpoints: [url], ...options }).catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'LOCKD_INVALID', message: expect.stringContaining(cause) });
     expect(String(error)).not.toContain('hidden');
   });
 
-  test('a line without a colon is refused', () => {
+  test('a custom header line without a colon is rejected', () => {
     expect(readHeaders('X-Key=1')).toEqual({ problem: "expected 'NAME: VALUE'" });
   });
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ConditionLog } from '../../src/node/condition-log.ts';
 import { silentLogger } from '../../src/support/log.ts';
 
-test('ConditionLog logs each reason once until the condition changes', () => {
+test('a node logs each reason for not serving only once, until its health condition changes', () => {
   const lines: unknown[] = [];
   const log = new ConditionLog({ ...silentLogger, error: (_message, fields) => lines.push(fields?.['reason']) });
   for (let round = 0; round < 3; round++) for (const peer of ['n1', 'n2']) log.log('removed', `${peer} says so`);
@@ -20,7 +20,7 @@ test('a node with a full disk, which still votes, is not logged as not serving',
   expect(lines).toEqual(['refusing new locks', 'not serving']);
 });
 
-test('the removal of an embedded node is not an error', () => {
+test('the removal of an embedded node from its cluster is not logged as an error', () => {
   const errors: unknown[] = [];
   const log = new ConditionLog(
     { ...silentLogger, error: (_message, fields) => errors.push(fields?.['condition']) },

@@ -1,4 +1,7 @@
-/** Provokes every cause of a refusal on real nodes, and checks that each place where an operator looks reports it. */
+/**
+ * Provokes every cause of a refused request on real nodes, and checks that the status, the dashboard and the alerts
+ * report it.
+ */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -97,7 +100,10 @@ const budget = (bytes: number) => vi.spyOn(MemoryGuard.prototype, 'budgetBytes',
 const REQUESTS = ['Refusing requests', 'LockdRefusesRequests'] as const;
 const JOBS = ['Refusing jobs', 'LockdRefusesJobs'] as const;
 
-/** The cause that the dispatcher records, its message, the dashboard's headline, the alert, and how to provoke it. */
+/**
+ * Test cases: the refusal cause, its message, the dashboard's headline, the alert's name, and a function that provokes
+ * the refusal.
+ */
 const CAUSES: readonly (readonly [
   keyof typeof REFUSAL_CAUSES,
   string,
@@ -208,7 +214,7 @@ const CAUSES: readonly (readonly [
       const { maxConnections } = GATEWAY_LIMITS;
       lower(GATEWAY_LIMITS, { maxConnections: 0 });
       const socket = new WebSocket(leader.clientUrl, SUBPROTOCOL_MSGPACK);
-      // `lockd status` must get in afterwards.
+      // Restore the limit, because `lockd status` must be able to connect afterwards.
       return once(socket, 'close').finally(() => Object.assign(GATEWAY_LIMITS, { maxConnections }));
     },
   ],
@@ -223,18 +229,18 @@ const CAUSES: readonly (readonly [
   ],
 ];
 
-test('every refusal cause has a test case', () => {
+test('every cause for which a node can refuse a request has a monitoring test case', () => {
   expect(new Set(CAUSES.map(([cause]) => cause))).toEqual(new Set(Object.keys(REFUSAL_CAUSES)));
 });
 
 describe('three nodes with an access file', { timeout: 120_000 }, () => {
   test.each(CAUSES)(
-    'a refusal for %s (%s) is in the status, on the dashboard of another node, and in an alert',
+    'a request refused for the cause %s ("%s") shows up in lockd status, on another node’s dashboard, and as a Prometheus alert',
     async (_cause, text, headline, alert, refuse) => {
       const stage = await setUp();
       const { leader, follower, status } = stage;
       await until('a healthy cluster', () => verdictOf(follower.status()).headline === 'Healthy');
-      // The SDK repeats some refused requests for a long time.
+      // Do not await the call, because the SDK retries some refused requests for a long time.
       refuse(stage).catch(() => {});
       const isRelayed = (): boolean =>
         follower
@@ -249,7 +255,7 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     },
   );
 
-  test('raise no alert while they are healthy, and pass the check although they refuse requests', async () => {
+  test('a healthy cluster raises no alert, and lockd status --check passes with a warning after a request was denied', async () => {
     const { client, status, expectAlert } = await setUp();
     await expectAlert('.+', false);
     await client.acquire('search/1').catch(() => {});
@@ -262,19 +268,22 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
   test.each([
     ['access.json', '{ "billing": ', 'the access file is invalid'],
     ['tokens', '# only a comment\n', '--client-token-file are missing or invalid'],
-  ])('fail the check if they could not restart with the file %s', async (file, content, text) => {
-    const { leader, write, status, expectAlert } = await setUp();
-    write(file, content);
-    await until('the condition', () => leader.status().conditions?.length === 1);
-    const { code, stdout } = await status('oncall', '--check');
-    expect([code, stdout.split('Do not stop a node: ')[1]]).toEqual([1, expect.stringContaining(text)]);
-    expect(verdictOf(leader.status()).headline).toBe('Needs attention');
-    expect(leader.status().isReady).toBe(true);
-    await expectAlert('LockdCannotRestart');
-  });
+  ])(
+    'lockd status --check fails if an invalid file %s would keep the nodes from restarting',
+    async (file, content, text) => {
+      const { leader, write, status, expectAlert } = await setUp();
+      write(file, content);
+      await until('the condition', () => leader.status().conditions?.length === 1);
+      const { code, stdout } = await status('oncall', '--check');
+      expect([code, stdout.split('Do not stop a node: ')[1]]).toEqual([1, expect.stringContaining(text)]);
+      expect(verdictOf(leader.status()).headline).toBe('Needs attention');
+      expect(leader.status().isReady).toBe(true);
+      await expectAlert('LockdCannotRestart');
+    },
+  );
 
   test.runIf(canSign)(
-    'fail the check if they could not restart with their certificate, until it is repaired',
+    'lockd status --check fails if a broken certificate key would keep the nodes from restarting, and the warning clears after a repair',
     async () => {
       const authority = new TestAuthority();
       onTestFinished(() => authority.remove());
@@ -294,7 +303,7 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     },
   );
 
-  test('report on every dashboard that the access file of one differs', async () => {
+  test('the dashboard and an alert report that one node has a different access file', async () => {
     const { cluster, leader, follower, write, expectAlert } = await setUp();
     await cluster.stopNode(follower.name);
     await cluster.startNode(follower.name, { accessFile: write('other.json', accessText({ billing: { use: '' } })) });
@@ -304,7 +313,7 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     await expectAlert('LockdNodeWarning');
   });
 
-  test('show what uses up a quota of 300 with one command, and show no other team', async () => {
+  test('lockd status shows a credential what uses up its quota, and hides the usage of other credentials', async () => {
     const { client, keyed, status, metrics } = await setUp();
     await job(client, 'a');
     for (let at = 0; at < 5; at++) await client.acquire(`billing/${at}`);

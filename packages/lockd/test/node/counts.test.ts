@@ -8,7 +8,8 @@ import { StoppableClock } from '../support/stoppable-clock.ts';
 
 /*
  * Guards against performance regressions by counting frames and writes, which does not depend on the machine's load.
- * The clock is stopped meanwhile, so timers cause no heartbeats, commit notices or marker writes.
+ * The clock is stopped meanwhile, so timers cause no heartbeats, commit notifications or writes of the file that
+ * records the last sync.
  */
 
 const COUNTED = [
@@ -70,7 +71,10 @@ describe('frames and writes per operation, with the clock stopped', () => {
     return connected;
   }
 
-  /** Returns what `action` adds to the counters of the leader and each follower, and to the number of turns. */
+  /**
+   * Returns what `action` adds to the counters of the leader and each follower, and to the number of main loop
+   * iterations.
+   */
   async function counted(
     action: () => Promise<void>,
   ): Promise<{ leader: Counts; followers: Counts[]; endsOfTurns: number }> {
@@ -90,7 +94,7 @@ describe('frames and writes per operation, with the clock stopped', () => {
     return { leader: ofLeader as Counts, followers: ofFollowers, endsOfTurns };
   }
 
-  test('each sequential operation costs one client frame, one append per follower and one write per node', async () => {
+  test('each sequential lock operation costs one client frame, one append per follower and one disk write per node', async () => {
     const operations = 100;
     const [{ client, session }] = (await sessions(1, 'alone')) as [{ client: RawClient; session: number }];
     const counts = await counted(async () => {
@@ -105,21 +109,21 @@ describe('frames and writes per operation, with the clock stopped', () => {
     expect(counts.leader.frames_received).toBe(operations);
     expect(counts.leader.frames_sent).toBe(operations);
     // One append to each follower, or fewer if a slow follower gets two entries at once. The leader may also add one
-    // `countStep` entry (steps.ts).
+    // entry that records elapsed time.
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(2 * (operations + 1));
     expect(counts.leader.log_writes).toBeLessThanOrEqual(operations + 1);
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
-    // This includes the kind and version bytes.
+    // The size includes the two bytes for the entry's kind and version.
     expect(counts.leader.log_entry_bytes / operations).toBeLessThanOrEqual(28);
-    // This includes the overhead of an append: offsets, previous index and term, and commit index.
+    // The size includes the overhead of an append: offsets, previous index and term, and commit index.
     expect(counts.leader.peer_bytes_sent / counts.leader.peer_frames_sent).toBeLessThanOrEqual(80);
     for (const follower of counts.followers) {
       expect(follower.peer_frames_sent).toBeLessThanOrEqual(operations + 1);
       expect(follower.log_writes).toBeLessThanOrEqual(operations + 1);
       expect(follower.frames_sent).toBe(0);
     }
-    // The leader takes one turn for the request and one for the commit. A follower takes one for the append, and
-    // one after its write only if the next append has arrived meanwhile.
+    // The leader needs one main loop iteration for the request and one for the commit. A follower needs one for the
+    // append, and one after its write only if the next append has arrived meanwhile.
     expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(5);
   }, 240_000);
 
@@ -136,11 +140,12 @@ describe('frames and writes per operation, with the clock stopped', () => {
       }
     });
 
-    // The leader may add one timestamp.
+    // The leader may append one extra entry with a timestamp.
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
-    // The entry to each of two followers, and the commit to one of them. A few may be left over from before.
+    // Per operation, the leader sends the entry to both followers, and the commit index to the client's follower. A few
+    // frames may be left over from the setup.
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
-    // The forwarded operation, and one acknowledgement each for the append and the commit.
+    // Per operation, the client's follower forwards the command, and acknowledges the append and the commit.
     expect(counts.followers[0]?.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
     expect(counts.followers[1]?.peer_frames_sent).toBeLessThanOrEqual(operations + 4);
   }, 240_000);
@@ -169,9 +174,10 @@ describe('frames and writes per operation, with the clock stopped', () => {
 
     const operations = rounds * clients.length * perClient;
     expect(counts.leader.frames_received).toBe(rounds * clients.length);
-    // The responses of one turn share a frame. A round takes several turns if its frames are not all read at once.
+    // The responses of one main loop iteration share a frame. A round of the test takes several iterations if its
+    // frames are not all read at once.
     expect(counts.leader.frames_sent).toBeLessThanOrEqual(2 * rounds * clients.length);
-    // The leader may add one timestamp.
+    // The leader may append one extra entry with a timestamp.
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
     expect(operations / counts.leader.log_writes).toBeGreaterThanOrEqual(64);
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(2 * 4 * rounds);

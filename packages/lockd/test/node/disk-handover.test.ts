@@ -83,7 +83,7 @@ describe('a leader whose disk is almost full', () => {
     }
   }
 
-  test('transfers leadership until it reaches a node with free space', () => {
+  test('leadership moves on from leaders with a full disk until it reaches a node with free space', () => {
     settle();
     expect(leader).toBe('n1');
     full = new Set(['n1', 'n2']);
@@ -91,14 +91,14 @@ describe('a leader whose disk is almost full', () => {
     expect(leader).toBe('n3');
   });
 
-  test('does not transfer leadership to an unreachable node', () => {
+  test('a leader with a full disk does not transfer leadership to an unreachable node', () => {
     full = new Set(['n1']);
     silent = new Set(['n2']);
     settle();
     expect(leader).toBe('n3');
   });
 
-  test('transfers leadership as soon as a node with free space returns', () => {
+  test('a leader with a full disk transfers leadership as soon as a node with free space becomes reachable', () => {
     full = new Set(['n1', 'n2']);
     silent = new Set(['n3']);
     settle();
@@ -108,7 +108,7 @@ describe('a leader whose disk is almost full', () => {
     expect(leader).toBe('n3');
   });
 
-  test('stops transferring leadership if no node has free space', () => {
+  test('leadership stops moving between nodes if all of their disks are full', () => {
     full = new Set(voters);
     settle();
     expect(moves).toBeLessThanOrEqual(6);

@@ -28,7 +28,7 @@ test('a restarted follower is ready only when it has nearly caught up with the c
   expect(follower(1_000_000, 400_000).whyNotReady()).toBe('catching up: 600000 log entries to apply');
 });
 
-test('a node that waits for the initial members reports why they are unreachable', () => {
+test('a node that waits to bootstrap reports in its status why the other initial members are unreachable', () => {
   const failures: string[] = [];
   const driver = {
     ...{ condition: () => 'joining', conditionReason: () => 'waiting for n2', clusterId: () => undefined },
@@ -48,7 +48,7 @@ test('a node that waits for the initial members reports why they are unreachable
   );
 });
 
-test('a member that starts without its data suggests restoring the data before replacing it', () => {
+test('the status of a member that starts without its data advises restoring the data before replacing the member', () => {
   const driver = { isDisowned: () => true };
   const configuration = { name: 'n3', dataDir: '/var/lib/lockd' };
   const health = new Health({ driver, configuration } as unknown as ConstructorParameters<typeof Health>[0]);
@@ -57,7 +57,7 @@ test('a member that starts without its data suggests restoring the data before r
   );
 });
 
-test('members report why they refuse a node that never connected, such as one with an earlier version', () => {
+test('a member’s status reports why it refuses a peer that never connected, such as a peer with an older version', () => {
   const clients = new Map([['n3', 'ws://10.0.0.3:7101']]);
   const driver = {
     ...{ condition: () => 'serving', conditionReason: () => undefined, clusterId: () => 'c' },
@@ -89,15 +89,18 @@ test.each([
   ],
   [{ condition: 'quarantined', reason: 'a copy' }, /^a copy\. .*\/data/],
   [{ condition: 'damaged', reason: 'a bad block' }, /^a bad block\. Stop all processes/],
-])('the only node in the state %j reports why it refuses locks, and the remedy', (state, expected) => {
-  const { condition, reason, full, isDiskStalled } = state as Record<string, unknown>;
-  const health = new Health({
-    driver: {
-      ...{ condition: () => condition, conditionReason: () => reason, quarantined: () => undefined },
-      ...{ isDiskStalled, pendingWriteMs: 3000, status: () => ({ leader: 'n1', configuration }) },
-    },
-    transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => [] },
-    ...{ ...quiet(full), configuration: { name: 'n1', dataDir: '/data' }, isSingleNode: true },
-  } as unknown as ConstructorParameters<typeof Health>[0]);
-  expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
-});
+])(
+  'a single node in the state %j reports whether it refuses locks, with the reason and the remedy',
+  (state, expected) => {
+    const { condition, reason, full, isDiskStalled } = state as Record<string, unknown>;
+    const health = new Health({
+      driver: {
+        ...{ condition: () => condition, conditionReason: () => reason, quarantined: () => undefined },
+        ...{ isDiskStalled, pendingWriteMs: 3000, status: () => ({ leader: 'n1', configuration }) },
+      },
+      transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => [] },
+      ...{ ...quiet(full), configuration: { name: 'n1', dataDir: '/data' }, isSingleNode: true },
+    } as unknown as ConstructorParameters<typeof Health>[0]);
+    expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
+  },
+);

@@ -12,7 +12,7 @@ async function probe(node: LockNode, path: string): Promise<[status: number, bod
   return [response.status, await response.text()];
 }
 
-test('a damaged node is live but not ready, so it is neither restarted nor sent clients', async () => {
+test('a node with corrupt data passes /livez and fails /readyz, so it is neither restarted nor sent clients', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-probes-'));
   mkdirSync(join(dataDir, 'raft'));
   writeFileSync(join(dataDir, 'raft', 'marker'), 'x'.repeat(8192));
@@ -45,7 +45,7 @@ test('time metrics are exported in seconds, and in milliseconds under their old 
   }
 });
 
-test('the size of the log is exported as a metric', async () => {
+test('/metrics exports the size of the Raft log', async () => {
   const cluster = await TestNodes.start(1);
   try {
     const [, page] = await probe(await cluster.leader(), '/metrics');
@@ -55,7 +55,7 @@ test('the size of the log is exported as a metric', async () => {
   }
 });
 
-test('a removed node is live but not ready', async () => {
+test('a node that was removed from the cluster passes /livez and fails /readyz', async () => {
   const cluster = await TestNodes.start(3);
   try {
     const removed = await cluster.follower();

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { publicFiles } from '../../src/storage/data-directory.ts';
 
 test.skipIf(process.platform === 'win32')(
-  'publicFiles lists the files that every user can read, given the modes of the files and their directories',
+  'the check for world-readable secret files considers the modes of the files and their directories, and follows symlinks',
   () => {
     const top = mkdtempSync(join(tmpdir(), 'lockd-public-'));
     const folder = (name: string, mode: number): string => {

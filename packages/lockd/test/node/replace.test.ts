@@ -6,7 +6,7 @@ import { replaceMember } from '../../src/cli/commands/member.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { TestNodes } from '../support/nodes.ts';
 
-test('a damaged node that keeps running is not mistaken for its replacement', async () => {
+test('lockd member replace does not mistake the damaged node, which is still running, for its replacement', async () => {
   const cluster = await TestNodes.start(3);
   onTestFinished(() => cluster.stop());
   const { clientUrl: endpoints } = await cluster.leader();
@@ -19,10 +19,10 @@ test('a damaged node that keeps running is not mistaken for its replacement', as
   onTestFinished(() => said.mockRestore());
   const replaced = replaceMember(name, new Settings({ endpoints, timeout: '40' }, {}));
   await until('its place to be free', () => said.mock.calls.some(([line]) => String(line).includes('to connect')));
-  // Time in which the damaged node could be registered.
+  // Give the leader time to wrongly register the damaged node as the replacement.
   await delay(500);
   await cluster.stopNode(name);
-  // The damaged node may have written something.
+  // Delete the directory again, because the damaged node may have recreated files in it.
   rmSync(cluster.dataDirOf(name), { recursive: true, force: true });
   await cluster.startNode(name);
   expect(await replaced).toBe(0);

@@ -28,7 +28,12 @@ test.each([
     { role: 'follower', leader: undefined },
     'no quorum acknowledges the entries of this node',
   ],
-  ['the leader loses its vote', leading, { role: 'learner', leader: undefined }, 'this node is no longer a voter'],
+  [
+    'the leader is demoted to a learner',
+    leading,
+    { role: 'learner', leader: undefined },
+    'this node is no longer a voter',
+  ],
   ['a new term begins', leading, { role: 'follower', term: second, leader: n2 }, 'another node started an election'],
   [
     'this node transfers leadership',
@@ -36,11 +41,14 @@ test.each([
     { role: 'follower', term: second, leader: n2, transferringTo: undefined },
     'this node is transferring leadership to n2',
   ],
-] as const)('the reason for a role change is logged when %s', (_what, before, change, reason) => {
-  const reasons: unknown[] = [];
-  const log = new RoleLog({ ...silentLogger, info: (_message, fields) => reasons.push(fields?.['reason']) });
-  log.log(before);
-  log.log(before);
-  log.log({ ...before, ...change });
-  expect(reasons).toEqual([undefined, reason]);
-});
+] as const)(
+  'a node logs its role or leader change, with the reason if known, when %s',
+  (_what, before, change, reason) => {
+    const reasons: unknown[] = [];
+    const log = new RoleLog({ ...silentLogger, info: (_message, fields) => reasons.push(fields?.['reason']) });
+    log.log(before);
+    log.log(before);
+    log.log({ ...before, ...change });
+    expect(reasons).toEqual([undefined, reason]);
+  },
+);

@@ -43,7 +43,7 @@ async function operate(node: LockNode, op: string, args: Readonly<Record<string,
   return answer as AdminAnswer;
 }
 
-test('two new nodes with an initial cluster of three wait for the existing single-node cluster, and join it', async () => {
+test('two new nodes configured for a cluster of three do not bootstrap, but wait until the existing single-node cluster adds them', async () => {
   const ports = await freePorts(3);
   const all = new Map(ports.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`]));
   const first = await start('n1', new Map([...all].slice(0, 1)));
@@ -59,7 +59,7 @@ test('two new nodes with an initial cluster of three wait for the existing singl
   expect(others.map((node) => node.status().role)).toEqual(['learner', 'learner']);
 });
 
-test('nodes that have all moved reconnect by their configured addresses, despite earlier member add commands', async () => {
+test('nodes that all restart at new addresses use their configured addresses, not those from an earlier lockd member add', async () => {
   const ports = await freePorts(4);
   const [before, after] = [ports.slice(0, 2), ports.slice(2)].map(
     (pair) => new Map(pair.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`])),

@@ -15,31 +15,34 @@ async function stalled(role: 'leader' | 'follower') {
   return { nodes, name, lock, stalledMs, ...node };
 }
 
-test.each(['leader', 'follower'] as const)('a hung disk of the %s is reported until it works again', async (role) => {
-  const { nodes, service, disk, lines, lock, stalledMs } = await stalled(role);
-  await nodes.pass(1500);
-  expect(lines.join('')).not.toContain('stalled');
-  await nodes.pass(8500);
-  expect(service.status()).toMatchObject({
-    isReady: false,
-    reason: expect.stringMatching(/^disk stalled: .* 1[01] s/),
-  });
-  expect([service.whyNotReady(), service.whyNotLive()]).toEqual([expect.stringMatching(/^disk stalled/), undefined]);
-  expect(service.metrics()).toMatch(/^lockd_raft_is_serving 0$[^]*^lockd_log_write_pending_seconds 10\b/m);
-  expect(lines.filter((line) => line.includes('the disk is stalled'))).toHaveLength(1);
-  expect(lines.join('').includes('a disk write on this node is overdue')).toBe(role === 'leader');
-  expect(stalledMs()).toBeGreaterThan(8000);
-  expect(lock.held).toBe(true);
+test.each(['leader', 'follower'] as const)(
+  'a %s with a hung disk reports that in its status, metrics and log until the disk works again',
+  async (role) => {
+    const { nodes, service, disk, lines, lock, stalledMs } = await stalled(role);
+    await nodes.pass(1500);
+    expect(lines.join('')).not.toContain('stalled');
+    await nodes.pass(8500);
+    expect(service.status()).toMatchObject({
+      isReady: false,
+      reason: expect.stringMatching(/^disk stalled: .* 1[01] s/),
+    });
+    expect([service.whyNotReady(), service.whyNotLive()]).toEqual([expect.stringMatching(/^disk stalled/), undefined]);
+    expect(service.metrics()).toMatch(/^lockd_raft_is_serving 0$[^]*^lockd_log_write_pending_seconds 10\b/m);
+    expect(lines.filter((line) => line.includes('the disk is stalled'))).toHaveLength(1);
+    expect(lines.join('').includes('a disk write on this node is overdue')).toBe(role === 'leader');
+    expect(stalledMs()).toBeGreaterThan(8000);
+    expect(lock.held).toBe(true);
 
-  disk.releaseSyncs();
-  await nodes.pass(1000);
-  expect(service.status()).toMatchObject({ isReady: true, reason: null });
-  expect(service.metrics()).toMatch(/^lockd_raft_is_serving 1$/m);
-  expect(lines.join('')).toContain('the disk has recovered');
-  expect(stalledMs()).toBe(0);
-});
+    disk.releaseSyncs();
+    await nodes.pass(1000);
+    expect(service.status()).toMatchObject({ isReady: true, reason: null });
+    expect(service.metrics()).toMatch(/^lockd_raft_is_serving 1$/m);
+    expect(lines.join('')).toContain('the disk has recovered');
+    expect(stalledMs()).toBe(0);
+  },
+);
 
-test('a node with a hung disk does not campaign until the write finishes', async () => {
+test('a node with a hung disk does not start an election until its pending write finishes', async () => {
   const { nodes, name, service, disk, lines } = await stalled('follower');
   await nodes.pass(1000);
   for (const other of ['n1', 'n2', 'n3']) if (other !== name) nodes.kill(other);
@@ -50,7 +53,7 @@ test('a node with a hung disk does not campaign until the write finishes', async
   expect(service.status().role).toBe('candidate');
 });
 
-test('a member that is down does not count as stalled', async () => {
+test('the leader does not report a stalled disk for a member that is down', async () => {
   const { nodes, name, stalledMs } = await stalled('follower');
   nodes.kill(name);
   await nodes.pass(10_000);

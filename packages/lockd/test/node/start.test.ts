@@ -20,7 +20,8 @@ test('a node refuses the data directory of another member, and leaves it usable 
   const start = async (name: string): Promise<void> => {
     const node = await LockNode.start(configurationOf(name));
     await until(`${name} to serve`, () => node.isServing);
-    // Waits until the directory is registered in the log. The first index is a multiple of 1,000.
+    // Wait until the log has recorded which member owns the directory, in one of its first entries. The first index is
+    // a multiple of 1,000.
     await until(`${name} to be registered`, () => node.status().appliedIndex % 1000 >= 3);
     await node.stop();
   };
@@ -36,7 +37,7 @@ test('a node refuses the data directory of another member, and leaves it usable 
   }
 });
 
-test('a node warns when it advertises port 80 to clients', async () => {
+test('a node warns if its advertised ws:// client URL points to port 80 while it listens on another port', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const lines: string[] = [];
@@ -96,10 +97,10 @@ test('a node warns when root uses the data directory of another user', async ({ 
   expect(lines).toEqual([expect.stringContaining(`chown -R 65534:65534 ${dataDir}`)]);
 });
 
-test('createNode advises marking lockd as external if the worker file is missing', async () => {
+test('createNode advises marking lockd as external in the bundler if its worker file is missing', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  // The sources have no worker file, just like a bundle.
+  // The TypeScript sources have no compiled worker file, which simulates a bundled application.
   const configuration = {
     name: 'n1',
     dataDir,
@@ -127,7 +128,7 @@ test('createNode rejects options of the wrong type with an error that names the 
     [{ ...good, listenClient: '127.0.0.1:7101' }, /`listenClient` must be an address like \{ host/],
     [{ ...good, listenPeer: { host: '127.0.0.1', port: '7201' } }, /`listenPeer` must be an address like/],
     [{ ...good, initialCluster: { n1: '127.0.0.1:1' } }, /`initialCluster` must be a Map/],
-    // Without the check, every client hello would throw.
+    // Without validation, this option would cause an exception at every client connection.
     [{ ...good, clientToken: 42 }, /`clientToken` must be a string/],
   ];
   for (const [configuration, message] of wrong) {
@@ -138,7 +139,7 @@ test('createNode rejects options of the wrong type with an error that names the 
   }
 });
 
-test('a bootstrap logs the assumption that no client holds a lock, and a restart does not', async () => {
+test('bootstrapping a cluster logs the assumption that no client holds a lock from an earlier cluster, and a restart does not', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const counts: number[] = [];

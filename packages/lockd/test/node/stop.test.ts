@@ -47,7 +47,7 @@ test.each([1, 3])(
   60_000,
 );
 
-test('reports an error if the final write fails during shutdown, and accepts no more connections', async () => {
+test('stopping a node reports an error if its final write fails, and the node accepts no more connections', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'lockd-stop-'));
   cleanups.push(() => rm(dataDir, { recursive: true, force: true }));
   const service = await NodeService.open(

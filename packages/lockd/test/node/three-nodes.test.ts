@@ -67,7 +67,7 @@ describe('three nodes with real sockets and storage', () => {
     reader.close();
   });
 
-  test('when the leader stops, a client of a follower is notified, reattaches, and gets larger fencing tokens', async () => {
+  test('when the leader stops, a follower’s client is notified, resumes its session, and gets larger fencing tokens', async () => {
     const leader = await cluster.leader();
     const client = await RawClient.connect((await cluster.follower()).clientUrl);
     const session = await client.open('survivor');
@@ -88,7 +88,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.startNode(leader.name);
   });
 
-  test('a client of a stopping node gets a goodbye, and resumes its session at another node', async () => {
+  test('a client of a stopping node gets a `goodbye` message, and resumes its session at another node', async () => {
     const leader = await cluster.leader();
     const client = await RawClient.connect(leader.clientUrl);
     const session = await client.open('moved');
@@ -109,7 +109,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.startNode(leader.name);
   });
 
-  test('a repeat of an applied operation is never refused as not applied, even without a quorum', async () => {
+  test('a resent operation that was already applied is never reported as not applied, even without a quorum', async () => {
     const leader = await cluster.leader();
     const others = [...cluster.nodes.keys()].filter((name) => name !== leader.name);
     const client = await RawClient.connect(leader.clientUrl);

@@ -9,7 +9,10 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const MINUTE_MS = 60_000;
 
-/** A leader that applies its proposals immediately. `idle` advances a minute, and returns the number of new entries. */
+/**
+ * Returns a leader that applies its proposals immediately. `idle` advances time by a minute, and returns the number of
+ * new log entries.
+ */
 function leader() {
   const [fixture, clock] = [new TableFixture(), new FakeClock()];
   const driver: Proposer = {
@@ -28,13 +31,13 @@ function leader() {
     }
     return fixture.index - before;
   };
-  // The table reports no age for anything before its first time note.
+  // Log a first timestamp, because the lock table reports no age for anything that is older.
   fixture.apply([OP.noteTime, clock.wallMs()]);
   return { fixture, clock, idle };
 }
 
 test.each(['session', 'keyed lock'])(
-  'an idle leader adds one time note after an expiry grants a lock to a %s, so that the grant has an age',
+  'an idle leader logs one timestamp after an expiry passes a lock to a waiting %s, so that inspect can show its age',
   (kind) => {
     const { fixture, clock, idle } = leader();
     const [dead, next] = [fixture.open('dead'), fixture.open('next')];
@@ -49,7 +52,7 @@ test.each(['session', 'keyed lock'])(
   },
 );
 
-test('an idle leader adds one time note after a session opens, so that the session has an age', () => {
+test('an idle leader logs one timestamp after a session opens, so that the session’s age can be shown', () => {
   const { fixture, clock, idle } = leader();
   const { id } = fixture.open('idle');
   const openedAt = clock.wallMs();

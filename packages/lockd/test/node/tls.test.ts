@@ -44,7 +44,7 @@ function logInto(lines: string[]): Logger {
 }
 
 describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
-  test('serves clients with a certificate, refuses others with a reason, and answers all health probes', async () => {
+  test('an mTLS cluster serves clients with a certificate, refuses others with a reason, and answers health probes without one', async () => {
     const files = authority.sign('node');
     cluster = await TestNodes.start(3, { clientTls: files, peerTls: files });
     const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
@@ -62,7 +62,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
       code: 'LOCKD_UNAUTHORIZED',
       message: expect.stringContaining('certificate') as string,
     });
-    // A certificate from another CA.
+    // A client certificate from another CA is refused.
     const { cert, key } = pemIn(stranger.sign('client'));
     await expect(connect({ endpoints, tls: { ca, cert, key } })).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
 
@@ -93,7 +93,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
       expect([path, await codeOf(path)]).toEqual([path, 200]);
   });
 
-  test('refuses a node whose certificate is from another CA, and both sides log the reason', async () => {
+  test('an mTLS cluster refuses a peer whose certificate is from another CA, and that peer’s status gives the reason', async () => {
     const lines: string[] = [];
     cluster = await TestNodes.start(3, { peerTls: authority.sign('node') }, { log: logInto(lines) });
     await cluster.stopNode('n3');
@@ -115,7 +115,7 @@ describe.skipIf(!canSign)('a client port that requires certificates', () => {
   const clients = ['none', 'right', "a stranger's"] as const;
 
   test.each(versions.flatMap((version) => clients.map((client) => [version, client] as const)))(
-    'accepts only a certificate of its CA with %s, also on resumed connections (client certificate: %s)',
+    'the client port trusts only client certificates of its CA with %s, also on resumed connections (client certificate: %s)',
     async (version, client) => {
       const certified: boolean[] = [];
       const listener = await Listener.open({
@@ -188,14 +188,14 @@ describe.skipIf(!canSign)('connections that start no TLS handshake', () => {
     return socket;
   };
 
-  test('are closed after a timeout', async () => {
+  test('a TLS port closes a connection that starts no handshake after a timeout', async () => {
     const listener = await listen(100);
     const socket = await dial(listener);
     await until('the connection to end', () => socket.closed);
     await listener.close();
   });
 
-  test('do not keep a node from stopping', async () => {
+  test('a connection that starts no TLS handshake does not keep a node from stopping', async () => {
     const listener = await listen(3_600_000);
     const socket = await dial(listener);
     await listener.close();
@@ -204,7 +204,7 @@ describe.skipIf(!canSign)('connections that start no TLS handshake', () => {
 });
 
 describe.skipIf(!canSign)('a TLS port at its connection limit', () => {
-  test('reuses the slots of closed connections, and answers probes meanwhile', async () => {
+  test('a TLS port at its connection limit still answers probes, and accepts clients again when a connection closes', async () => {
     const files = authority.sign('node');
     const listener = await Listener.open({
       address: { host: '127.0.0.1', port: 0 },
@@ -236,7 +236,7 @@ describe.skipIf(!canSign)('a TLS port at its connection limit', () => {
   });
 });
 
-test.skipIf(!canSign)('nodes with and without peer TLS both report the mismatch', async () => {
+test.skipIf(!canSign)('a node explains the mismatch if it dials a peer and only one of the two uses TLS', async () => {
   const pem = new Certificates(authority.sign('n1'), '--peer-tls').current;
   for (const [own, others, message] of [
     [pem, undefined, /^that node does not use TLS for peers/],
@@ -255,14 +255,14 @@ test.skipIf(!canSign)('nodes with and without peer TLS both report the mismatch'
   }
 });
 
-/** Returns the file that is named when the first certificate has expired. */
+/** Returns the path of the certificate file that the first expiry warning would name. */
 function firstToExpire(files: TlsFiles): string | undefined {
   const certificates = new Certificates(files, '--peer-tls');
   return /certificate (\S+) has expired/.exec(certificates.problem(certificates.expiresMs) ?? '')?.[1];
 }
 
 describe.skipIf(!canSign)('a certificate that expires soon or has expired', () => {
-  test('is logged once, and reported in the status', () => {
+  test('a certificate that expires soon is logged once, and is reported as a problem once it has expired', () => {
     const lines: string[] = [];
     const clock = new FakeClock();
     const certificates = new Certificates(authority.sign('n1'), '--peer-tls');
@@ -284,7 +284,7 @@ describe.skipIf(!canSign)('a certificate that expires soon or has expired', () =
     expect(certificates.problem(expiresMs)).toMatch(/n1.*\.pem has expired .*replace the file/);
   });
 
-  test('is the CA certificate if that expires first, unless the issuing CA is valid for longer', () => {
+  test('the certificate expiry warning names the CA file if the issuing CA expires first, and otherwise the node’s certificate', () => {
     const short = new TestAuthority(1);
     try {
       const files = short.sign('n1');
@@ -301,7 +301,7 @@ describe.skipIf(!canSign)('a certificate that expires soon or has expired', () =
 });
 
 describe.skipIf(!canSign)('TLS files', () => {
-  test('are reloaded for new connections, unless the certificate and the key do not match', async () => {
+  test('a node reloads changed TLS files for new connections, unless the certificate and the key do not match', async () => {
     const files = authority.sign('n1');
     const [first, second] = [authority.sign('first'), authority.sign('second')];
     replaceFiles(files, first);
@@ -349,7 +349,7 @@ describe.skipIf(!canSign)('TLS files', () => {
     }
   });
 
-  test('no longer include a CA that is removed from its file, and its expiry is no longer reported', () => {
+  test('a node stops trusting a CA that is removed from its CA file, and no longer reports that CA’s expiry', () => {
     const old = new TestAuthority(1);
     onTestFinished(() => old.remove());
     const files = authority.sign('n1');
@@ -367,7 +367,7 @@ describe.skipIf(!canSign)('TLS files', () => {
     expect(certificates.problem(oldExpiryMs)).toBeUndefined();
   });
 
-  test('keep the previous CA while the CA file is briefly empty during a write', () => {
+  test('a node keeps the previous CA while the CA file is briefly empty during a write', () => {
     const files = authority.sign('n1');
     const ca = `${files.cert}.ca`;
     copyFileSync(files.ca, ca);
@@ -386,7 +386,7 @@ describe.skipIf(!canSign)('TLS files', () => {
     expect(certificates.current.ca).toEqual(readFileSync(files.ca));
   });
 
-  test('are refused at startup if they are missing or invalid, or if the key does not match', () => {
+  test('a node refuses to start with TLS files that are missing or invalid, or whose key does not match the certificate', () => {
     const files = authority.sign('n1');
     const other = authority.sign('n2');
     const at = (name: string, content: string | Buffer): string => {
@@ -425,7 +425,7 @@ describe.skipIf(!canSign)('TLS files', () => {
     expect(() => new Certificates({ cert: bundle, key: bundle, ca: bundle }, '--client-tls')).not.toThrow();
   });
 
-  test('may contain concatenated, indented or re-encoded CA certificates', async () => {
+  test('a CA file may contain concatenated, indented or re-encoded certificates', async () => {
     const [files, strange] = [authority.sign('n1'), stranger.sign('n2')];
     const { cert, key, ca } = pemIn(files);
     const [first, second] = [readFileSync(strange.ca, 'utf8'), String(ca)];
@@ -456,7 +456,7 @@ describe.skipIf(!canSign)('TLS files', () => {
       expect([await isTrusted(bundle), bundle]).toEqual([true, bundle]);
   });
 
-  test('may contain a corrupt or truncated CA certificate, which is ignored with a log line that names the file', () => {
+  test('a corrupt or truncated certificate in a CA file is ignored, with a log line that names the file', () => {
     const files = authority.sign('n1');
     const ca = `${files.cert}.ca`;
     const whole = readFileSync(files.ca, 'utf8');
@@ -467,7 +467,7 @@ describe.skipIf(!canSign)('TLS files', () => {
     expect(lines[0]).toMatch(/ignoring a corrupt or truncated certificate.*n1.*\.ca/);
   });
 
-  test('are validated by CLI commands too', () => {
+  test('CLI commands reject a --tls-ca without a certificate, and a --tls-key that does not match', () => {
     const { cert, key, ca } = authority.sign('admin');
     const accessFor = (flags: Readonly<Record<string, string>>) => (): unknown => accessOf(new Settings(flags, {}));
     expect(accessFor({ 'tls-ca': ca, 'tls-cert': cert, 'tls-key': key })).not.toThrow();

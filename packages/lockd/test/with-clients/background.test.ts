@@ -4,12 +4,15 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const KEY = 'a key that the caller chose';
 
-/** Makes every call that needs level 3 on a client that cannot reach a node, for `downMs`. Returns their error codes. */
+/**
+ * Makes the calls that need cluster level 3 on a client that cannot reach any node for `downMs`. Returns the set of
+ * their results.
+ */
 async function earlyCalls(level: number, downMs: number): Promise<ReadonlySet<unknown>> {
   const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
   onTestFinished(() => cluster.close());
   const connecting = cluster.connect({ background: true });
-  // The first client is the test cluster's own.
+  // The new client is `client-2`, because the test cluster has opened `client-1` itself.
   const mends = nodes.map((node) => internet.cut('client-2', node));
   const client = await connecting;
   expect([hostOf(client), client.session]).toEqual(['client-2', 0]);
@@ -35,6 +38,9 @@ test.each([
   [3, 1000, ['ok']],
   [2, 1000, ['LOCKD_UNSUPPORTED']],
   [3, 20_000, ['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']],
-])('at level %i, calls made %i ms before the first connection end with %j', async (level, downMs, codes) => {
-  expect(await earlyCalls(level, downMs)).toEqual(new Set(codes));
-});
+])(
+  'in a cluster at feature level %i, level-3 calls that a client makes %i ms before it can first connect end with %j',
+  async (level, downMs, codes) => {
+    expect(await earlyCalls(level, downMs)).toEqual(new Set(codes));
+  },
+);

@@ -6,7 +6,7 @@ import { redisForLocks } from 'lockd/redis';
 export interface Subject {
   readonly client: LockClient;
   readonly name: string;
-  /** The result of the row's `prepare`. */
+  /** The result of the test case's `prepare`, if that acquires a lock. */
   readonly lock: HeldLock;
 }
 
@@ -18,7 +18,7 @@ export interface Row {
   /** How the call ends without `timeout` while the cluster is unreachable and the session is still valid. */
   readonly outage: 'fails within requestTimeout' | 'fails at the end of its wait' | 'outlasts it' | 'resolves';
   readonly level: number;
-  /** The result of the call during a drain, if it is made outside a running body. */
+  /** The result of the call during `close({ drain })`, if it is made outside a running callback. */
   readonly draining: 'ok' | 'LOCKD_CLOSED';
   /** The result after `close()` has resolved. */
   readonly closed: 'ok' | 'LOCKD_CLOSED' | 'LOCKD_LOST';
@@ -44,7 +44,8 @@ const OPERATION = {
 const READ = { ...OPERATION, awaitsRelease: true } as const;
 const PERMIT = { minHold: 0, lockDelay: 0, background: false, steal: false };
 const LOCK = { ...PERMIT, mode: 'exclusive', reentrant: false };
-// A wait that overtakes a release just queues until that arrives, so it need not be delayed.
+// A waiting acquire that overtakes a background release just queues until the release arrives, so it need not be
+// delayed.
 const WAIT = { ...OPERATION, outage: 'fails at the end of its wait', defaults: { ...LOCK, wait: '30s' } } as const;
 const TRY = { ...READ, defaults: { ...LOCK, wait: 0 } } as const;
 const ENDLESS = { ...OPERATION, hasTimeout: false, outage: 'outlasts it' } as const;
@@ -199,7 +200,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'redis.get': { ...REDIS, call: ({ client, name }) => portOf(client).get(name) },
 };
 
-/** The methods that have no row, grouped by the reason. */
+/** The public methods that have no entry in `ROWS`, grouped by the reason. */
 export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
   'sends nothing': [
     'client.semaphore',

@@ -68,7 +68,7 @@ function cutOff({ internet, nodes, hostOf, client }: Scene): () => void {
   return () => internet.mendAll();
 }
 
-/** Each begins an outage, and returns a function that ends it. */
+/** Kinds of outages. Each function starts an outage, and returns a function that ends it. */
 const OUTAGES: [string, (scene: Scene) => Promise<() => unknown>][] = [
   ['the client is cut off', async (scene) => cutOff(scene)],
   [
@@ -81,7 +81,10 @@ const OUTAGES: [string, (scene: Scene) => Promise<() => unknown>][] = [
   ],
 ];
 
-/** Returns the titles of the calls whose promise causes an unhandled rejection in `cause`. */
+/**
+ * Makes the calls without awaiting them, runs `cause`, and returns the titles of those that caused an unhandled
+ * rejection.
+ */
 async function unhandledIn(calls: readonly Call[], options: object, cause: () => unknown): Promise<unknown[]> {
   const unhandled: unknown[] = [];
   const titles = new Map<unknown, string>();
@@ -94,7 +97,7 @@ async function unhandledIn(calls: readonly Call[], options: object, cause: () =>
   return unhandled;
 }
 
-test('every public SDK method has a row in call-rows.ts, or a listed reason to have none', async () => {
+test('every public SDK method is covered by the shared tests of timeouts, aborts and close(), or has a listed exemption', async () => {
   const { client } = await open();
   const objects = {
     client,
@@ -104,7 +107,7 @@ test('every public SDK method has a row in call-rows.ts, or a listed reason to h
     election: client.election('a'),
     watch: client.watch('a'),
     redis: portOf(client),
-    // `keyed`, `locks`, and any later sub-API.
+    // Also include `keyed`, `locks`, and any sub-API that is added later.
     ...Object.fromEntries(Object.entries(client)),
   };
   const methods = Object.entries(objects).flatMap(([kind, object]) => {
@@ -117,9 +120,9 @@ test('every public SDK method has a row in call-rows.ts, or a listed reason to h
 });
 
 describe.each(OUTAGES)('while %s', (_outage, begin) => {
-  test('a call without `timeout` fails at its default deadline, or outlasts the outage', async () => {
+  test('during an outage, each SDK call without `timeout` either fails at its default deadline or waits for the cluster to return', async () => {
     const scene = await open();
-    // A node reports its status without a leader.
+    // Leave out `status` if only the quorum is lost, because a node answers it without a leader.
     const calls = await scene.prepare((_row, title) => title !== 'client.status' || begin === OUTAGES[0]?.[1]);
     const end = await begin(scene);
     const results = scene.start(calls);
@@ -129,7 +132,7 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
     await scene.cluster.advance('22s');
     await end();
     await scene.cluster.advance('10s');
-    // A keyed wait cannot determine whether it was queued.
+    // A keyed acquire cannot know whether it was queued, so it reports the outage instead of a wait timeout.
     expect(results['keyed.acquire']).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
     expectStates(
       calls.filter(({ title }) => title !== 'keyed.acquire'),
@@ -138,7 +141,7 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
     );
   });
 
-  test('`timeout` replaces `requestTimeout`, whether it is longer or shorter', async () => {
+  test('during an outage, a call’s `timeout` overrides the client’s `requestTimeout`, whether it is longer or shorter', async () => {
     const scene = await open();
     const patient = await scene.prepare((row) => row.hasTimeout);
     const hasty = await scene.prepare((row, title) => row.hasTimeout && title !== 'client.status');
@@ -154,7 +157,7 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
 });
 
 describe('`timeout`', () => {
-  test('lets a call outlast the expiry of its session if the call is safe to resend', async () => {
+  test('an SDK call with a long `timeout` survives the expiry of its session if the call is safe to resend', async () => {
     const scene = await open({ sessionTtl: '15s' });
     const isOfClient = (row: Row, title: string): boolean => row.hasTimeout && !title.startsWith('lock.');
     const [sent, unsent] = [await scene.prepare(isOfClient), await scene.prepare(isOfClient)];
@@ -166,7 +169,7 @@ describe('`timeout`', () => {
     end();
     await scene.cluster.advance('10s');
     expectStates(unsent, unsentResults, () => 'ok');
-    // These may have been applied, or have lost their place in a queue.
+    // These calls, and waits, cannot be resent: they may have been applied, or have lost their place in a queue.
     const uncertain = ['client.resetCompletion', 'client.revokePermit', 'semaphore.setLimit', 'latch.reset'];
     expectStates(sent, sentResults, (row) =>
       row.outage === 'fails at the end of its wait' || uncertain.some((title) => ROWS[title] === row)
@@ -175,7 +178,7 @@ describe('`timeout`', () => {
     );
   });
 
-  test('neither shortens nor extends `wait`', async () => {
+  test('the `timeout` option of an SDK call neither shortens nor extends its `wait`', async () => {
     const scene = await open();
     const isWait = (row: Row): boolean => row.hasTimeout && 'wait' in row.defaults;
     const [busy, unanswered] = [await scene.prepare(isWait), await scene.prepare(isWait)];
@@ -192,7 +195,7 @@ describe('`timeout`', () => {
     expect(ended).toEqual(byTitle(unanswered, () => ({ state: 'LOCKD_NO_QUORUM', ms: 2000 })));
   });
 
-  test('does not end an unlimited wait that has had its first response', async () => {
+  test('`timeout` does not end an acquire with an unlimited wait once a node has queued it', async () => {
     const scene = await open({ sessionTtl: '5s' });
     const blocker = await (await scene.cluster.connect()).acquire('a');
     const result = scene.track(scene.client.acquire('a', { wait: Number.POSITIVE_INFINITY, timeout: '1s' }));
@@ -207,36 +210,42 @@ describe('`timeout`', () => {
 });
 
 describe('an abort', () => {
-  test.each(['before', 'during'])('%s the call rejects it at once with the reason', async (when) => {
-    const scene = await open();
-    const calls = await scene.prepare((row) => row.hasSignal);
-    cutOff(scene);
-    const controller = new AbortController();
-    if (when === 'before') controller.abort('enough');
-    const results = scene.start(calls, { signal: controller.signal });
-    await scene.cluster.advance(when === 'before' ? 0 : 100);
-    controller.abort('enough');
-    await scene.cluster.advance(0);
-    expectStates(calls, results, () => 'enough');
-  });
+  test.each(['before', 'during'])(
+    'aborting the signal %s an SDK call rejects the call at once with the abort reason',
+    async (when) => {
+      const scene = await open();
+      const calls = await scene.prepare((row) => row.hasSignal);
+      cutOff(scene);
+      const controller = new AbortController();
+      if (when === 'before') controller.abort('enough');
+      const results = scene.start(calls, { signal: controller.signal });
+      await scene.cluster.advance(when === 'before' ? 0 : 100);
+      controller.abort('enough');
+      await scene.cluster.advance(0);
+      expectStates(calls, results, () => 'enough');
+    },
+  );
 
-  test.each(['before', 'during'])('%s a call that is not awaited causes no unhandled rejection', async (when) => {
-    const scene = await open();
-    const calls = await scene.prepare((row) => row.hasSignal);
-    cutOff(scene);
-    const controller = new AbortController();
-    if (when === 'before') controller.abort();
-    const unhandled = await unhandledIn(calls, { signal: controller.signal }, async () => {
-      await scene.cluster.advance(100);
-      controller.abort();
-      await scene.cluster.advance(100);
-    });
-    expect(unhandled).toEqual([]);
-  });
+  test.each(['before', 'during'])(
+    'aborting the signal %s an SDK call that is not awaited causes no unhandled rejection',
+    async (when) => {
+      const scene = await open();
+      const calls = await scene.prepare((row) => row.hasSignal);
+      cutOff(scene);
+      const controller = new AbortController();
+      if (when === 'before') controller.abort();
+      const unhandled = await unhandledIn(calls, { signal: controller.signal }, async () => {
+        await scene.cluster.advance(100);
+        controller.abort();
+        await scene.cluster.advance(100);
+      });
+      expect(unhandled).toEqual([]);
+    },
+  );
 });
 
 describe('close()', () => {
-  test('settles every pending call in an outage, and rejects later ones', async () => {
+  test('close() during an outage settles every pending call, and rejects later calls', async () => {
     const scene = await open();
     const [pending, late] = [await scene.prepare(), await scene.prepare()];
     cutOff(scene);
@@ -251,8 +260,8 @@ describe('close()', () => {
     expectStates(late, lateResults, (row) => row.closed);
   });
 
-  test.each(['in the same turn', 'in an outage', 'before the call'])(
-    '%s causes no unhandled rejection of a call that is not awaited',
+  test.each(['right after the call', 'in an outage', 'before the call'])(
+    'calling close() %s causes no unhandled rejection of a call that is not awaited',
     async (when) => {
       const scene = await open();
       const calls = await scene.prepare();
@@ -268,10 +277,10 @@ describe('close()', () => {
     },
   );
 
-  test('with `drain` allows every call from a running body, and only some calls from elsewhere', async () => {
+  test('close({ drain }) allows new calls from a running withLock() callback, and only some calls from elsewhere', async () => {
     const scene = await open();
     const { client, cluster } = scene;
-    // A candidate is not elected in a closing client.
+    // Leave out `election.run`, because a closing client never becomes the leader.
     const inside = await scene.prepare((_row, title) => title !== 'election.run');
     const outside = await scene.prepare();
     let insideResults: Record<string, Result> = {};
@@ -301,7 +310,7 @@ test.each([1, 2])(
   },
 );
 
-test('a call that could overtake a background release is delayed until the release is acknowledged', async () => {
+test('with `awaitRelease: false`, a call that could overtake a pending release is delayed until that release is acknowledged', async () => {
   const scene = await open({ awaitRelease: false });
   const { client, cluster } = scene;
   const roundTripMs = 100;
@@ -330,7 +339,7 @@ test('a call that could overtake a background release is delayed until the relea
 
 describe("passing an option's default equals omitting it", () => {
   const optionNames = [...new Set(Object.values(ROWS).flatMap((row) => Object.keys(row.defaults)))];
-  /** Each sets up a situation around a call, and may pass it further options. */
+  /** Each function prepares the lock's state and then makes the call, possibly with further options. */
   const SITUATIONS: [string, (client: LockClient, name: string, call: (others: object) => void) => unknown][] = [
     ['the name is free', (_client, _name, call) => call({})],
     ['the name is busy', (client, name, call) => client.acquire(name).then(() => call({}))],
@@ -346,34 +355,37 @@ describe("passing an option's default equals omitting it", () => {
     return sleep(100);
   }
 
-  test.each(SITUATIONS)('the results are the same if %s', async (situation, surround) => {
-    const scene = await open();
-    sleep = (ms) => scene.cluster.sleep(ms);
-    const pairs: { title: string; results: Result[]; names: string[] }[] = [];
-    for (const option of optionNames) {
-      const hasOption = (row: Row): boolean =>
-        option in row.defaults && (situation === 'the name is free' || row.prepare === undefined);
-      const [omitting, passing] = [await scene.prepare(hasOption), await scene.prepare(hasOption)];
-      for (const [index, { title, row }] of omitting.entries()) {
-        const subjects = [omitting, passing].map((calls) => (calls[index] as Call).subject);
-        const results: Result[] = [];
-        pairs.push({ title: `${title} ${option}`, results, names: subjects.map(({ name }) => name) });
-        for (const [passes, subject] of subjects.entries())
-          surround(scene.client, subject.name, (others) => {
-            const given = passes === 1 ? { [option]: row.defaults[option] } : {};
-            const options = { ...given, ...('background' in row.defaults && others) };
-            results[passes] = scene.track(row.call(subject, options));
-          });
+  test.each(SITUATIONS)(
+    'passing an SDK option’s default value gives the same result as omitting the option if %s',
+    async (situation, surround) => {
+      const scene = await open();
+      sleep = (ms) => scene.cluster.sleep(ms);
+      const pairs: { title: string; results: Result[]; names: string[] }[] = [];
+      for (const option of optionNames) {
+        const hasOption = (row: Row): boolean =>
+          option in row.defaults && (situation === 'the name is free' || row.prepare === undefined);
+        const [omitting, passing] = [await scene.prepare(hasOption), await scene.prepare(hasOption)];
+        for (const [index, { title, row }] of omitting.entries()) {
+          const subjects = [omitting, passing].map((calls) => (calls[index] as Call).subject);
+          const results: Result[] = [];
+          pairs.push({ title: `${title} ${option}`, results, names: subjects.map(({ name }) => name) });
+          for (const [passes, subject] of subjects.entries())
+            surround(scene.client, subject.name, (others) => {
+              const given = passes === 1 ? { [option]: row.defaults[option] } : {};
+              const options = { ...given, ...('background' in row.defaults && others) };
+              results[passes] = scene.track(row.call(subject, options));
+            });
+        }
       }
-    }
-    await scene.cluster.advance('32s');
-    const states = new Map((await scene.client.list()).map((info) => [info.name, info]));
-    const summaries = (side: number): unknown[] =>
-      pairs.map(({ title, results, names }) => {
-        const { state, ms, value } = results[side] as Result;
-        const { holders, waiterCount, reservationCount } = states.get(names[side] as string) ?? {};
-        return [title, state, ms, typeof value, holders?.map(({ mode }) => mode), waiterCount, reservationCount];
-      });
-    expect(summaries(1)).toEqual(summaries(0));
-  });
+      await scene.cluster.advance('32s');
+      const states = new Map((await scene.client.list()).map((info) => [info.name, info]));
+      const summaries = (side: number): unknown[] =>
+        pairs.map(({ title, results, names }) => {
+          const { state, ms, value } = results[side] as Result;
+          const { holders, waiterCount, reservationCount } = states.get(names[side] as string) ?? {};
+          return [title, state, ms, typeof value, holders?.map(({ mode }) => mode), waiterCount, reservationCount];
+        });
+      expect(summaries(1)).toEqual(summaries(0));
+    },
+  );
 });

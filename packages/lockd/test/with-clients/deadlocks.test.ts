@@ -56,7 +56,7 @@ test('of two callers that each hold one of two permits and wait for another, one
   expect((await cluster.advanceUntil(Promise.all(both))).sort()).toEqual(['LOCKD_DEADLOCK', 'done']);
 });
 
-test('a shared lock inside a shared lock is granted although a writer waits', async () => {
+test('a shared withLock() nested in a shared withLock() of the same name is granted although a writer waits', async () => {
   const reader = await cluster.connect({ deadlockAfter: '3s' });
   const result = reader.withLock('x', { mode: 'shared' }, async () => {
     const written = other.withLock('x', () => 'written');

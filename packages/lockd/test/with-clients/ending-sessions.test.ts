@@ -17,7 +17,7 @@ async function setUp(count: number, clusterLevel = 3) {
   await until('the level', () => [...cluster.nodes.values()].every((node) => node.status().level === clusterLevel));
   const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
   const client = async (options: ConnectOptions = {}): Promise<LockClient> => {
-    // Only a close can free the locks of such a session before the test times out.
+    // Use a long TTL, so that only a close, and not an expiry, can free the session's locks before the test times out.
     clients.push(await connect({ endpoints, sessionTtl: '5m', onReleaseError: () => {}, ...options }));
     return clients.at(-1) as LockClient;
   };
@@ -30,7 +30,7 @@ async function setUp(count: number, clusterLevel = 3) {
 }
 
 test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: false }])(
-  'with %j, the locks of a session that an operator ends are released only when its last body has returned',
+  'with the client options %j, the locks of a session that an operator ends are freed only after its last callback returns',
   async (options) => {
     const { client, end, other } = await setUp(1);
     const victim = await client(options);
@@ -58,7 +58,7 @@ test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: fals
     await permit.release().catch(() => {});
     finishes.shift()?.();
     await until('the outer body', () => finishes.length > 0);
-    // This also waits for any close that was sent before it.
+    // This acquire is ordered behind any close of the old session, so a premature close would be visible below.
     await victim.acquire('anew');
     expect(victim.session).not.toBe(session);
     expect((await other.inspect('job')).holders).toMatchObject([{ session }]);
@@ -71,7 +71,7 @@ test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: fals
   },
 );
 
-test('an ended session stays marked across a failover, close() frees its leaked locks, and lockDelay applies', async () => {
+test('a session that an operator is ending keeps its locks across a failover, until close() frees them subject to lockDelay', async () => {
   const { cluster, client, end, other } = await setUp(3);
   const victim = await client();
   const { session } = victim;
@@ -87,7 +87,7 @@ test('an ended session stays marked across a failover, close() frees its leaked 
   expect(await other.tryAcquire('delayed')).toMatchObject({ ok: false, because: 'delay' });
 });
 
-test('an end-session command is proposed again if the leader has lost it', () => {
+test('a node proposes an operator’s request to end a session again if the first proposal is lost', () => {
   const fixture = new GatewayFixture();
   const [victim, operator] = [fixture.connect('n2'), fixture.connect('n2')];
   victim.send(['open', 1, 'nonce', 15_000, 0, null]);
@@ -102,7 +102,7 @@ test('an end-session command is proposed again if the leader has lost it', () =>
   expect(fixture.node('n1').table.isRenewable(session)).toBe(false);
 });
 
-test('a cluster at level 2 refuses end-session, and the error gives the remedy', async () => {
+test('a cluster at feature level 2 refuses to end a session for an operator, and advises finishing the upgrade', async () => {
   const { end, other } = await setUp(1, 2);
   const lock = await other.acquire('job');
   await expect(end(other.session)).rejects.toMatchObject({
@@ -114,7 +114,7 @@ test('a cluster at level 2 refuses end-session, and the error gives the remedy',
 });
 
 test.each(['before', 'during'])(
-  'a drain waits for a lock from acquire() whose session is ended %s it',
+  'close({ drain }) waits for a lock from acquire() if an operator ends its session %s the drain',
   async (when) => {
     const { client, end, other } = await setUp(1);
     const victim = await client();
@@ -132,7 +132,7 @@ test.each(['before', 'during'])(
   },
 );
 
-test('a drain that times out keeps the lock of an ended session, and reports it', async () => {
+test('if close({ drain }) times out after an operator has ended the session, the lock stays held and onReleaseError is called', async () => {
   const { client, end, other } = await setUp(1);
   const errors: unknown[] = [];
   const victim = await client({ releaseTimeout: 50, onReleaseError: (error) => errors.push(error) });

@@ -12,7 +12,7 @@ const keysOf = async (client: LockClient, name: string): Promise<string[] | unde
   (await client.inspect(name)).completions?.map(({ key }) => key);
 
 describe('duplicate jobs', () => {
-  test('a waiting duplicate resolves at the completion, while other keys are ahead of it', async () => {
+  test('a duplicate once() call resolves when the first call completes, although jobs with other keys are queued ahead of it', async () => {
     const { cluster, a, b } = await setUp();
     const first = a.once('payments', { key: '1' }, () => cluster.sleep('1s'));
     const slow = a.once('payments', { key: '2' }, () => cluster.sleep('1m'));
@@ -21,7 +21,7 @@ describe('duplicate jobs', () => {
     await cluster.advanceUntil(Promise.all([first, slow]));
   });
 
-  test('with the key in the name, 60 events that arrive twice are each handled once', async () => {
+  test('once() with a separate lock name per event handles each of 60 events once, although each arrives twice', async () => {
     const { cluster, a, b } = await setUp();
     const calls = Array.from({ length: 60 }, (_, id) => String(id)).flatMap((key) =>
       [a, b].map((client) => client.once(`webhook:${key}`, { key }, () => cluster.sleep('1s').then(() => key))),
@@ -32,7 +32,7 @@ describe('duplicate jobs', () => {
 });
 
 describe('skipIfRunning', () => {
-  test('skips a job with another key, also after a failover, and lets one with the running key wait as a standby', async () => {
+  test('cronJob() with skipIfRunning skips a run while another key runs, also after a failover, and lets the same key wait to take over', async () => {
     const { cluster, a, b } = await setUp();
     const tick = (client: LockClient, key: string, body: () => unknown = () => key) =>
       client.cronJob('sync', { key, skipIfRunning: true }, body);
@@ -48,7 +48,7 @@ describe('skipIfRunning', () => {
     expect(await keysOf(a, 'sync')).toEqual(['18:00']);
   });
 
-  test('waits for a plain lock on the name', async () => {
+  test('cronJob() with skipIfRunning waits instead of skipping if a plain lock holds its name', async () => {
     const { cluster, a, b } = await setUp();
     const maintenance = a.withLock('sync', () => cluster.sleep('5s'));
     await cluster.advance(100);
@@ -59,7 +59,7 @@ describe('skipIfRunning', () => {
 });
 
 describe('inspecting and resetting', () => {
-  test('inspect shows the 20 latest keys until they are reset or expire', async () => {
+  test('inspect() shows the 20 latest once() keys until they are reset or expire', async () => {
     const { cluster, a } = await setUp();
     await a.once('report', { key: 'brief', keep: '10s' }, () => {});
     for (let day = 1; day <= 21; day++) await a.once('report', { key: `day ${day}` }, () => {});
@@ -79,7 +79,7 @@ describe('inspecting and resetting', () => {
     expect((await keysOf(a, 'report'))?.slice(0, 3)).toEqual(['day 20', 'day 21', 'day 19']);
   });
 
-  test('inspect and resetCompletion use the client’s prefix, and keep the key unchanged', async () => {
+  test('inspect() and resetCompletion() apply the client’s prefix to the lock name, and keep the job key unchanged', async () => {
     const { cluster, a } = await setUp();
     const prefixed = await cluster.connect({ prefix: 'shop:' });
     await prefixed.once('report', { key: '\ud800' }, () => {});
@@ -99,7 +99,7 @@ describe('inspecting and resetting', () => {
   });
 });
 
-test('revokePermit ends one holder, and reserves its slot across a failover', async () => {
+test('revokePermit() revokes one holder’s permit, and keeps its slot reserved across a failover', async () => {
   const { cluster, a, b } = await setUp();
   const [stuck, other] = [
     await a.semaphore('api', { limit: 2 }).acquire(),
@@ -116,7 +116,7 @@ test('revokePermit ends one holder, and reserves its slot across a failover', as
   expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
 });
 
-test('below level 3, resets, revokePermit and skipIfRunning reject with LOCKD_UNSUPPORTED, and inspect shows completions', async () => {
+test('below cluster level 3, resetCompletion(), latch.reset(), revokePermit() and skipIfRunning reject with LOCKD_UNSUPPORTED', async () => {
   const { a } = await setUp(2);
   await a.once('report', { key: 'monday' }, () => {});
   for (const call of [

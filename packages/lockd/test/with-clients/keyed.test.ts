@@ -31,7 +31,7 @@ test('a keyed lock outlives its client, and another client extends and releases 
   expect((await other.acquire('doc')).token).toBeGreaterThan(lock.token);
 });
 
-test('a long keyed wait keeps its connection, and its position in the queue across a failover', async () => {
+test('a long wait in keyed.acquire() keeps its connection, and keeps its position in the queue across a failover', async () => {
   const first = await other.acquire('doc');
   const waiting = client.keyed.acquire('doc', { lease: '5s', wait: Number.POSITIVE_INFINITY });
   let disconnects = 0;
@@ -68,7 +68,7 @@ test('without `wait`, a keyed acquire times out after 30 seconds', async () => {
   });
 });
 
-test('while the client drains, only a running body can acquire a keyed lock', async () => {
+test('during close({ drain }), only a running withLock() callback can acquire a keyed lock', async () => {
   const acquire = (name: string) => client.keyed.acquire(name, { lease: '1m' });
   const body = client.withLock('work', () => cluster.sleep('1s').then(() => acquire('inside')));
   await cluster.advance(100);
@@ -78,20 +78,23 @@ test('while the client drains, only a running body can acquire a keyed lock', as
   await cluster.advanceUntil(closed);
 });
 
-test.each(['abort', 'close'])('%s ends a keyed wait, and removes it from the queue', async (how) => {
-  await other.acquire('doc');
-  const controller = new AbortController();
-  const failure = client.keyed.acquire('doc', { lease: '5s', signal: controller.signal }).catch((error) => error);
-  await cluster.advance('1s');
-  expect((await other.inspect('doc')).waiters).toMatchObject([{ isKeyed: true }]);
-  if (how === 'abort') controller.abort('enough');
-  else await client.close();
-  expect(await failure).toEqual(how === 'abort' ? 'enough' : expect.objectContaining({ code: 'LOCKD_CLOSED' }));
-  await cluster.advance(10);
-  expect((await other.inspect('doc')).waiterCount).toBe(0);
-});
+test.each(['abort', 'close'])(
+  'calling %s() ends a waiting keyed.acquire(), and removes it from the queue',
+  async (how) => {
+    await other.acquire('doc');
+    const controller = new AbortController();
+    const failure = client.keyed.acquire('doc', { lease: '5s', signal: controller.signal }).catch((error) => error);
+    await cluster.advance('1s');
+    expect((await other.inspect('doc')).waiters).toMatchObject([{ isKeyed: true }]);
+    if (how === 'abort') controller.abort('enough');
+    else await client.close();
+    expect(await failure).toEqual(how === 'abort' ? 'enough' : expect.objectContaining({ code: 'LOCKD_CLOSED' }));
+    await cluster.advance(10);
+    expect((await other.inspect('doc')).waiterCount).toBe(0);
+  },
+);
 
-test('close() lets a keyed release finish that is not awaited', async () => {
+test('close() waits for a keyed.release() that is not awaited', async () => {
   const { key } = await client.keyed.acquire('doc', { lease: '1h' });
   const released = client.keyed.release('doc', key);
   await client.close();
@@ -107,13 +110,13 @@ test('without a quorum a keyed acquire fails as retryable, and a later retry suc
   expect(await cluster.advanceUntil(acquire())).toHaveProperty('token');
 });
 
-test('a key cannot be used again after its lock is stolen', async () => {
+test('the key of a keyed lock cannot be used again after the lock is stolen', async () => {
   const { key } = await client.keyed.acquire('doc', { lease: '1h' });
   await (await other.acquire('doc', { steal: true })).release();
   expect(await failureOf(client.keyed.acquire('doc', { lease: '1h', key }))).toMatchObject({ code: 'LOCKD_NOT_HELD' });
 });
 
-test('a deadlock that passes through a keyed waiter is broken without refusing it', async () => {
+test('a deadlock that involves a waiting keyed.acquire() is resolved without failing any call', async () => {
   const reader = client.withLock('a', { mode: 'shared' }, async () => {
     await cluster.sleep('2s');
     await client.withLock('b', { wait: '1h' }, () => {});
@@ -126,7 +129,7 @@ test('a deadlock that passes through a keyed waiter is broken without refusing i
   expect(await cluster.advanceUntil(Promise.race([all, cluster.sleep('20s')]))).toBe('done');
 });
 
-test('a keyed grant includes the prefix and the slot, which fencing needs', async () => {
+test('keyed.acquire() returns the client’s prefix and the semaphore slot, which fencing needs', async () => {
   const prefixed = await cluster.connect({ prefix: 'app:' });
   expect(await prefixed.keyed.acquire('doc', { lease: '5s', permits: 2 })).toMatchObject({ prefix: 'app:', slot: 1 });
   expect(await other.inspect('app:doc')).toMatchObject({ kind: 'semaphore', limit: 2 });
@@ -135,16 +138,19 @@ test('a keyed grant includes the prefix and the slot, which fencing needs', asyn
 test.each([
   [0, '"doc" is taken'],
   [1000, '"doc" was not granted within 1000 ms'],
-])('with a wait of %i ms, a busy error has the name without its prefix, and the holder', async (wait, what) => {
-  const { token } = await other.keyed.acquire('app:doc', { lease: '1h', metadata: { user: 'editor' } });
-  const prefixed = await cluster.connect({ prefix: 'app:' });
-  expect(await failureOf(prefixed.keyed.acquire('doc', { lease: '5s', wait }))).toMatchObject({
-    message: `${what}: held by keyed lock ${token} (user=editor)`,
-    retryable: true,
-  });
-});
+])(
+  'if keyed.acquire() fails after a wait of %i ms, the error names the lock without the client’s prefix, and its holder',
+  async (wait, what) => {
+    const { token } = await other.keyed.acquire('app:doc', { lease: '1h', metadata: { user: 'editor' } });
+    const prefixed = await cluster.connect({ prefix: 'app:' });
+    expect(await failureOf(prefixed.keyed.acquire('doc', { lease: '5s', wait }))).toMatchObject({
+      message: `${what}: held by keyed lock ${token} (user=editor)`,
+      retryable: true,
+    });
+  },
+);
 
-test('a key cannot be used again after its permit is revoked', async () => {
+test('the key of a keyed semaphore permit cannot be used again after the permit is revoked', async () => {
   const { key } = await client.keyed.acquire('api', { lease: '1h', permits: 1 });
   const { holders } = await other.inspect('api');
   expect(await other.revokePermit('api', holders[0]!, { lockDelay: '20s' })).toBe(true);
@@ -178,11 +184,11 @@ test('a failed keyed acquire that commits after a long outage does not leave the
   ({ cluster } = opened);
   client = await cluster.connect();
   const { name: leader } = await client.status();
-  // The leader appends the acquire, and cannot commit it.
+  // Partition all nodes, so that the leader appends the acquire but cannot commit it.
   for (const from of opened.nodes) for (const to of opened.nodes) if (from !== to) opened.internet.cut(from, to);
   expect(await failureOf(client.keyed.acquire('doc', { lease: '1h', wait: 0 }))).toMatchObject({ outcome: 'unknown' });
   await cluster.advance('1m');
-  // Without one follower, only the former leader can be elected.
+  // Isolate one follower, so that only the former leader, which has the acquire in its log, can be elected.
   const follower = opened.nodes.find((node) => node !== leader) as string;
   opened.internet.mendAll();
   for (const node of opened.nodes.filter((each) => each !== follower)) {

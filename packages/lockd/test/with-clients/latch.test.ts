@@ -7,7 +7,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a latch opens when all parts are counted, also through a change of leader', async () => {
+test('a latch opens when its count of distinct keys is reached, also across a leader change', async () => {
   const [main, worker] = [await cluster.connect(), await cluster.connect()];
   const latch = main.latch('import:7', { count: 3 });
   let isOpen = false;
@@ -43,7 +43,7 @@ test('the timeout error of a latch or an acquireAll states what it waited for', 
   ]);
 });
 
-test('two clients that each want most of the permits get them one after the other', async () => {
+test('two clients that each request four of a semaphore’s five permits get them one after the other', async () => {
   const clients = [await cluster.connect(), await cluster.connect()];
   const slots: (readonly number[])[] = [];
   const jobs = clients.map((client) =>
@@ -64,7 +64,7 @@ test('two clients that each want most of the permits get them one after the othe
   await expect(semaphore?.acquire({ permits: 6 })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
 });
 
-test('acquireAll takes a thousand names', async () => {
+test('acquireAll() locks and releases 1,000 names', async () => {
   const [one, other] = [await cluster.connect(), await cluster.connect()];
   const rows = Array.from({ length: 1000 }, (_, row) => `row:${row}`);
   const lock = await one.acquireAll(rows);

@@ -10,13 +10,13 @@ let client: LockClient;
 let other: LockClient;
 let testCount = 0;
 
-// The tests share a cluster, and each has a prefix.
+// The tests share a cluster, and each test uses its own name prefix.
 beforeAll(async () => {
   cluster = await testCluster();
 });
 afterAll(() => cluster.close());
 
-/** Each way to run a body under a lock on the name `x`. */
+/** Each way to run a callback while holding the lock `x`. */
 const LOCKS: Readonly<Record<string, (body: Body) => Promise<unknown>>> = {
   lock: (body) => client.withLock('x', body),
   're-entry': async (body) => {
@@ -26,7 +26,7 @@ const LOCKS: Readonly<Record<string, (body: Body) => Promise<unknown>>> = {
   permit: (body) => client.semaphore('x', { limit: 1 }).withPermit(body),
   'lock on two names': (body) => client.withAll(['x', 'y'], body),
   term: (body) => {
-    // A leader that has lost its term is elected again.
+    // `run` calls the callback again after a lost leadership, so run `body` only in the first term.
     let terms = 0;
     return client.election('x').run((term) => (++terms === 1 ? body(term) : undefined));
   },
@@ -76,7 +76,8 @@ describe.each([
   }
 
   /**
-   * Calls `event` while the program runs. Checks the outcomes against the cluster's completions, and resolves to them.
+   * Calls `event` while `program` runs. Checks the jobs' outcomes against the cluster's completion records, and
+   * resolves to the outcomes.
    */
   async function run(program: Promise<unknown>, event: () => Promise<unknown>): Promise<Record<string, string>> {
     await cluster.advanceUntil(Promise.all([program.catch(ignore), cluster.sleep(700).then(event)]));
@@ -96,64 +97,73 @@ describe.each([
     const around = () => job(() => under(({ signal }) => work(signal)).catch(ignore));
 
     test.each<[string, () => Promise<unknown>, () => Promise<unknown>, string]>([
-      ['enclosing, its signal is read, and the job ends within the drain', inside, drain, 'recorded'],
+      ['encloses the job, its signal is read, and the job ends within the drain', inside, drain, 'recorded'],
       [
-        'enclosing, its signal is not read, and the job ends within the drain',
+        'encloses the job, its signal is not read, and the job ends within the drain',
         () => under(() => job(() => work())),
         drain,
         'recorded',
       ],
-      // A leadership term waits only for the jobs inside it, so its signal aborts immediately.
+      // During a drain, an election leader waits only for the jobs inside its callback, so here its signal aborts
+      // immediately.
       [
-        'nested, its signal is read, and the job ends within the drain',
+        'is held inside the job, its signal is read, and the job ends within the drain',
         around,
         drain,
         kind === 'term' && trackHolding ? 'client-closed' : 'recorded',
       ],
       [
-        'enclosing, its signal is not read, and the client closes',
+        'encloses the job, its signal is not read, and the client closes',
         () => under(() => job(() => work())),
         close,
         'recorded',
       ],
       [
-        'nested, its signal is not read, and the client closes',
+        'is held inside the job, its signal is not read, and the client closes',
         () => job(() => under(() => work())),
         close,
         'recorded',
       ],
-      ['enclosing, its signal is read, and the client closes', inside, close, 'client-closed'],
+      ['encloses the job, its signal is read, and the client closes', inside, close, 'client-closed'],
       [
-        'enclosing, and its signal is first read after close() has aborted it',
+        'encloses the job, and its signal is first read after close() has aborted it',
         () => under((lock) => job(() => work().then(() => lock.signal))),
         close,
         'client-closed',
       ],
       [
-        'enclosing, its signal is read, and the drain times out',
+        'encloses the job, its signal is read, and the drain times out',
         inside,
         () => client.close({ drain: 500 }),
         'client-closed',
       ],
-      ['nested, its signal is read, and the client closes', around, close, 'client-closed'],
-      ['enclosing and lost, and its signal is read', inside, lose, trackHolding ? loss : 'recorded'],
-      ['enclosing and lost, and its signal is not read', () => under(() => job(() => work())), lose, 'recorded'],
+      ['is held inside the job, its signal is read, and the client closes', around, close, 'client-closed'],
+      ['encloses the job and is lost, and its signal is read', inside, lose, trackHolding ? loss : 'recorded'],
       [
-        'enclosing and lost before an intermediate lock is acquired, and its signal is read',
+        'encloses the job and is lost, and its signal is not read',
+        () => under(() => job(() => work())),
+        lose,
+        'recorded',
+      ],
+      [
+        'encloses the job and is lost before an intermediate lock is acquired, and its signal is read',
         () => under(({ signal }) => work(signal).then(() => client.withLock('z', () => job(() => work(signal))))),
         lose,
         trackHolding ? loss : 'recorded',
       ],
-      ['nested and lost, and its signal is read', around, lose, 'recorded'],
+      ['is held inside the job and lost, and its signal is read', around, lose, 'recorded'],
       [
-        'unrelated and lost, and its signal is read',
+        'is unrelated and lost, and its signal is read',
         () => Promise.all([under(({ signal }) => work(signal)).catch(ignore), job(() => work())]),
         lose,
         'recorded',
       ],
-    ])('is recorded or rejected as expected if the other lock is %s', async (_what, program, event, outcome) => {
-      expect(await run(program(), event)).toEqual({ job: outcome });
-    });
+    ])(
+      'a job is marked done only if no abort signal may have cut it short, when a second lock %s',
+      async (_what, program, event, outcome) => {
+        expect(await run(program(), event)).toEqual({ job: outcome });
+      },
+    );
   });
 
   const untilFree = async (): Promise<void> => {
@@ -166,7 +176,7 @@ describe.each([
     ['it reads its own signal, and the client closes', () => job(({ signal }) => work(signal)), close, 'client-closed'],
     ['its own lock is lost', () => job(() => work()), () => takeAway('job'), 'stolen'],
     [
-      '`wanted` aborts',
+      'a steal with a notice period aborts its `wanted` signal',
       () => job(({ wanted }) => work(wanted)),
       () => other.acquire('job', { steal: '10s' }),
       'recorded',
@@ -194,7 +204,7 @@ describe.each([
       'recorded',
     ],
     [
-      'it starts from a timer of a body that has lost its lock and returned',
+      'it starts from a timer of a callback that has lost its lock and returned',
       () =>
         new Promise((resolve) => {
           const body: Body = ({ signal }) => (void work().then(() => resolve(job(() => work()))), work(signal));
@@ -205,7 +215,7 @@ describe.each([
     ],
     ['its watch is ended by close()', () => job(untilFree), close, 'client-closed'],
     [
-      'its watch in a term is ended by a drain',
+      'its watch inside an election leader’s callback is ended by a drain',
       () => lead(() => job(untilFree)),
       () => client.close({ drain: '3s' }),
       'client-closed',
@@ -216,18 +226,18 @@ describe.each([
       close,
       'recorded',
     ],
-  ])('is recorded or rejected as expected if %s', async (_what, program, event, outcome) => {
+  ])('a job is marked done only if nothing may have cut it short, when %s', async (_what, program, event, outcome) => {
     await other.acquire('taken');
     expect(await run(program(), event)).toEqual({ job: outcome });
   });
 
-  test('does not start if close() has already aborted an enclosing signal', async () => {
+  test('a job does not start if close() has already aborted the signal of an enclosing lock', async () => {
     const program = client.withLock('x', ({ signal }) => work(signal).then(() => job(() => work(signal))));
     expect([await run(program, close), started]).toEqual([{ job: 'client-closed' }, []]);
   });
 
   describe('in a leadership term whose signal was read, a drain', () => {
-    test('aborts the signal as soon as the running jobs and their nested jobs have ended', async () => {
+    test('close({ drain }) aborts an election leader’s signal as soon as its running jobs and their nested jobs have ended', async () => {
       let atAbort: unknown;
       const finished: string[] = [];
       const program = lead(({ signal }) => {
@@ -244,13 +254,13 @@ describe.each([
 
     // oxlint-disable-next-line vitest/no-conditional-tests -- This needs tracking, and CI counts a skipped test as failed.
     if (trackHolding)
-      test('a drain of another client waits for this client’s job', async () => {
+      test('close({ drain }) of an election leader waits for a job that its callback runs on another client', async () => {
         const leader = await cluster.connect();
         const program = leader.election('x').run(({ signal }) => job(() => work(signal)));
         expect(await run(program, () => leader.close({ drain: '20s' }))).toEqual({ job: 'recorded' });
       });
 
-    test('a drain with `force` records a job only if it ends in time', async () => {
+    test('close({ drain, force }) marks an election leader’s job as done only if the job ends within the drain', async () => {
       const program = lead(({ signal }) =>
         Promise.all([job(() => cluster.sleep('1s'), 'short'), job(() => work(signal))]),
       );
@@ -258,7 +268,7 @@ describe.each([
       expect(await run(program, event)).toEqual({ short: 'recorded', job: 'client-closed' });
     });
 
-    test('aborts the signal at once if no job runs', async () => {
+    test('close({ drain }) aborts an election leader’s signal at once if the leader runs no job', async () => {
       let signal: AbortSignal | undefined;
       const program = lead((term) => work((signal = term.signal)).then(() => job(() => work())));
       const event = (): Promise<unknown> => {
@@ -269,7 +279,7 @@ describe.each([
       expect([await run(program, event), started]).toEqual([{ job: 'LOCKD_CLOSED' }, []]);
     });
 
-    test('does not start the jobs that are queued behind a running one', async () => {
+    test('close({ drain }) does not start an election leader’s jobs that are queued behind a running job', async () => {
       const program = lead(({ signal }) =>
         Promise.all(['a', 'b', 'c'].map((key) => job(() => work(signal), key, 'a'))),
       );
@@ -280,16 +290,19 @@ describe.each([
     test.each([
       ['a drain', drain, 'recorded', 2000],
       ['no drain', close, 'client-closed', 1000],
-    ])('cancels a job that waits for its lock when the signal aborts, with %s', async (_how, event, outcome, ms) => {
-      await other.acquire('taken');
-      const startMs = cluster.date.getTime();
-      const program = lead(({ signal }) => Promise.all([job(() => work(signal)), job(() => work(), 'taken')]));
-      expect(await run(program, event)).toEqual({ job: outcome, taken: 'LOCKD_CLOSED' });
-      expect(cluster.date.getTime() - startMs).toBeLessThanOrEqual(ms);
-      expect(await other.inspect('x')).toMatchObject({ holderCount: 0 });
-    });
+    ])(
+      'close() with %s cancels an election leader’s job that still waits for its lock',
+      async (_how, event, outcome, ms) => {
+        await other.acquire('taken');
+        const startMs = cluster.date.getTime();
+        const program = lead(({ signal }) => Promise.all([job(() => work(signal)), job(() => work(), 'taken')]));
+        expect(await run(program, event)).toEqual({ job: outcome, taken: 'LOCKD_CLOSED' });
+        expect(cluster.date.getTime() - startMs).toBeLessThanOrEqual(ms);
+        expect(await other.inspect('x')).toMatchObject({ holderCount: 0 });
+      },
+    );
 
-    test('cancels a waiting job of another client, and one whose own signal aborts', async () => {
+    test('close({ drain }) cancels an election leader’s waiting job on another client, and a waiting job’s own signal still aborts it', async () => {
       await other.acquire('taken');
       const controller = new AbortController();
       const wait = (each: LockClient, signal?: AbortSignal): Promise<unknown> =>
@@ -305,7 +318,7 @@ describe.each([
       expect(results).toEqual(['enough', 'LOCKD_CLOSED', undefined]);
     });
 
-    test('ends overlapping loops of jobs, and records every job that has started', async () => {
+    test('close({ drain }) ends an election leader’s concurrent job loops, and marks every started job as done', async () => {
       let count = 0;
       const loop = async (signal: AbortSignal, afterMs: number): Promise<void> => {
         await cluster.sleep(afterMs);
@@ -321,26 +334,32 @@ describe.each([
       test.each([
         ['20s', 'recorded'],
         ['1s', 'client-closed'],
-      ] as const)('a drain of %s rejects a new job only when the signal aborts', async (time, outcome) => {
-        let wasAborted: boolean | undefined;
-        const program = lead(({ signal }) => {
-          const late = cluster.sleep('1s').then(() => job(() => work(), 'late'));
-          return Promise.all([
-            job(() => work()),
-            late.then(() => (wasAborted = signal.aborted && !('job' in outcomes))),
-          ]);
-        });
-        expect(await run(program, () => client.close({ drain: time }))).toEqual({ job: outcome, late: 'LOCKD_CLOSED' });
-        expect([wasAborted, started]).toEqual([true, ['job']]);
-      });
+      ] as const)(
+        'during a drain of %s, an election leader’s new job is rejected only once the leader’s signal aborts',
+        async (time, outcome) => {
+          let wasAborted: boolean | undefined;
+          const program = lead(({ signal }) => {
+            const late = cluster.sleep('1s').then(() => job(() => work(), 'late'));
+            return Promise.all([
+              job(() => work()),
+              late.then(() => (wasAborted = signal.aborted && !('job' in outcomes))),
+            ]);
+          });
+          expect(await run(program, () => client.close({ drain: time }))).toEqual({
+            job: outcome,
+            late: 'LOCKD_CLOSED',
+          });
+          expect([wasAborted, started]).toEqual([true, ['job']]);
+        },
+      );
   });
 
-  test('in a leadership term whose signal was not read, a drain lets new jobs run', async () => {
+  test('close({ drain }) lets an election leader start new jobs if its callback never read `signal`', async () => {
     const program = lead(() => job(() => work(), 'first').then(() => job(() => work(), 'second')));
     expect(await run(program, drain)).toEqual({ first: 'recorded', second: 'recorded' });
   });
 
-  test('a waiting call rejects at close()', async () => {
+  test('close({ drain }) rejects a job that still waits for its lock', async () => {
     await other.acquire('job');
     expect(
       await run(

@@ -35,7 +35,7 @@ async function loseQuorum(): Promise<void> {
   await cluster.killLeader();
 }
 
-test('a second SET NX with the same value fails, and any client with the value can release the lock', async () => {
+test('with the Redis adapter, a second SET NX with the same value fails, and any client with the value can release the lock', async () => {
   const set = () => redis.set('job', '1', 'EX', 60, 'NX');
   expect([await set(), await set()]).toEqual(['OK', null]);
   const { holders } = await other.inspect('job');
@@ -47,7 +47,7 @@ test('a second SET NX with the same value fails, and any client with the value c
   expect(errors).toEqual([]);
 });
 
-test('every command uses the prefix of its client', async () => {
+test('every command of the Redis adapter applies its client’s prefix', async () => {
   const team = adapterOf(await cluster.connect({ prefix: 'team/' }));
   await redis.setnx('job', 'without prefix');
   expect([await team.get('job'), await team.setnx('job', 'v')]).toEqual([null, 1]);
@@ -61,7 +61,7 @@ test('the value of a Redis lock appears in no listing and no error', async () =>
   expect(JSON.stringify([await other.list(), await other.tryAcquire('job')])).not.toContain('secret');
 });
 
-test('a lock expires after its duration, without grace, and an extend can shorten it', async () => {
+test('a Redis adapter lock expires exactly after its duration, and an extend can shorten it', async () => {
   await redis.set('job', 'v', 'NX', 'PX', 9000);
   await redis.setnx('endless', 'v');
   await redis.setnx('shortened', 'v');
@@ -72,12 +72,12 @@ test('a lock expires after its duration, without grace, and an extend can shorte
   expect(await redis.exists('job', 'endless')).toBe(1);
 });
 
-test('a read sees a write that was not awaited', async () => {
+test('a Redis adapter GET sees an earlier SETNX that was not awaited', async () => {
   void redis.setnx('job', 'v');
   expect(await redis.get('job')).toBe('v');
 });
 
-test('other kinds of locks block the adapter, and cannot be deleted', async () => {
+test('a lock from acquire() blocks the Redis adapter’s SETNX, and cannot be deleted with DEL', async () => {
   await other.acquire('job');
   expect(await redis.setnx('job', 'v')).toBe(0);
   expect(await redis.get('job')).toEqual(expect.any(String));
@@ -93,12 +93,15 @@ test.each<[string, () => Promise<unknown>]>([
   ['LOCKD_INVALID', () => redis.set('job', 'v', 'EX', 8 * 86_400, 'NX')],
   ['LOCKD_INVALID', () => redis.set('job', 'v', 'PX', 0, 'NX')],
   ['LOCKD_INVALID', () => redis.setnx('job', 'v'.repeat(1025))],
-])('a command that fails with %s rejects and calls onError: %s', async (code, command) => {
-  await expect(command()).rejects.toMatchObject({ code });
-  expect(errors).toMatchObject([{ code }]);
-});
+])(
+  'an unsupported or invalid Redis adapter command rejects with %s and calls onError (case %#)',
+  async (code, command) => {
+    await expect(command()).rejects.toMatchObject({ code });
+    expect(errors).toMatchObject([{ code }]);
+  },
+);
 
-test('an unknown script hash is not reported to onError, and the default onError warns once a minute', async () => {
+test('the Redis adapter does not warn about an unknown script hash, and by default warns about other errors once a minute', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const plain = redisForLocks(client);
   await expect(plain.evalsha('0'.repeat(40), 1, 'job', 'v')).rejects.toThrow(/^NOSCRIPT/);
@@ -109,7 +112,7 @@ test('an unknown script hash is not reported to onError, and the default onError
   expect(warn.mock.calls.map(([message]) => message)).toEqual(Array(2).fill(expect.stringContaining('ZADD')));
 });
 
-test('in an outage, an extend returns 0 before its lease ends, and at once on a retry', async () => {
+test('in an outage, a Redis adapter extend returns 0 just before the lease ends, and immediately on a retry', async () => {
   await redis.set('job', 'v', 'PX', 8000, 'NX');
   const endMs = opened.nowMs() + 8000;
   await loseQuorum();
@@ -120,7 +123,7 @@ test('in an outage, an extend returns 0 before its lease ends, and at once on a 
   expect(errors).toMatchObject([{ code: 'LOCKD_NO_QUORUM' }]);
 });
 
-test('an extend outlasts a short outage', async () => {
+test('a Redis adapter extend succeeds after a short loss of quorum', async () => {
   await redis.set('job', 'v', 'PX', 8000, 'NX');
   await loseQuorum();
   const extended = redis.eval(EXTEND, 1, 'job', 'v', 8000);
@@ -129,7 +132,7 @@ test('an extend outlasts a short outage', async () => {
   expect([await cluster.advanceUntil(extended), errors]).toEqual([1, []]);
 });
 
-test('a slow grant is extended before it is reported, and one that has expired meanwhile is not reported', async () => {
+test('the Redis adapter extends a slowly granted lock before it reports success, and reports failure if the lock has already expired', async () => {
   opened.internet.lag(opened.hostOf(client), 'in', 400_000);
   expect(await cluster.advanceUntil(redis.set('short', 'v', 'PX', 300, 'NX'))).toBe(null);
   expect(await cluster.advanceUntil(redis.set('job', 'v', 'PX', 2000, 'NX'))).toBe('OK');
@@ -137,7 +140,7 @@ test('a slow grant is extended before it is reported, and one that has expired m
   expect((await other.inspect('job')).holderCount).toBe(1);
 });
 
-test('a grant that arrives after the timeout is released', async () => {
+test('the Redis adapter releases a lock whose grant arrives after the request has timed out', async () => {
   const slow = await cluster.connect({ requestTimeout: 200 });
   opened.internet.lag(opened.hostOf(slow), 'in', 400_000);
   const failure = adapterOf(slow)
@@ -148,7 +151,7 @@ test('a grant that arrives after the timeout is released', async () => {
   expect(await other.list()).toEqual([]);
 });
 
-test('with `also`, a Redis that does not respond fails the acquire instead of being skipped', async () => {
+test('if the Redis server in the adapter’s `also` option does not respond, the acquire fails and leaves no lock', async () => {
   const failure = adapterOf(client, { eval: () => {} })
     .setnx('job', 'v')
     .catch((error: unknown) => error);
@@ -156,7 +159,7 @@ test('with `also`, a Redis that does not respond fails the acquire instead of be
   expect(await other.list()).toEqual([]);
 });
 
-test('with `also`, a lock that Redis grants after the timeout is undone there', async () => {
+test('if the Redis server in the adapter’s `also` option grants a lock after the timeout, the adapter deletes it there', async () => {
   const calls: unknown[][] = [];
   const failure = adapterOf(client, { eval: (...args) => calls.push(args) })
     .setnx('job', 'v')
@@ -167,7 +170,7 @@ test('with `also`, a lock that Redis grants after the timeout is undone there', 
   expect(calls[1]?.slice(0, -1)).toEqual([expect.stringContaining("'del'"), 1, 'job', '', 'v']);
 });
 
-test('in an outage, a read times out although an extend keeps trying', async () => {
+test('in an outage, a Redis adapter GET times out although an earlier extend keeps retrying', async () => {
   await redis.set('job', 'v', 'EX', 3600, 'NX');
   await loseQuorum();
   await cluster.advance('20s');
@@ -176,7 +179,7 @@ test('in an outage, a read times out although an extend keeps trying', async () 
   expect(failure).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
 });
 
-test('quit() lets a release finish that is not awaited', async () => {
+test('the Redis adapter’s quit() waits for a release that is not awaited', async () => {
   await redis.setnx('job', 'v');
   void redis.eval(RELEASE, 1, 'job', 'v');
   await redis.quit();
@@ -191,14 +194,14 @@ test.each<[string, () => Promise<unknown>]>([
     'EVAL after an unknown hash',
     () => redis.evalsha('0'.repeat(40), 1, 'job', 'v').catch(() => redis.eval(RELEASE, 1, 'job', 'v')),
   ],
-])('close() lets a release by %s finish that is not awaited', async (_name, release) => {
+])('close() waits for a Redis adapter release by %s that is not awaited', async (_name, release) => {
   await redis.setnx('job', 'v');
   expect(await Promise.all([release(), client.close()])).toEqual([1, undefined]);
   expect([await other.list(), errors]).toEqual([[], []]);
   await expect(release()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
 });
 
-test('with `also`, commands time out although the client is closed', async () => {
+test('commands to an unresponsive Redis server in the adapter’s `also` option time out even after the client is closed', async () => {
   const hung = adapterOf(client, { eval: () => {} });
   const failureOf = (command: Promise<unknown>) => command.catch((error: unknown) => error);
   const before = failureOf(hung.setnx('job', 'v'));
@@ -210,7 +213,7 @@ test('with `also`, commands time out although the client is closed', async () =>
   ]);
 });
 
-test('a lock outlives its session, and is extended in the next one', async () => {
+test('a Redis adapter lock outlives its session, and can be extended in the next session', async () => {
   await redis.set('job', 'v', 'EX', 60, 'NX');
   const { session } = client;
   for (const node of opened.nodes) opened.internet.cut(opened.hostOf(client), node);
@@ -220,7 +223,7 @@ test('a lock outlives its session, and is extended in the next one', async () =>
   expect(client.session).not.toBe(session);
 });
 
-test('the result of a callback is ignored, so that a promise from it causes no unhandled rejection', async () => {
+test('the Redis adapter ignores a promise that a Node-style callback returns', async () => {
   const returned = Promise.resolve();
   const then = vi.spyOn(returned, 'then');
   const results: unknown[] = [];
@@ -233,7 +236,7 @@ test('the result of a callback is ignored, so that a promise from it causes no u
   expect([results, then.mock.calls]).toEqual([['LOCKD_UNSUPPORTED', 1], []]);
 });
 
-test('while the client drains, only a running body can acquire, and any caller can release', async () => {
+test('during close({ drain }), only a running callback can acquire a Redis adapter lock, and any caller can release one', async () => {
   await redis.setnx('held', 'v');
   const body = client.withLock('work', () => cluster.sleep('1s').then(() => redis.setnx('inside', 'v')));
   await cluster.advance(100);

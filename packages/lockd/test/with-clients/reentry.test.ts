@@ -13,15 +13,18 @@ afterEach(() => cluster.close());
 test.each([
   [{ maxHold: '1s' }, 'max-hold'],
   [{ lease: '1s' }, 'lease-expired'],
-] as const)('%o on a re-entry ends only the re-entry, not the outer lock', async (options, reason) => {
-  const outer = await client.acquire('x');
-  const inner = await client.acquire('x', { reentrant: outer, ...options });
-  await cluster.advance('1m');
-  expect(inner.signal.reason).toMatchObject({ reason });
-  expect([inner.held, outer.held, outer.holdCount]).toEqual([false, true, 1]);
-  await outer.release();
-  expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
-});
+] as const)(
+  'the option %o on a re-entrant acquire ends only the re-entry, not the outer lock',
+  async (options, reason) => {
+    const outer = await client.acquire('x');
+    const inner = await client.acquire('x', { reentrant: outer, ...options });
+    await cluster.advance('1m');
+    expect(inner.signal.reason).toMatchObject({ reason });
+    expect([inner.held, outer.held, outer.holdCount]).toEqual([false, true, 1]);
+    await outer.release();
+    expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+  },
+);
 
 test('the lease of a re-entry is extended independently of the outer lock', async () => {
   const outer = await client.acquire('x');
@@ -56,7 +59,7 @@ test('a shared re-entry that outlives its exclusive lock lets a nested shared lo
   expect(await cluster.advanceUntil(Promise.all([read, written]))).toEqual(['read', 'written']);
 });
 
-test('a lock that is being drained can be re-entered, and the drain waits for the re-entry', async () => {
+test('during close({ drain }), a held lock can be re-entered, and the drain waits for the re-entry', async () => {
   const other = await cluster.connect();
   const outer = await client.acquire('x');
   const pending = client.acquire('x', { reentrant: outer });
@@ -89,7 +92,7 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
   }
 
   test.each([false, true])(
-    'the lock is free at its release if the outer lock outlasts the minHold (failover: %s)',
+    'a lock is free at its release if it was held beyond the minHold of a re-entry (failover: %s)',
     async (hasFailover) => {
       const outer = await reenter();
       if (hasFailover) await cluster.killLeader();
@@ -99,7 +102,7 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
     },
   );
 
-  test('the lock stays reserved for the rest of the minHold if the outer lock is released sooner', async () => {
+  test('a lock stays reserved for the rest of a re-entry’s minHold if the outer lock is released sooner', async () => {
     const outer = await reenter();
     await cluster.advance('40s');
     await outer.release();

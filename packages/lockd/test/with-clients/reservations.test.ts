@@ -7,7 +7,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a cancelled wait leaves no reservation, even if it races with its grant', async () => {
+test('a cancelled wait leaves no minHold reservation, even if the cancel races with the grant', async () => {
   const [first, second, third] = [await cluster.connect(), await cluster.connect(), await cluster.connect()];
   const lock = await first.acquire('report');
   const patience = new AbortController();
@@ -54,7 +54,7 @@ test('the lease of a crashed client expires on time although the leader is resta
   expect(grantedAt).toBeLessThan(90);
 });
 
-test('inspect and errors report a reservation, and unreserve ends it', async () => {
+test('inspect() and busy errors report a minHold reservation, and unreserve() ends it', async () => {
   const client = await cluster.connect();
   await client.withLock('report', { minHold: '1h' }, () => {});
   expect(await client.inspect('report')).toMatchObject({

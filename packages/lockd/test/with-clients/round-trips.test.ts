@@ -7,13 +7,13 @@ import { DistantNodes } from '../support/distant-nodes.ts';
  */
 
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
-/** The first survivor campaigns at most this long after it detects the leader's crash. */
+/** The first surviving node starts an election at most this long after it detects the leader's crash. */
 const LONGEST_PAUSE_MS = 30;
 /** A stopping node checks once a millisecond whether it is still the leader, with a clock that rounds down. */
 const LONGEST_LOOK_MS = 3;
 
 describe('an operation', () => {
-  test('takes four hops: from the client to the leader, to a follower, and back', async () => {
+  test('a lock operation takes four network hops: client to leader, leader to follower, and back', async () => {
     const nodes = await DistantNodes.start(15);
     const [one, other] = [await nodes.connect(), await nodes.connect()];
     await nodes.pass(10_000);
@@ -29,7 +29,7 @@ describe('an operation', () => {
     await released;
   });
 
-  test('takes two hops more if the client can only reach a follower', async () => {
+  test('a lock operation takes six network hops if the client can only reach a follower', async () => {
     const nodes = await DistantNodes.start(15);
     const client = await nodes.connect(nodes.leader);
     await nodes.pass(10_000);
@@ -41,16 +41,16 @@ describe('an operation', () => {
 });
 
 describe.each([1, 15, 75])('leader changes with hops of %i ms', (hopMs) => {
-  test('after a crash, a new leader serves after a single election round', async () => {
+  test('after the leader crashes, a new leader serves after a single election round', async () => {
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
       nodes.kill(nodes.leader as string);
-      // Connection close (1), failed probe (2), pre-vote (2), vote (2), first entry (2).
+      // Expected hops: connection close (1), failed probe (2), pre-vote (2), vote (2), first entry (2).
       expect(await nodes.hopsUntil(() => nodes.leader !== undefined)).toBeLessThanOrEqual(9 + LONGEST_PAUSE_MS / hopMs);
     }
   });
 
-  test('after a crash, a client at the next leader is attached together with that leader’s first entry', async () => {
+  test('after the leader crashes, a client of the next leader resumes its session without an extra replication round', async () => {
     let fewest = Number.POSITIVE_INFINITY;
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
@@ -58,11 +58,11 @@ describe.each([1, 15, 75])('leader changes with hops of %i ms', (hopMs) => {
       nodes.kill(nodes.leader as string);
       fewest = Math.min(fewest, await nodes.hopsOf(client.acquire('x')));
     }
-    // The 9 hops above, then the response to the attach (1), and the acquire (4).
+    // Expected hops: the election (9), the response to the session's attach (1), and the acquire (4).
     expect(fewest).toBeLessThanOrEqual(14 + LONGEST_PAUSE_MS / hopMs);
   });
 
-  test('after a graceful stop, clients connect directly to the next leader', async () => {
+  test('after the leader stops gracefully, its clients connect directly to the next leader', async () => {
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
       const client = await nodes.connect();
@@ -70,8 +70,8 @@ describe.each([1, 15, 75])('leader changes with hops of %i ms', (hopMs) => {
       await nodes.pass(1000);
       const stopped = nodes.stop(nodes.leader as string);
       const hops = await nodes.hopsOf(client.acquire('y'));
-      // Transfer (1), vote request (1), goodbye (1), connect (2), attach (4), acquire (4). If an entry is in flight,
-      // the next leader must receive it first (2).
+      // Expected hops: leadership transfer (1), vote request (1), goodbye (1), connect (2), attach (4), acquire (4). If
+      // an entry is in flight, the next leader must receive it first (2).
       expect(hops).toBeLessThanOrEqual(15 + LONGEST_LOOK_MS / hopMs);
       await nodes.result(stopped);
     }

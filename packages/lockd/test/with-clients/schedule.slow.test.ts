@@ -41,14 +41,14 @@ interface Run {
   readonly tick: number;
   readonly lock: Tick;
   readonly client: LockClient;
-  /** On the clock of its instance, like `endMs`. */
+  /** Start time on the clock of the client that ran the job, like `endMs`. */
   readonly startMs: number;
   endMs?: number;
 }
 
-// Across the rounds, every episode is combined with every fault.
+// Over all rounds, each instant in `EPISODES` is combined with every fault.
 test.each(FAULTS.map((_, round) => round))(
-  'three instances with skewed clocks complete each tick once, or skip it for a documented reason, in round %d',
+  'under faults and clock skew, three clients complete each scheduled run once, or skip it for a documented reason (round %d)',
   async (round) => {
     const { cluster, internet, nodes, hostOf } = await TestCluster.open();
     onTestFinished(() => cluster.close());
@@ -65,7 +65,7 @@ test.each(FAULTS.map((_, round) => round))(
       runs.push(run);
       const aborted = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
       await Promise.race([cluster.sleep(run.tick === longTick ? '70.5s' : '10.5s'), aborted]);
-      // Like a fenced write, the last step needs the cluster.
+      // Like a fenced write, the job's last step succeeds only while the cluster is reachable.
       do lock.signal.throwIfAborted();
       while (!(await client.inspect(name).catch(() => false)));
       lock.signal.throwIfAborted();
@@ -94,7 +94,8 @@ test.each(FAULTS.map((_, round) => round))(
 
     for (const [episode, [time, job]] of EPISODES.entries()) {
       const due = Date.parse(`2027-${time}Z`);
-      // Until each job has a record, a restart counts as a first deploy.
+      // Inject no fault until each job has run once: a schedule without records counts as a first deploy, and does not
+      // catch up.
       const fault = episode < 2 ? 'none' : FAULTS[(episode + round) % FAULTS.length];
       longTick = episode % 2 === 0 ? due : 0;
       await cluster.setDate(due - 35 * SECOND);
@@ -154,7 +155,7 @@ test.each(FAULTS.map((_, round) => round))(
     expect(dropped).toEqual([...new Set(dropped)]);
     expect(done.toSorted()).toEqual(owed.map(([name, tick]) => label(name, tick)).toSorted());
     expect(runs.filter(({ name, tick }) => !done.includes(label(name, tick)))).toEqual([]);
-    // The faults have had an effect.
+    // Guard against a vacuous test: the faults must have caused crashes, interrupted runs and skipped runs.
     expect(Math.min(crashed.size, runs.length - completed.length, expected.length - owed.length)).toBeGreaterThan(1);
   },
 );
@@ -184,7 +185,7 @@ async function costOf(count: number): Promise<Record<string, number>> {
   return { ...Object.fromEntries(cost), logEntries: (await index()) - firstIndex };
 }
 
-test('1,000 schedules cost about ten times as much as 100', async () => {
+test('1,000 schedules cost at most 11 times as many timers, messages and log entries as 100', async () => {
   const [few, many] = [await costOf(100), await costOf(1000)];
   expect(Object.keys(few).filter((what) => !((many[what] as number) / (few[what] as number) <= 11))).toEqual([]);
 });

@@ -8,7 +8,7 @@ const MINUTELY = '* * * * *';
 const DAILY = '0 3 * * *';
 const timeOf = (date: Date | number): string => new Date(date).toISOString().slice(8, 16);
 
-/** A cluster at 02:59:58 on 1 March, with two clients. */
+/** Starts a simulated cluster with two clients, at 02:59:58 on 1 March. */
 async function setUp(level?: number) {
   const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
   onTestFinished(() => cluster.close());
@@ -51,7 +51,7 @@ function untilAborted({ signal }: Tick): Promise<never> {
 }
 
 describe('ticks', () => {
-  test('each tick runs on one instance despite clock skew, with its scheduled time as the key', async () => {
+  test('schedule() runs each tick on one client despite clock skew, with the scheduled time as the job key', async () => {
     const { cluster, connect, a, starts, schedule, states } = await setUp();
     const tokens: number[] = [];
     for (const client of [a, await connect({ clockOffset: '1s' }), await connect({ clockOffset: '-20s' })])
@@ -63,14 +63,14 @@ describe('ticks', () => {
     expect((await a.inspect('job')).completions?.[0]?.key).toBe('2027-03-01T03:01:00.000Z');
   });
 
-  test('the zone is UTC by default, whatever the zone of the machine', async () => {
+  test('schedule() uses UTC by default, whatever the machine’s time zone', async () => {
     vi.stubEnv('TZ', 'Asia/Tokyo');
     const { a, schedule } = await setUp();
     expect(schedule(a, DAILY).next).toEqual(new Date('2027-03-01T03:00Z'));
     expect(schedule(a, DAILY, undefined, { timeZone: 'Europe/Berlin' }).next).toEqual(new Date('2027-03-02T02:00Z'));
   });
 
-  test('ticks that are due during a run are skipped, also by a slow instance and by a new one', async () => {
+  test('schedule() skips ticks that fall due during a run, also on a client with a slow clock and on a newly started client', async () => {
     const { cluster, connect, a, b, starts, schedule, states } = await setUp();
     const slow = await connect({ clockOffset: '-40s' });
     for (const client of [a, b, slow]) schedule(client, MINUTELY, () => starts.length > 1 || cluster.sleep('125s'));
@@ -81,7 +81,7 @@ describe('ticks', () => {
     expect(await states()).toEqual(['01T03:03 finished', '01T03:02 skipped', '01T03:00 finished']);
   });
 
-  test('an instance whose clock is a day ahead does not stop the others', async () => {
+  test('a client whose clock is a day ahead does not keep other clients from running their scheduled ticks', async () => {
     const { cluster, connect, a, starts, schedule } = await setUp();
     schedule(await connect({ clockOffset: '1d' }), MINUTELY);
     await cluster.advance('1s');
@@ -90,7 +90,7 @@ describe('ticks', () => {
     expect(starts.toSorted()).toEqual(['01T03:00', '02T03:00']);
   });
 
-  test('a clock that is set back repeats no tick', async () => {
+  test('schedule() repeats no tick if the clock is set back', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     schedule(a, MINUTELY);
     await cluster.advance('3s');
@@ -100,7 +100,7 @@ describe('ticks', () => {
     expect(starts).toEqual(['01T03:00', '01T03:01']);
   });
 
-  test('no tick is missed if a clock jumps a day ahead during a run, and then returns', async () => {
+  test('schedule() misses no tick if the clock jumps a day ahead during a run, and then jumps back', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     schedule(a, DAILY, () => cluster.sleep('3s'));
     await cluster.advance('3s');
@@ -113,7 +113,7 @@ describe('ticks', () => {
     expect(starts).toEqual(['01T03:00', '01T03:00', '02T03:00']);
   });
 
-  test('a run that outlasts its records is not overlapped, and the schedule continues', async () => {
+  test('a scheduled run that lasts longer than its records are kept is not overlapped, and the schedule continues afterwards', async () => {
     const { cluster, a, b, errors } = await setUp();
     const seconds: number[] = [];
     const body = ({ scheduledAt }: Tick): unknown =>
@@ -124,7 +124,7 @@ describe('ticks', () => {
     expect([seconds.map((second) => second - (seconds[0] as number)), errors]).toEqual([[0, 201, 202], []]);
   });
 
-  test('a tick runs outside the async context and the locks of the caller of schedule()', async () => {
+  test('a scheduled callback runs outside the async context and the held locks of the code that called schedule()', async () => {
     const { cluster, a, errors, schedule } = await setUp();
     const request = new AsyncLocalStorage<string>();
     const seen: unknown[] = [];
@@ -136,7 +136,7 @@ describe('ticks', () => {
     expect([seen, errors]).toEqual([[undefined], []]);
   });
 
-  test('schedules with different prefixes are independent', async () => {
+  test('schedules with the same name on clients with different prefixes are independent', async () => {
     const { cluster, connect, a, starts, schedule } = await setUp();
     for (const prefix of ['x:', 'x:', 'y:']) schedule(await connect({ prefix }), DAILY);
     await cluster.advance('3s');
@@ -144,7 +144,7 @@ describe('ticks', () => {
     expect((await a.inspect('x:job')).completionCount).toBe(2);
   });
 
-  test('a cronJob with the scheduled time as its key shares its ticks with a schedule', async () => {
+  test('cronJob() with the scheduled time as its key and schedule() with the same name do not both run a tick', async () => {
     const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
     schedule(a, DAILY);
     await b.cronJob('job', { key: '2027-03-01T03:00:00.000Z' }, () => {});
@@ -158,7 +158,7 @@ describe('ticks', () => {
     ['* * * * * *', 120_000],
     [MINUTELY, 6_000_000],
     ['0 3 1 * *', 366 * 86_400_000],
-  ])('the records of %j last %d ms', async (pattern, restMs) => {
+  ])('the completion records of a schedule with the pattern %j are kept for %d ms', async (pattern, restMs) => {
     const { cluster, a, schedule } = await setUp();
     schedule(a, pattern);
     await cluster.advance('2.5s');
@@ -167,7 +167,7 @@ describe('ticks', () => {
 });
 
 describe('failures', () => {
-  test('an error ends the tick, and is passed to onError once, after the failure is recorded', async () => {
+  test('if a scheduled callback throws, the tick is recorded as failed and not retried, and onError is called once', async () => {
     const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
     const failure = new Error('no database');
     const seen: unknown[] = [];
@@ -183,7 +183,7 @@ describe('failures', () => {
   test.each([
     [undefined, /tick 2027-03-01T03:00:00.000Z of the schedule "job" has failed.*`onError`.*no database/],
     [() => Promise.reject(new Error('no pager')), /`onError` threw.*no pager/],
-  ])('without a working onError, a failure is a process warning', async (onError, message) => {
+  ])('a failed scheduled run causes a process warning if onError is missing or throws', async (onError, message) => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const { cluster, a, schedule } = await setUp();
     schedule(a, DAILY, () => Promise.reject(new Error('no database')), { onError });
@@ -191,7 +191,7 @@ describe('failures', () => {
     expect(warn.mock.calls).toEqual([[expect.stringMatching(message), { type: 'LockdWarning' }]]);
   });
 
-  test('another instance takes the tick over after a crash, however late', async () => {
+  test('another client reruns a scheduled tick whose client crashed, even many hours later', async () => {
     const { cluster, a, b, starts, errors, schedule, cutOff, states, jumpTo } = await setUp();
     schedule(a, DAILY, untilAborted);
     await cluster.advance('3s');
@@ -205,7 +205,7 @@ describe('failures', () => {
   test.each([
     ['throws', untilAborted],
     ['returns', (tick: Tick) => untilAborted(tick).catch(() => {})],
-  ])('a tick that %s after the loss of its lock runs again', async (_, body) => {
+  ])('a scheduled callback that %s after losing its lock runs again', async (_, body) => {
     const { cluster, a, starts, errors, schedule, states } = await setUp();
     schedule(a, DAILY, (tick) => starts.length > 1 || body(tick));
     await cluster.advance('3s');
@@ -214,7 +214,7 @@ describe('failures', () => {
     expect([starts.length, errors, await states()]).toEqual([2, [], ['01T03:00 finished']]);
   });
 
-  test('after two crashes the tick fails, and the next tick runs', async () => {
+  test('a scheduled tick is recorded as crashed after two clients crash while running it, and the next tick runs', async () => {
     const { cluster, connect, a, b, starts, errors, schedule, cutOff, states, jumpTo } = await setUp();
     for (const client of [a, b, await connect({ sessionTtl: '4s' })])
       schedule(client, DAILY, (tick) => starts.length > 2 || (cutOff(client) && untilAborted(tick)));
@@ -225,7 +225,7 @@ describe('failures', () => {
     expect(await states()).toEqual(['02T03:00 finished', '01T03:00 crashed']);
   });
 
-  test('a failover does not interrupt a tick', async () => {
+  test('a leader failover does not interrupt a scheduled run', async () => {
     const { cluster, connect, starts, schedule, states } = await setUp();
     for (const client of [await connect(), await connect()]) schedule(client, DAILY, () => cluster.sleep('10s'));
     await cluster.advance('3s');
@@ -234,7 +234,7 @@ describe('failures', () => {
     expect([starts, await states()]).toEqual([['01T03:00'], ['01T03:00 finished']]);
   });
 
-  test('a tick that ends during a loss of quorum is recorded afterwards', async () => {
+  test('a scheduled run that ends during a loss of quorum is recorded as finished afterwards', async () => {
     const { cluster, connect, starts, errors, schedule, states } = await setUp();
     for (const client of [await connect({ sessionTtl: '2m' }), await connect({ sessionTtl: '2m' })])
       schedule(client, DAILY, () => cluster.sleep('3s'));
@@ -247,7 +247,7 @@ describe('failures', () => {
     expect([starts, errors, await states()]).toEqual([['01T03:00'], [], ['01T03:00 finished']]);
   });
 
-  test('a tick can re-enter its lock, and run nested jobs', async () => {
+  test('a scheduled callback can re-enter its own lock, and run nested once() jobs', async () => {
     const { cluster, a, errors, schedule, states } = await setUp();
     const nested = vi.fn<() => void>();
     schedule(a, DAILY, () => a.withLock('job', { reentrant: true }, () => a.once('mail', { key: '1' }, nested)));
@@ -255,7 +255,7 @@ describe('failures', () => {
     expect([nested.mock.calls.length, errors, await states()]).toEqual([1, [], ['01T03:00 finished']]);
   });
 
-  test('after a reset, the latest tick runs again when an instance starts', async () => {
+  test('after resetCompletion(), a schedule’s latest tick runs again when another client starts the schedule', async () => {
     const { cluster, a, b, starts, schedule } = await setUp();
     schedule(a, DAILY);
     await cluster.advance('3s');
@@ -265,7 +265,7 @@ describe('failures', () => {
     expect(starts).toEqual(['01T03:00', '01T03:00']);
   });
 
-  test('an ordinary lock of the same name delays a tick', async () => {
+  test('an ordinary lock with the name of a schedule delays its tick until the lock is released', async () => {
     const { cluster, a, b, starts, errors, schedule } = await setUp();
     const lock = await b.acquire('job');
     schedule(a, DAILY);
@@ -278,7 +278,7 @@ describe('failures', () => {
 });
 
 describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) => {
-  test('leaves an interrupted tick to another instance, after any number of shutdowns', async () => {
+  test('a scheduled run that close() interrupts is rerun by another client, after any number of shutdowns', async () => {
     const { cluster, connect, b, starts, errors, schedule, states } = await setUp();
     for (let deploy = 0; deploy < 12; deploy++) {
       const client = await connect({ trackHolding });
@@ -292,7 +292,7 @@ describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) =>
     expect([starts.length, errors, await states()]).toEqual([13, [], ['01T03:00 finished']]);
   });
 
-  test('a tick that finishes within the drain is recorded, and no other tick starts', async () => {
+  test('a scheduled run that finishes within close({ drain }) is recorded, and no further run starts', async () => {
     const { cluster, connect, starts, errors, schedule, states } = await setUp();
     const client = await connect({ trackHolding });
     const job = schedule(client, DAILY, ({ signal }) => cluster.sleep('5s').then(() => signal.throwIfAborted()));
@@ -305,7 +305,7 @@ describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) =>
     expect(() => schedule(client, DAILY)).toThrow(expect.objectContaining({ code: 'LOCKD_CLOSED' }));
   });
 
-  test('leaves a tick to another instance if the drain ends its watch', async () => {
+  test('a scheduled run is recorded as interrupted if close({ drain }) ends a watch that it waits on', async () => {
     const { cluster, connect, errors, schedule, states } = await setUp();
     const client = await connect({ trackHolding });
     schedule(client, DAILY, async () => {
@@ -322,18 +322,21 @@ describe('missed ticks', () => {
     ['03T03:59', undefined, ['01T03:00', '03T03:00']],
     ['03T04:01', undefined, ['01T03:00']],
     ['03T08:00', '6 hours', ['01T03:00', '03T03:00']],
-  ] as const)('instances that start at %s with catchUp %s have run %j', async (time, catchUp, expected) => {
-    const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
-    const job = schedule(a, DAILY);
-    await cluster.advance('3s');
-    await job.stop();
-    await jumpTo(time);
-    for (const client of [a, b]) schedule(client, DAILY, undefined, { catchUp });
-    await cluster.advance('1s');
-    expect(starts).toEqual(expected);
-  });
+  ] as const)(
+    'a daily 03:00 schedule that is restarted at %s (day and time) with catchUp %s has run exactly the ticks %j',
+    async (time, catchUp, expected) => {
+      const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
+      const job = schedule(a, DAILY);
+      await cluster.advance('3s');
+      await job.stop();
+      await jumpTo(time);
+      for (const client of [a, b]) schedule(client, DAILY, undefined, { catchUp });
+      await cluster.advance('1s');
+      expect(starts).toEqual(expected);
+    },
+  );
 
-  test('a tick beyond catchUp is reported once, and still runs with a longer catchUp', async () => {
+  test('a scheduled tick that is overdue by more than `catchUp` is reported once, and still runs with a longer `catchUp`', async () => {
     const { cluster, a, b, starts, errors, schedule, states, jumpTo } = await setUp();
     for (const client of [a, b]) schedule(client, DAILY);
     await cluster.advance('3s');
@@ -346,7 +349,7 @@ describe('missed ticks', () => {
     expect([starts, errors.length]).toEqual([['01T03:00', '02T03:00'], 1]);
   });
 
-  test('a deploy from a daily to an hourly pattern causes no catch-up run', async () => {
+  test('changing a schedule from a daily to an hourly pattern causes no catch-up run', async () => {
     const { cluster, a, starts, errors, schedule, jumpTo } = await setUp();
     schedule(a, DAILY);
     await cluster.advance('3s');
@@ -356,7 +359,7 @@ describe('missed ticks', () => {
     expect([starts, errors]).toEqual([['01T03:00'], []]);
   });
 
-  test('after an outage only the latest tick runs, once', async () => {
+  test('after an outage, a schedule runs only its latest missed tick, once', async () => {
     const { cluster, a, b, starts, errors, schedule, cutOff } = await setUp();
     const mends = [a, b].map((client) => schedule(client, MINUTELY) && cutOff(client));
     await cluster.advance('130s');
@@ -365,7 +368,7 @@ describe('missed ticks', () => {
     expect([starts, errors]).toEqual([['01T03:02'], []]);
   });
 
-  test('a first deploy, a changed pattern and a changed time zone cause no catch-up run', async () => {
+  test('a schedule does not catch up on missed ticks after its first deploy, a changed pattern or a changed time zone', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     schedule(a, '59 2 * * *');
     await cluster.advance(100);
@@ -382,7 +385,7 @@ describe('missed ticks', () => {
 });
 
 describe('the handle of a schedule', () => {
-  test('stop() resolves when the running tick has ended, and other instances continue', async () => {
+  test('stop() of a schedule resolves when its running tick has ended, and other clients can continue the schedule', async () => {
     const { cluster, a, b, starts, schedule, states, jumpTo } = await setUp();
     const job = schedule(a, DAILY, () => cluster.sleep('5s'));
     await cluster.advance('3s');
@@ -396,14 +399,14 @@ describe('the handle of a schedule', () => {
     expect(starts).toHaveLength(2);
   });
 
-  test('a tick can await stop() of its own job', async () => {
+  test('a scheduled callback can await stop() of its own schedule', async () => {
     const { cluster, a, schedule, states } = await setUp();
     const job: ScheduledJob = schedule(a, DAILY, () => job.stop());
     await cluster.advance('3s');
     expect(await states()).toEqual(['01T03:00 finished']);
   });
 
-  test('a second schedule of a name replaces the first, without overlapping its run', async () => {
+  test('a second schedule() with the same name on one client replaces the first, without overlapping its run', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     const first = schedule(a, DAILY, () => cluster.sleep('3s'));
     await cluster.advance('3s');
@@ -416,7 +419,7 @@ describe('the handle of a schedule', () => {
     expect([first.next, second.next]).toEqual([undefined, undefined]);
   });
 
-  test('an unreferenced client takes a tick over', async () => {
+  test('a client on which unref() was called still takes over an interrupted scheduled run', async () => {
     const { cluster, a, b, starts, errors, schedule } = await setUp();
     schedule(a, DAILY, untilAborted);
     await cluster.advance('3s');
@@ -446,16 +449,19 @@ describe('the arguments of schedule()', () => {
     [['job', DAILY, { catchUp: true }, fn], /`catchUp` must be a number of milliseconds, or a string/],
     [['job', DAILY, { onError: 'log' }, fn], /`onError` must be a function/],
     [['job', '0 0 30 2 *', fn], /never matches/],
-  ])('%j throws at once, and leaves the earlier schedule running', async (args, message) => {
-    const { a, schedule } = await setUp();
-    const job = schedule(a, DAILY);
-    expect(() => Reflect.apply(a.schedule.bind(a), a, args)).toThrow(
-      expect.objectContaining({ code: 'LOCKD_INVALID', message: expect.stringMatching(message) }),
-    );
-    expect(job.next).toBeDefined();
-  });
+  ])(
+    'schedule() throws for the invalid arguments %j, and leaves the earlier schedule running',
+    async (args, message) => {
+      const { a, schedule } = await setUp();
+      const job = schedule(a, DAILY);
+      expect(() => Reflect.apply(a.schedule.bind(a), a, args)).toThrow(
+        expect.objectContaining({ code: 'LOCKD_INVALID', message: expect.stringMatching(message) }),
+      );
+      expect(job.next).toBeDefined();
+    },
+  );
 
-  test('below level 3 the call throws, or reports to onError if the client is still connecting', async () => {
+  test('below cluster level 3, schedule() throws LOCKD_UNSUPPORTED, or passes it to onError if the client is still connecting', async () => {
     const { cluster, connect, a, starts, errors, schedule } = await setUp(2);
     const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringMatching(/`schedule` needs.*finish-upgrade/) };
     expect(() => schedule(a, DAILY)).toThrow(expect.objectContaining(error));

@@ -55,7 +55,7 @@ test('stealing one name of an acquireAll frees the others as soon as the holder 
   expect(await thief.tryAcquire('y')).toMatchObject({ ok: true });
 });
 
-test('a steal with a notice period aborts `wanted` first, and takes the lock afterwards, also across a leader change', async () => {
+test('a steal with a notice period aborts the holder’s `wanted` signal first, and takes the lock later, also across a leader change', async () => {
   await using cluster = await testCluster();
   const [holder, thief] = [await cluster.connect(), await cluster.connect()];
   const lock = await holder.acquire('x');

@@ -26,7 +26,7 @@ function collect<Value>(watch: AsyncIterable<Value>): { values: Value[]; ended: 
 const counts = (states: readonly NameInfo[]): string[] =>
   states.map(({ holderCount, waiterCount }) => `${holderCount} held, ${waiterCount} waiting`);
 
-test('watch yields the current state and then each change of its name, and nothing else', async () => {
+test('watch() yields a lock’s current state and then each change of that lock, and nothing else', async () => {
   const { values } = collect(client.watch('job'));
   let disconnects = 0;
   client.on('disconnected', () => disconnects++);
@@ -68,7 +68,7 @@ test('a slow watcher gets the newest state, and no backlog', async () => {
   expect(await pending).toEqual({ done: true, value: undefined });
 });
 
-test('a watch continues through failovers and a loss of quorum, without repeating a state', async () => {
+test('a watch continues through failovers and a loss of quorum, without yielding the same state twice', async () => {
   const patient = await cluster.connect({ sessionTtl: '2s' });
   const { values, ended } = collect(patient.watch('job'));
   const holder = await cluster.connect({ sessionTtl: '5m' });
@@ -87,7 +87,7 @@ test('a watch continues through failovers and a loss of quorum, without repeatin
   expect(await ended).toBe('done');
 });
 
-test('a watch moves away from a node that is partitioned from the others', async () => {
+test('a watch reconnects to another node if its node is partitioned from the others', async () => {
   const { values } = collect(client.watch('job'));
   const { name } = await client.status();
   for (const node of opened.nodes.filter((each) => each !== name)) {
@@ -120,7 +120,7 @@ test('a watch reports keyed locks, permits, reservations, jobs and latches, unde
   expect(await after(Promise.resolve())).toMatchObject({ completions: [{ key: 'monday' }] });
 });
 
-test('observe yields each leader, and ignores candidates', async () => {
+test('election.observe() yields each new leader, and nothing when only the candidates change', async () => {
   const { values } = collect(client.election('poller').observe());
   await cluster.advance('1s');
   for (const host of ['a', 'b', 'c']) {
@@ -140,7 +140,7 @@ test('an abort rejects a watch with the signal’s reason, before or during the 
   expect(await collect(client.watch('job', { signal: controller.signal })).ended).toBe('enough');
 });
 
-test('close() ends running and idle watches immediately, and later ones reject', async () => {
+test('close() ends running and idle watches immediately, and later watches reject with LOCKD_CLOSED', async () => {
   const running = collect(client.election('job').observe());
   const idle = client.watch('job');
   void client.withLock('work', () => cluster.sleep('5s'));
@@ -164,7 +164,7 @@ test('a watch of a client that connects in the background yields once the cluste
   expect(counts(values)).toEqual(['0 held, 0 waiting']);
 });
 
-test('a client has at most 1,000 watches, which leave room for its other calls', async () => {
+test('a client’s 1,001st watch fails with LOCKD_LIMIT, while its other calls keep working', async () => {
   const controller = new AbortController();
   const watches = Array.from({ length: 1000 }, (_, n) => collect(client.watch(`n${n}`, { signal: controller.signal })));
   await cluster.advance('1s');
@@ -184,7 +184,7 @@ test('watch and observe throw for invalid names and options', () => {
 });
 
 test.each([false, true])(
-  'below level 3 a watch rejects, and the client keeps its locks (background: %s)',
+  'below cluster level 3, a watch rejects with LOCKD_UNSUPPORTED, and the client keeps its locks (background: %s)',
   async (background) => {
     await cluster.close();
     ({ cluster } = await TestCluster.open(2));
@@ -206,16 +206,19 @@ async function untilFree(name: string): Promise<boolean> {
   return false;
 }
 
-test.each([0, '2s'] as const)('a job is not recorded if close() ends its watch (drain: %s)', async (drain) => {
-  await other.acquire('migration');
-  const job = client.once('job', { key: 'k' }, () => untilFree('migration')).catch((error: unknown) => error);
-  await cluster.advance('1s');
-  await cluster.advanceUntil(client.close({ drain }));
-  expect(await job).toMatchObject({ code: 'LOCKD_LOST', reason: 'client-closed' });
-  expect(await other.once('job', { key: 'k' }, () => {})).toMatchObject({ ran: true });
-});
+test.each([0, '2s'] as const)(
+  'a once() job is not recorded as done if close() ends a watch that it waits on (drain: %s)',
+  async (drain) => {
+    await other.acquire('migration');
+    const job = client.once('job', { key: 'k' }, () => untilFree('migration')).catch((error: unknown) => error);
+    await cluster.advance('1s');
+    await cluster.advanceUntil(client.close({ drain }));
+    expect(await job).toMatchObject({ code: 'LOCKD_LOST', reason: 'client-closed' });
+    expect(await other.once('job', { key: 'k' }, () => {})).toMatchObject({ ran: true });
+  },
+);
 
-test('a running body can watch while the client drains', async () => {
+test('a running once() callback can start watches during close({ drain })', async () => {
   const [first, second] = [await other.acquire('first'), await other.acquire('second')];
   const job = client.once('job', { key: 'k' }, async () => [await untilFree('first'), await untilFree('second')]);
   await cluster.advance('1s');
@@ -225,7 +228,7 @@ test('a running body can watch while the client drains', async () => {
   await cluster.advanceUntil(closed);
 });
 
-test('a watch inside a leadership term does not delay the drain', async () => {
+test('a watch inside an election leader’s callback does not delay close({ drain })', async () => {
   await other.acquire('migration');
   const term = client.election('scheduler').run(() => untilFree('migration'));
   await cluster.advance('1s');
