@@ -54,7 +54,7 @@ const FAULTS: readonly Fault[] = [
     what: 'a member comes back under its name with an empty disk',
     shownBy: [
       'packages/raft/test/driver/driver.test.ts',
-      'before directories are registered, a peer refuses a member that returns with another directory',
+      'just after bootstrap, a node refuses a member that reconnects with a different data directory',
     ],
   },
   { row: 28, what: 'a removed leader is still needed, or a removed node disturbs the others' },
@@ -96,7 +96,14 @@ const FAULTS: readonly Fault[] = [
   { row: 39, what: 'an entry is acknowledged before its sync, and all machines lose power' },
   { row: 40, what: 'a sync fails, and the next one reports success' },
   { row: 41, what: 'a full disk, a torn record' },
-  { row: 42, what: 'bit rot', shownBy: [STORAGE, 'a flipped bit or a lost record anywhere is refused'] },
+  {
+    row: 42,
+    what: 'bit rot',
+    shownBy: [
+      STORAGE,
+      'a data directory is refused if any database record has a flipped bit, or a needed record or file is missing',
+    ],
+  },
   { row: 43, what: 'a disk stalls while heartbeats go on' },
 ];
 

@@ -149,14 +149,14 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'nodes that are killed or lose power keep every committed entry, and converge',
     ],
     'packages/raft/test/damage/leveldb-files.test.ts': [
-      'a directory with one flipped bit at any position opens with all its data or is refused',
+      'a data directory with one flipped bit either opens with all its data or is refused',
     ],
     'packages/raft/test/damage/power-failure.test.ts': [
-      'the directory opens intact if the unsynced tail of the write-ahead file %s',
+      'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file %s',
     ],
     'packages/raft/test/storage/faults.test.ts': [
-      'after a power failure, the store has every acknowledged write, and all or none of the interrupted one',
-      'a database that lost its last batches is refused, whether or not it reports corruption',
+      'after a power failure, the log store has every acknowledged write, and all or none of the interrupted one',
+      'a log database that lost its last writes is refused, whether or not it reports corruption',
     ],
   },
 };

@@ -53,7 +53,10 @@ export async function* backupOf(
   yield* verified(header, chunks);
 }
 
-/** Passes on the chunks of a snapshot. Throws a {@link BackupFileError} at the end if they do not have the hash in `header`. */
+/**
+ * Yields the chunks of a snapshot unchanged. Throws a {@link BackupFileError} after the last one if they do not match
+ * the hash in `header`.
+ */
 export async function* verified(
   header: BackupHeader,
   chunks: AsyncIterable<Uint8Array>,

@@ -11,7 +11,10 @@ export type NamedAddress = readonly [name: string, address: string];
 export interface LivingPeer {
   readonly name: string;
   readonly address: string;
-  /** Whether the node reported that it holds data. Otherwise it refused the connection after accepting it. */
+  /**
+   * True if the node answered and reported that it has data. False if it only accepted the connection, so that its
+   * state is unknown.
+   */
   readonly isCertain: boolean;
 }
 

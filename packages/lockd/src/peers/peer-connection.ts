@@ -76,7 +76,7 @@ export class PeerConnection {
     return this.#hello;
   }
 
-  /** Whether one side has refused the other, and no link has been accepted by both sides since. */
+  /** Whether either node has refused the other's handshake, and no connection has been accepted by both since. */
   get isRefused(): boolean {
     return this.#isRefused;
   }

@@ -28,7 +28,7 @@ export class PeerLink {
   endedOnPurpose = false;
   /** Why the handshake never completed, for example because there was no answer or the other end is not a node. */
   failure: string | undefined;
-  /** Whether the opening of the link was logged. If so, its end is logged too. */
+  /** Whether "connected to a peer" was logged for this connection. Only then is its closing logged too. */
   isAnnounced = false;
   lastReceivedMs: number;
   lastSentMs: number;

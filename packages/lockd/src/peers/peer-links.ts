@@ -12,7 +12,7 @@ import type { PeerTransportOptions, TransportDependencies } from './transport-op
 
 /** Callbacks from `PeerLinks` to the transport that sends and receives over the connections. */
 export interface LinkTraffic extends Pick<LinkEvents, 'onFrame' | 'onSent'> {
-  /** The link to this peer is open. Called before any other listener. */
+  /** The connection to `peer` is open. Called before any other listener is notified. */
   onUp(peer: NodeId, link: PeerLink): void;
   /** The connection to `peer` has closed, or is about to be closed with a goodbye or refusal. */
   onDown(peer: NodeId): void;
@@ -413,8 +413,8 @@ export class PeerLinks {
     // The process that was reported as a copy has now been accepted as the member, so stop reporting it.
     if (this.#copies.get(peer.name)?.start === hello.identity.start) this.#copies.delete(peer.name);
     this.#traffic.onUp(peer.name, link);
-    // The other end may still refuse the link. After an earlier refusal, wait for its first frame before logging that
-    // the link is open.
+    // The peer may still refuse this connection. If it has refused one before, wait for its first frame before logging
+    // that it is connected.
     if (!link.isInbound || !peer.isRefused) this.announce(link);
     if (hello.members !== undefined) this.#dependencies?.app.onMembersReported(hello.members);
     this.#dependencies?.app.onPeerUp(peer.name);

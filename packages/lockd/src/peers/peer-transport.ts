@@ -63,13 +63,13 @@ export class PeerTransport implements Transport, AppSender {
   readonly #options: PeerTransportOptions;
   readonly #log: PeerLog;
   readonly #links: PeerLinks;
-  /** Outboxes of the open links, by the peer's name. */
+  /** The send queue of each connected peer, by name. */
   readonly #outboxes = new Map<string, Outbox>();
   /** Round-trip histograms by peer name. They are kept across reconnects, so that their counts never decrease. */
   readonly #roundTrips = new Map<NodeId, Histogram>();
   #dependencies: TransportDependencies | undefined;
   #dirty: Outbox[] = [];
-  /** The cluster level for which the links were last checked. */
+  /** The cluster level (feature version) that the connected peers were last checked to support. */
   #level = FIRST_LEVEL;
 
   constructor(options: PeerTransportOptions) {

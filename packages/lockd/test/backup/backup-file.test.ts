@@ -41,7 +41,7 @@ async function* inPieces(content: Uint8Array): AsyncGenerator<Uint8Array, void, 
   for (let from = 0; from < content.length; from += 1000) yield content.subarray(from, from + 1000);
 }
 
-test('a backup round-trips, and only its owner can read the file', async () => {
+test('a backup file reads back with the header and content that were written, and only its owner can read it', async () => {
   await write(file, headerOf(CONTENT), inPieces(CONTENT));
   const { header, snapshot } = await openBackup(file);
   expect(header).toEqual(headerOf(CONTENT));
@@ -51,7 +51,7 @@ test('a backup round-trips, and only its owner can read the file', async () => {
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
-test('a download that does not match the checksum leaves the previous backup unchanged', async () => {
+test('a backup download that does not match its checksum leaves the previous backup file unchanged', async () => {
   writeFileSync(file, 'the last one');
   for (const content of [CONTENT.subarray(5), Buffer.concat([CONTENT, CONTENT])])
     await expect(write(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('does not match the checksum');
@@ -107,7 +107,7 @@ test.skipIf(process.platform === 'win32')(
   },
 );
 
-test('every changed byte, every truncation and every foreign file is refused with a clear error', async () => {
+test('openBackup() rejects a backup file with a changed byte, a truncation or extra bytes, and names the problem', async () => {
   const small = Buffer.from('small');
   await write(file, headerOf(small), inPieces(small));
   const whole = readFileSync(file);

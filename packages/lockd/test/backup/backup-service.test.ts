@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { BackupService } from '../../src/backup/backup-service.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
-test('a node that stops while it opens a snapshot closes it', async () => {
+test('a node that stops while it opens a snapshot for a backup closes the snapshot and refuses the request', async () => {
   let isOpen = true;
   const snapshot = {
     metadata: { index: 7, term: 1 },

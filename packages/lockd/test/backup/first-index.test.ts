@@ -2,32 +2,32 @@ import { expect, test } from 'vitest';
 import { firstIndex, type KnownIndexes } from '../../src/backup/first-index.ts';
 
 const TODAY_MS = 1_800_000_000_000;
-/** Allows for entries that clients may have observed after the last known token. */
+/** The margin that is added to `--above`, for entries that clients may have seen after the last known fencing token. */
 const MARGIN = 1_000_000;
 const known: KnownIndexes = { wallMs: TODAY_MS, sourceIndex: 5000, writtenMs: undefined, above: undefined };
 
-test('the first index is the time in microseconds, and above every known index', () => {
+test('a recovered cluster’s first log index is the current time in microseconds, or higher if --above requires it', () => {
   expect(firstIndex(known)).toEqual({ index: TODAY_MS * 1000 });
   expect(firstIndex({ ...known, above: 5000 })).toEqual({ index: TODAY_MS * 1000 });
   const above = TODAY_MS * 1000 + 5;
   expect(firstIndex({ ...known, above })).toEqual({ index: above + MARGIN });
 });
 
-test('two recoveries from one source, a millisecond apart, begin at different indexes', () => {
+test('two recoveries from one backup, a millisecond apart, begin at different log indexes', () => {
   const [first, second] = [TODAY_MS, TODAY_MS + 1].map((wallMs) => firstIndex({ ...known, wallMs }));
   expect(second).not.toEqual(first);
 });
 
 test.each([
-  ['of 1970', { wallMs: 5000 }, 'in the year 1970'],
-  ['of 2100', { wallMs: 4_102_444_800_001 }, 'in the year 2100'],
+  ['in 1970', { wallMs: 5000 }, 'in the year 1970'],
+  ['in 2100', { wallMs: 4_102_444_800_001 }, 'in the year 2100'],
   ['earlier than the backup', { writtenMs: TODAY_MS + 3_600_000 }, 'newer than the current time'],
-  ['behind the tokens of the source', { sourceIndex: TODAY_MS * 1000 }, 'Pass --above N'],
-] as const)('a clock %s is refused', (_, wrong, problem) => {
+  ['behind the fencing tokens in the backup', { sourceIndex: TODAY_MS * 1000 }, 'Pass --above N'],
+] as const)('recovery refuses to choose a first log index if the clock is %s', (_, wrong, problem) => {
   expect(firstIndex({ ...known, ...wrong })).toEqual({ problem: expect.stringContaining(problem) });
 });
 
-test('if the clock is behind the source, the operator sets where fencing tokens begin', () => {
+test('if the clock is behind the backup’s last index, --above sets where the recovered cluster’s fencing tokens begin', () => {
   const sourceIndex = TODAY_MS * 1000 + 10;
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex + 10 })).toEqual({ index: sourceIndex + 10 + MARGIN });
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex - MARGIN })).toEqual({ problem: expect.any(String) });

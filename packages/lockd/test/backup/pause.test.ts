@@ -22,7 +22,7 @@ test.each([
   [2, 6 * MINUTE, 'closed', MINUTE],
   [2, 60 * MINUTE, 'open', 70 * MINUTE],
 ] as const)(
-  'at level %i, a session with a TTL of %i ms that is %s gives a recovery pause of %i ms',
+  'at cluster level %i, a session with a TTL of %i ms that is %s makes a recovered cluster pause for %i ms',
   (level, ttlMs, session, pauseMs) => {
     expect(pauseAfter(tableWith(level, ttlMs, session))).toBe(pauseMs);
   },
@@ -33,7 +33,7 @@ test.each([
   [2, 3, 'closed'],
   [3, 3, 'closed'],
 ] as const)(
-  'the recovery pause covers the longest of several TTLs (opened at level %i, then level %i and %s)',
+  'a recovered cluster waits out the longest TTL of sessions that were opened at cluster level %i and, at level %i, are %s',
   (first, level, state) => {
     const fixture = new TableFixture(undefined, first);
     const sessions = [15_000, 6 * MINUTE, 30_000].map((ttlMs) => {
@@ -46,11 +46,11 @@ test.each([
   },
 );
 
-test('a recovered cluster retains the longest TTL of its source', () => {
+test('a recovered cluster remembers the old cluster’s longest session TTL, so that a second recovery pauses as long', () => {
   expect(pauseAfter(recoveredState(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
 });
 
-test('a warning is printed only if the source records a TTL that the pause does not cover', () => {
+test('recovery warns only if the old cluster had a session TTL that is too long for the pause before new grants', () => {
   const linesFor = (table: LockTable, pauseMs = pauseAfter(table)) => pauseAssumptions(pauseCoverage(table, pauseMs));
   expect(linesFor(tableWith(3, 100_001, 'closed'))).toEqual([expect.stringContaining('TTL above 100 s')]);
   expect(linesFor(tableWith(3, 60 * MINUTE, 'closed'))).toEqual([

@@ -7,7 +7,7 @@ import { TableFixture } from '../lock-table/table-fixture.ts';
 
 const FIRST = 1_800_000_000_000_000;
 
-/** Returns the kinds and names of all deadlines that a leader would arm for this table. */
+/** Returns the kind and lock name of every timer that a leader would start for this lock table. */
 function deadlinesOf(table: LockTable): string[] {
   const found: string[] = [];
   const steps = table.deadlines((kind, _session, _handle, key) => found.push(`${kind} ${key}`));
@@ -25,39 +25,42 @@ function reservedMs(table: LockTable): Record<string, number> {
   return found;
 }
 
-test.each([1, 2, LATEST_LEVEL])('at level %i, only reservations and completions survive a recovery', (level) => {
-  const fixture = new TableFixture(undefined, level);
-  const [holder, other] = [fixture.open('holder'), fixture.open('other')];
-  holder.acquire('plain');
-  other.acquire('plain');
-  holder.acquire('delayed', 0, { lockDelayMs: 5000 });
-  holder.acquireAll(['a', 'b'], 0, { minHoldMs: 5000 });
-  const released = holder.acquire('released', 0, { minHoldMs: 5000 });
-  holder.release(released.handle);
-  holder.acquire('semaphore', 0, { permits: 3, minHoldMs: 5000 });
-  holder.acquire('unreserved semaphore', 0, { permits: 3 });
-  const work = holder.acquire('nightly', 0, { onceKey: 'monday' });
-  holder.complete(work.handle, 'monday');
+test.each([1, 2, LATEST_LEVEL])(
+  'at cluster level %i, a recovery drops sessions, holders and waiters, but keeps lock reservations and once() records',
+  (level) => {
+    const fixture = new TableFixture(undefined, level);
+    const [holder, other] = [fixture.open('holder'), fixture.open('other')];
+    holder.acquire('plain');
+    other.acquire('plain');
+    holder.acquire('delayed', 0, { lockDelayMs: 5000 });
+    holder.acquireAll(['a', 'b'], 0, { minHoldMs: 5000 });
+    const released = holder.acquire('released', 0, { minHoldMs: 5000 });
+    holder.release(released.handle);
+    holder.acquire('semaphore', 0, { permits: 3, minHoldMs: 5000 });
+    holder.acquire('unreserved semaphore', 0, { permits: 3 });
+    const work = holder.acquire('nightly', 0, { onceKey: 'monday' });
+    holder.complete(work.handle, 'monday');
 
-  const remains = recoveredState(fixture.table, FIRST, 9);
-  expect(remains.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0, names: 5, completions: 1 });
-  expect(remains.index).toBe(FIRST);
-  const reserved = ['a', 'b', 'delayed', 'released', 'semaphore'];
-  expect(deadlinesOf(remains).filter((deadline) => deadline.startsWith('reserve'))).toEqual(
-    reserved.map((name) => `reserve ${name}`),
-  );
+    const remains = recoveredState(fixture.table, FIRST, 9);
+    expect(remains.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0, names: 5, completions: 1 });
+    expect(remains.index).toBe(FIRST);
+    const reserved = ['a', 'b', 'delayed', 'released', 'semaphore'];
+    expect(deadlinesOf(remains).filter((deadline) => deadline.startsWith('reserve'))).toEqual(
+      reserved.map((name) => `reserve ${name}`),
+    );
 
-  const next = new TableFixture();
-  Object.assign(next, { table: remains, index: FIRST, term: 9 });
-  const newcomer = next.open('newcomer');
-  expect(newcomer.acquire('plain', 0).granted).toBeGreaterThan(FIRST);
-  expect(newcomer.acquire('delayed', 0)).toMatchObject({ refused: 'LOCKD_BUSY' });
-  expect(newcomer.acquire('semaphore', 0, { permits: 3 }).detail).toMatchObject({ slot: 2 });
-  expect(newcomer.acquire('nightly', 0, { onceKey: 'monday' }).ok).toEqual({ done: true });
-});
+    const next = new TableFixture();
+    Object.assign(next, { table: remains, index: FIRST, term: 9 });
+    const newcomer = next.open('newcomer');
+    expect(newcomer.acquire('plain', 0).granted).toBeGreaterThan(FIRST);
+    expect(newcomer.acquire('delayed', 0)).toMatchObject({ refused: 'LOCKD_BUSY' });
+    expect(newcomer.acquire('semaphore', 0, { permits: 3 }).detail).toMatchObject({ slot: 2 });
+    expect(newcomer.acquire('nightly', 0, { onceKey: 'monday' }).ok).toEqual({ done: true });
+  },
+);
 
 describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
-  test('recovered reservations restart with their full duration, however much time the cluster has counted', () => {
+  test('after a recovery, every minHold and lockDelay period restarts with its full duration', () => {
     const fixture = new TableFixture(undefined, level);
     const countSteps = (count: number): void => {
       for (let step = 0; step < count; step++) fixture.apply([OP.countStep]);
@@ -82,7 +85,7 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
     });
   });
 
-  test('a recovered grant of several permits keeps all its slots reserved, with its limit', () => {
+  test('after a recovery, a semaphore grant with a lockDelay keeps all its permits reserved, and the old limit applies', () => {
     const fixture = new TableFixture(undefined, level);
     fixture.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
 

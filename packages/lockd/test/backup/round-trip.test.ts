@@ -67,7 +67,7 @@ function recordsOf(table: LockTable, kind: number): unknown[][] {
     .filter((record) => record[0] === kind);
 }
 
-/** Lists each pending reservation with its name, mode, token and slots. */
+/** Lists each lock reservation (a pending `minHold` or `lockDelay`) with its name, mode, token and permit slots. */
 function reservationsOf(table: LockTable): string[] {
   const pending = FLAG.minHoldPending | FLAG.delayPending | FLAG.mode;
   return recordsOf(table, RECORD.request).map((record) => {
@@ -83,7 +83,7 @@ function reservationsOf(table: LockTable): string[] {
   });
 }
 
-/** Returns the table after the steps, and a function that applies further commands as the given session. */
+/** Applies the generated steps to a new lock table. Returns the table, and helpers that apply further commands. */
 function play(level: number, steps: readonly Step[]) {
   const books = new LeaderBooks(tableAt(level));
   const { table } = books;
@@ -102,7 +102,7 @@ function play(level: number, steps: readonly Step[]) {
   return { table, term: writer.term, apply, operate, requests };
 }
 
-/** Holds with reservations are rare in a plain script. */
+/** Generates acquires with `minHold` or `lockDelay`, which the general script generator rarely produces. */
 const reserving: fc.Arbitrary<Step> = fc
   .record({
     by: fc.nat(2),
@@ -120,56 +120,63 @@ const history: fc.Arbitrary<Step[]> = fc
   .tuple(fc.oneof(script(40), story), fc.array(reserving, { maxLength: 8, size: 'max' }), script(8))
   .map((parts) => parts.flat());
 
-test.each(LEVELS)('level %i: any reachable table is backed up without secrets, and recovered', async (level) => {
-  await fc.assert(
-    fc.asyncProperty(
-      fc.oneof(history, keyedScript(60)),
-      fc.integer({ min: 1, max: 500 }),
-      async (steps, chunkBytes) => {
-        const { table } = play(level, steps);
+test.each(LEVELS)(
+  'at cluster level %i, any generated lock table can be backed up without its secrets, and recovered from the file',
+  async (level) => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.oneof(history, keyedScript(60)),
+        fc.integer({ min: 1, max: 500 }),
+        async (steps, chunkBytes) => {
+          const { table } = play(level, steps);
 
-        const recovered = await backUpAndRecover(table, chunkBytes);
+          const recovered = await backUpAndRecover(table, chunkBytes);
 
-        expect(['nonce-', 'secret-'].filter((secret) => readFileSync(file).includes(secret))).toEqual([]);
-        for (const name of ['a', 'b', 'c', 'd']) {
-          const keyed = table.inspect(name)?.holders.filter(({ isKeyed }) => isKeyed === true) ?? [];
-          const reserved =
-            recovered.inspect(name)?.reservations?.filter(({ isRecovered }) => isRecovered === true) ?? [];
-          expect(reserved.map(({ token }) => token)).toEqual(keyed.map(({ token }) => token));
-        }
-        expect(recovered.describe()).toEqual(recoveredState(table, FIRST, 9).describe());
-        expect(recovered.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0 });
-        expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(table, RECORD.completion));
-        expect([recovered.level, recovered.longestTtlMs]).toEqual([level, table.longestTtlMs]);
-        expect(recoveredState(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
-      },
-    ),
-    { numRuns: 60 },
-  );
-});
+          expect(['nonce-', 'secret-'].filter((secret) => readFileSync(file).includes(secret))).toEqual([]);
+          for (const name of ['a', 'b', 'c', 'd']) {
+            const keyed = table.inspect(name)?.holders.filter(({ isKeyed }) => isKeyed === true) ?? [];
+            const reserved =
+              recovered.inspect(name)?.reservations?.filter(({ isRecovered }) => isRecovered === true) ?? [];
+            expect(reserved.map(({ token }) => token)).toEqual(keyed.map(({ token }) => token));
+          }
+          expect(recovered.describe()).toEqual(recoveredState(table, FIRST, 9).describe());
+          expect(recovered.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0 });
+          expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(table, RECORD.completion));
+          expect([recovered.level, recovered.longestTtlMs]).toEqual([level, table.longestTtlMs]);
+          expect(recoveredState(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
+        },
+      ),
+      { numRuns: 60 },
+    );
+  },
+);
 
-test.each(LEVELS)('level %i: a recovery leaves the same reservations as the expiry of all sessions', (level) => {
-  fc.assert(
-    fc.property(history, (steps) => {
-      const { table, term, apply, operate, requests } = play(level, steps);
-      // An expiry would grant locks to waiters, and would leave nothing of unconfirmed grants.
-      for (const [, session, handle, , flags] of requests())
-        if ((flags & FLAG.granted) === 0) operate(OP.cancel, session, handle);
-      for (const [, session, handle, , flags] of requests())
-        if ((flags & FLAG.unconfirmed) !== 0) operate(OP.confirm, session, handle);
+test.each(LEVELS)(
+  'at cluster level %i, a recovery leaves the same minHold and lockDelay reservations as the expiry of all sessions',
+  (level) => {
+    fc.assert(
+      fc.property(history, (steps) => {
+        const { table, term, apply, operate, requests } = play(level, steps);
+        // Cancel waiters and confirm grants first. Unlike a recovery, a session expiry would grant locks to waiters, and
+        // would leave no reservation for an unconfirmed grant.
+        for (const [, session, handle, , flags] of requests())
+          if ((flags & FLAG.granted) === 0) operate(OP.cancel, session, handle);
+        for (const [, session, handle, , flags] of requests())
+          if ((flags & FLAG.unconfirmed) !== 0) operate(OP.confirm, session, handle);
 
-      const recovered = recoveredState(table, FIRST, 9);
+        const recovered = recoveredState(table, FIRST, 9);
 
-      for (const [, session] of recordsOf(table, RECORD.session) as number[][])
-        apply([OP.endSession, session!, term, table.attachmentOf(session!) ?? 0]);
-      expect(reservationsOf(recovered).sort()).toEqual(reservationsOf(table).sort());
-      expect(recordsOf(recovered, RECORD.limit)).toEqual(recordsOf(table, RECORD.limit));
-    }),
-    { numRuns: 300 },
-  );
-});
+        for (const [, session] of recordsOf(table, RECORD.session) as number[][])
+          apply([OP.endSession, session!, term, table.attachmentOf(session!) ?? 0]);
+        expect(reservationsOf(recovered).sort()).toEqual(reservationsOf(table).sort());
+        expect(recordsOf(recovered, RECORD.limit)).toEqual(recordsOf(table, RECORD.limit));
+      }),
+      { numRuns: 300 },
+    );
+  },
+);
 
-test('latches that together exceed a snapshot block are recovered', async () => {
+test('countdown latches whose keys together exceed one snapshot block survive a backup and recovery', async () => {
   const fixture = new TableFixture(undefined, LATEST_LEVEL);
   fixture.checkedCount = 0;
   const client = fixture.open('counter');
@@ -184,7 +191,7 @@ test('latches that together exceed a snapshot block are recovered', async () => 
   expect(rehearseRecovery(fixture.table)).toMatchObject({ completions: 4 });
 });
 
-test('a backup with session secrets, as version 0.2 wrote it, is recovered', async () => {
+test('a backup that still contains session secrets, as version 0.2 wrote it, can be recovered', async () => {
   const fixture = new TableFixture(undefined, 2);
   fixture.open('a secret').acquire('job', 0, { minHoldMs: 5000 });
   const { header, download } = await snapshotOf(fixture.table, 1000);
@@ -193,7 +200,7 @@ test('a backup with session secrets, as version 0.2 wrote it, is recovered', asy
   expect(rehearseRecovery((await readSource(file)).table)).toMatchObject({ reservations: 1 });
 });
 
-test('no backup is written if any byte of the download is wrong', async () => {
+test('writing a backup fails if any byte of the downloaded snapshot is corrupt', async () => {
   const fixture = new TableFixture(undefined, LATEST_LEVEL);
   fixture.open('a secret').acquire('job');
   const { header, content, download } = await snapshotOf(fixture.table, 1000);

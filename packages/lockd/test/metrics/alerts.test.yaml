@@ -22,7 +22,7 @@ tests:
         eval_time: 35m
         exp_samples: []
 
-  - name: leadership
+  - name: missing leaders, unhealthy members and frequent elections raise their alerts
     interval: 1m
     input_series:
       - { series: 'up{job="lockd-gone", instance="n1"}', values: 0x20 }
@@ -88,7 +88,7 @@ tests:
       - { series: 'up{job="lockd/shop", instance="old-7"}', values: 1x9 stale }
       - { series: 'up{job="lockd/shop", instance="old-8"}', values: 1x9 0 stale }
       - { series: 'lockd_raft_is_leader{job="lockd/shop", instance="old-8"}', values: 1x9 stale }
-      # An instance without a node.
+      # An embedded instance that runs no node.
       - { series: 'up{job="lockd/shop", instance="client"}', values: _x5 1x37 }
       - { series: 'lockd_instance_state{job="lockd/shop", instance="client", state="ready"}', values: _x5 0 0 1x35 }
       - { series: 'lockd_instance_state{job="lockd/shop", instance="client", state="pending"}', values: _x5 1 1 0x35 }
@@ -102,10 +102,10 @@ tests:
         eval_time: 35m
         exp_samples: []
 
-  - name: embedded instances
+  - name: unhealthy embedded instances raise their alerts
     interval: 1m
     input_series:
-      # No instance has a node.
+      # No embedded instance runs a node.
       - { series: 'up{job="lockd/new", instance="a"}', values: 1x70 }
       - { series: 'lockd_instance_state{job="lockd/new", instance="a", state="ready"}', values: 0x70 }
       - { series: 'lockd_instance_leaving{job="lockd/new", instance="a"}', values: 0x70 }
@@ -123,7 +123,7 @@ tests:
         eval_time: 65m
         exp_samples: []
 
-  - name: latency
+  - name: slow disks, networks, commits and event loops raise their alerts
     interval: 1m
     input_series:
       - { series: 'lockd_log_sync_seconds_bucket{instance="n1", le="0.1"}', values: 0+90x20 }
@@ -149,7 +149,7 @@ tests:
           - { labels: '{alertname="LockdSlowCommits"}', value: 1 }
           - { labels: '{alertname="LockdEventLoopDelayed", instance="n3"}', value: 1 }
 
-  - name: resources
+  - name: low resources, failed logins, diverged tables and expiring certificates raise their alerts
     interval: 1m
     input_series:
       - { series: 'lockd_disk_free_bytes{instance="n1"}', values: 400000000x20 }
@@ -186,7 +186,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="LockdBackupOverdue", job="restarted"}', value: 1 }
 
-  - name: each effect of a condition has its alert, and one refusal raises none
+  - name: each kind of health condition raises its own alert, and a single refused request raises none
     interval: 1m
     input_series:
       - { series: 'lockd_condition{job="lockd", code="table-full", effect="refuses-locks"}', values: 1x20 }

@@ -23,7 +23,7 @@ async function started() {
   return { nodes, client, follower, other, valueOf, observed };
 }
 
-test('every node measures the round trip to each peer, also between idle followers', async () => {
+test('every node measures the round-trip time to each peer, even between idle followers', async () => {
   const { nodes, follower, other, valueOf } = await started();
   for (const name of NAMES) {
     const views = nodes.node(name).service.status().memberViews ?? [];
@@ -34,7 +34,7 @@ test('every node measures the round trip to each peer, also between idle followe
   expect(below(0.025)).toBeGreaterThan(3);
 });
 
-test('lockd_commit_seconds records one round trip per entry, on the leader only', async () => {
+test('lockd_commit_seconds records a commit latency of one round trip for each entry, on the leader only', async () => {
   const { nodes, client, follower, valueOf, observed } = await started();
   await nodes.result(client.acquire('first'));
   await nodes.pass(100);
@@ -43,7 +43,7 @@ test('lockd_commit_seconds records one round trip per entry, on the leader only'
   expect(valueOf('lockd_commit_seconds_count', follower)).toBe(0);
 });
 
-test('a hung disk shows in the status immediately, in the sync histogram when it ends, and not in the round-trip time', async () => {
+test('a follower’s hung disk shows in its status at once, and in lockd_log_sync_seconds afterwards, but not as network latency', async () => {
   const { nodes, client, follower, valueOf, observed } = await started();
   const { disk, service } = nodes.node(follower);
   const { seconds } = await observed(
@@ -68,7 +68,7 @@ test('a hung disk shows in the status immediately, in the sync histogram when it
   expect(valueOf('lockd_failure_tolerance')).toBe(1);
 });
 
-test('a failover counts as one leader change, and leaves no failure tolerance', async () => {
+test('after the leader of three nodes dies, lockd_leader_changes_total is 1 and lockd_failure_tolerance is 0', async () => {
   const { nodes, follower, other, valueOf } = await started();
   const dead = nodes.leader as string;
   expect([valueOf('lockd_leader_changes_total'), valueOf('lockd_failure_tolerance', follower)]).toEqual([0, undefined]);
@@ -81,7 +81,7 @@ test('a failover counts as one leader change, and leaves no failure tolerance', 
   );
 });
 
-test('a new leader reports hold and wait times from before its election, and exports no lock name', async () => {
+test('a new leader’s lock hold and wait metrics include the time before its election, and contain no lock name', async () => {
   const { nodes, client, valueOf } = await started();
   const other = await nodes.connect();
   const lock = await nodes.result(client.acquire('payroll'));
@@ -99,7 +99,7 @@ test('a new leader reports hold and wait times from before its election, and exp
   expect(nodes.node(nodes.leader as string).service.metrics()).not.toContain('payroll');
 });
 
-test('the leader counts ended holds by cause, and a closed client as a release', async () => {
+test('lockd_holds_ended_total counts ended locks by cause on the leader, and counts client.close() as a release', async () => {
   const { nodes, client, follower, valueOf } = await started();
   const thief = await nodes.connect();
   await nodes.result(client.keyed.acquire('a', { lease: 500 }));

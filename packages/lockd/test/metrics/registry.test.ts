@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
 
-test('series of one name share a header, wherever they are declared', () => {
+test('Prometheus series of one metric share one HELP and TYPE header, even if they are not declared together', () => {
   const metrics = new MetricsRegistry();
   metrics.counter('a_total', 'A.', { op: 'x' }).add(2);
   metrics.gauge('b', 'B.', () => Number.POSITIVE_INFINITY);

@@ -3,7 +3,7 @@ import { Unpackr } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { type FrameValue, writeFrame } from '../../src/peers/frame-writer.ts';
 
-/** Decodes as version 0.1 does. */
+/** Decodes MessagePack with msgpackr, as lockd 0.1 does. */
 const unpackr = new Unpackr({ useRecords: false });
 
 const { value } = fc.letrec<{ value: FrameValue }>((tie) => ({
@@ -30,7 +30,7 @@ test('msgpackr decodes any value that writeFrame encodes', () => {
 });
 
 test.each([0, 15, 16, 31, 32, 255, 256, 65_535, 65_536, 100_000])(
-  'buffers, strings and arrays of length %d round-trip',
+  'msgpackr decodes buffers, strings and arrays of length %d that writeFrame() has encoded',
   (length) => {
     const sent = [
       Buffer.alloc(length, 7),

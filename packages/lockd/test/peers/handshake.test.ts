@@ -16,11 +16,11 @@ const hello: PeerHello = {
 const own = { ...hello, requiredLevel: 1 };
 
 describe('a hello', () => {
-  test('round-trips through encoding', () => {
+  test('a peer handshake message is unchanged after encoding and decoding', () => {
     expect(decodeText(encodeText({ type: 'hello', hello }))).toEqual({ type: 'hello', hello });
   });
 
-  test('without `earlierStarts` is accepted', () => {
+  test('a peer handshake is accepted if it lacks the optional list of earlier process starts', () => {
     const { earlierStarts: _, ...fields } = JSON.parse(encodeText({ type: 'hello', hello })) as Record<string, unknown>;
     const decoded = decodeText(JSON.stringify(fields));
     const { earlierStarts: __, ...identity } = hello.identity;
@@ -30,7 +30,7 @@ describe('a hello', () => {
     });
   });
 
-  test('an invalid `earlierStarts` is dropped when the hello is decoded', () => {
+  test('decoding a peer handshake drops a malformed list of earlier process starts', () => {
     for (const earlierStarts of ['b', 7, {}, [7], ['b', null], ['x'.repeat(256)]]) {
       const fields = { ...(JSON.parse(encodeText({ type: 'hello', hello })) as object), earlierStarts };
       expect(decodeText(JSON.stringify(fields))).toMatchObject({ hello: { identity: { earlierStarts: undefined } } });
@@ -44,7 +44,7 @@ describe('the version in a hello', () => {
     return (decodeText(JSON.stringify(fields)) as { hello: PeerHello }).hello.software;
   };
 
-  test('defaults to level 1 if it is missing or invalid', () => {
+  test('a peer whose handshake has no valid version is assumed to support only cluster feature level 1', () => {
     for (const software of [
       undefined,
       null,
@@ -56,7 +56,7 @@ describe('the version in a hello', () => {
       expect(versionIn(software)).toMatchObject({ level: 1, sinceMs: 0 });
   });
 
-  test('is refused if it does not support the cluster level', () => {
+  test('a peer is refused if its version does not support the cluster’s feature level', () => {
     const refusal = (requiredLevel: number): string | undefined =>
       refusalOf(
         { ...hello, requiredLevel },
@@ -71,7 +71,7 @@ describe('the version in a hello', () => {
 });
 
 describe('a hello of an unknown node, or of an older node', () => {
-  test('is decoded without its invalid addresses', () => {
+  test('decoding a peer handshake drops invalid addresses and invalid member names', () => {
     const odd = {
       ...hello,
       client: 'no url at all',
@@ -83,7 +83,7 @@ describe('a hello of an unknown node, or of an older node', () => {
     });
   });
 
-  test('an invalid node name is refused without a `member add` command to copy', () => {
+  test('the refusal of an unknown peer suggests a `lockd member add` command only if the peer’s name is valid', () => {
     const reasonFor = (name: string): string | undefined =>
       refusalOf(
         own,

@@ -5,7 +5,7 @@ import { condition } from '../../src/support/conditions.ts';
 
 const REST = { refusedCount: 7, accessFileHash: null };
 
-test('a health report is bounded in size, and keeps its first conditions, including those of a later version', () => {
+test('a node’s health report is truncated to a bounded size, and keeps its first conditions, even unknown ones', () => {
   const first = [{ code: 'new', effect: 'new', message: 'text' }, condition('quota', 'used up', 'billing')];
   const conditions = [...first, ...Array(1000).fill(condition('connectivity', 'x'.repeat(10_000)))];
   const json = encodeHealthReport({ conditions, ...REST });
@@ -13,7 +13,7 @@ test('a health report is bounded in size, and keeps its first conditions, includ
   expect(decodeHealthReport(json)?.conditions.slice(0, 2)).toEqual(first);
 });
 
-test('a malformed report or condition is ignored', () => {
+test('decodeHealthReport() ignores a malformed report, and drops malformed conditions from a valid one', () => {
   fc.assert(
     fc.property(fc.json(), fc.array(fc.jsonValue({ maxDepth: 2 })), (json, conditions) => {
       expect([decodeHealthReport(json), decodeHealthReport(`${json}]`)]).toEqual([undefined, undefined]);

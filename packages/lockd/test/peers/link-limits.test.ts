@@ -29,7 +29,7 @@ class Wire extends EventEmitter {
   }
 }
 
-/** Delivers a hello from the node `name`. `start` identifies the run of its data directory. */
+/** Delivers the handshake message of the node `name`. `start` is the id of that node's process start. */
 function sendHello(wire: Wire, name: string, start?: string): void {
   const hello = {
     version: PEER_PROTOCOL_VERSION,
@@ -86,7 +86,7 @@ function transportOf(own: string, peer: string) {
   return { clock, wires, heard, transport };
 }
 
-/** The node a, with a link to b. */
+/** Creates the transport of node a, with an open connection to b. */
 function linked() {
   const node = transportOf('a', 'b');
   const [wire] = node.wires as [Wire];
@@ -110,7 +110,7 @@ function appendOf(index: number, entry: Uint8Array): Message {
   } as unknown as Message;
 }
 
-test('a link can carry more than its queue limit in total if the socket keeps accepting writes', () => {
+test('a peer connection can send more bytes in total than its queue limit if the socket keeps accepting writes', () => {
   const { clock, wire, heard, transport } = linked();
   const bytes = new Uint8Array(256 * 1024);
   bytes[0] = ENTRY_KIND.command;
@@ -123,7 +123,7 @@ test('a link can carry more than its queue limit in total if the socket keeps ac
 });
 
 test.each([1, 2000, 5000, 500_000])(
-  'entries that exceed the window are sent after a buffered append of %i bytes, without further traffic',
+  'entries queued behind an append of %i bytes are sent as the socket drains, without waiting for other messages',
   (firstBytes) => {
     const { clock, wire, transport } = linked();
     const callbacks: (() => void)[] = [];
@@ -146,7 +146,7 @@ test.each([1, 2000, 5000, 500_000])(
   },
 );
 
-test('a link that receives nothing is terminated and dialled again', () => {
+test('a peer connection that receives nothing is terminated and dialed again', () => {
   const { clock, wires, wire, transport } = linked();
   const heartbeat = { type: 'heartbeat', from: 'a', to: 'b', term: 1, commitIndex: 0, round: 0 } as unknown as Message;
   for (let tenths = 0; tenths < 100; tenths++) {
@@ -158,7 +158,7 @@ test('a link that receives nothing is terminated and dialled again', () => {
   expect(wires.length).toBeGreaterThan(1);
 });
 
-test('a restarted node is admitted although its former process responded when a copy of it connected earlier', () => {
+test('a peer that restarts after a power failure can reconnect, although its old process recently passed a liveness check', () => {
   const { clock, transport } = transportOf('b', 'a');
   const arrive = (start: string): Wire => {
     const wire = new Wire();
@@ -173,10 +173,10 @@ test('a restarted node is admitted although its former process responded when a 
   copy.emit('close');
   clock.advance(PEER_LIMITS.rivalProofMs + 100);
   first.emit('message', packFrame([PING]), true);
-  // The first process then loses power, which leaves its link open.
+  // The first process then loses power, which leaves its connection open.
   clock.advance(100);
   arrive('second');
-  // The handshake timeout is shorter than the former process's time to respond, so the node dials again.
+  // The new process's handshake times out before the liveness check of the old one ends, so it connects again.
   clock.advance(PEER_LIMITS.handshakeTimeoutMs);
   const again = arrive('second');
   clock.advance(PEER_LIMITS.rivalTimeoutMs - PEER_LIMITS.handshakeTimeoutMs + 100);

@@ -37,9 +37,9 @@ class End {
   readonly logged: string[] = [];
   readonly messages: Message[] = [];
   verdict: PeerVerdict = { accept: true };
-  /** If set, the node makes no link until a peer dials it at its own address. */
+  /** If set, the node acts as a possible copy: it opens no connection until a peer dials it at its own address. */
   isApart = false;
-  /** Instance IDs of removed members. */
+  /** Data directory IDs of removed members. */
   readonly removed = new Set<string>();
   listener: Listener | undefined;
   readonly #identity: PeerIdentity;
@@ -73,7 +73,7 @@ class End {
     });
   }
 
-  /** `toldPort` is the port that the node advertises. */
+  /** Listens on `port` and starts the transport. `toldPort` is the port that the node advertises. */
   async start(port: number, toldPort = port): Promise<void> {
     this.listener = await Listener.open({
       address: { host: '127.0.0.1', port },
@@ -128,7 +128,7 @@ class End {
   }
 }
 
-/** Two ends, `a` dialling `b` through a proxy that the test can cut. */
+/** Starts two transports. `a` dials `b` through a proxy that the test can interrupt. */
 async function pair(
   make: { readonly b?: (ports: Record<string, number>) => End } = {},
 ): Promise<{ a: End; b: End; proxy: Proxy; ports: number[] }> {
@@ -203,7 +203,7 @@ const append = (previousIndex: number, runs: AppendRequest['runs']): Message => 
 });
 
 describe('a link between two nodes', () => {
-  test('is made once, gives each side the other’s client address, and carries messages both ways', async () => {
+  test('two peers open one connection, learn each other’s client address, and exchange messages in both directions', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     expect(a.transport.clientAddressOf('b' as NodeId)).toBe('ws://client-of-b');
@@ -215,7 +215,7 @@ describe('a link between two nodes', () => {
     expect(b.heard.filter((word) => word === 'up a')).toHaveLength(1);
   });
 
-  test('delivers appends in order, including empty ones', async () => {
+  test('a peer connection delivers Raft appends in order, including empty ones, and lets heartbeats overtake them', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     const appends = 12;
@@ -233,7 +233,7 @@ describe('a link between two nodes', () => {
     expect(b.messages[0]?.type).toBe('heartbeat');
   });
 
-  test('a cut link is re-established, and a peer that still responds is not reported as crashed', async () => {
+  test('a dropped peer connection is re-established, and a peer that still responds is not reported as crashed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.cut();
@@ -242,7 +242,7 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('closed'))).toEqual([]);
   });
 
-  test('after a cut, the dialling end reports the peer as crashed if its port is closed', async () => {
+  test('after a peer connection drops, the node that dialed reports the peer as crashed if the peer’s port is closed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.isOpen = false;
@@ -252,7 +252,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).toContain('down b');
   });
 
-  test('after a cut, the accepting end reports the peer as crashed if its port is closed', async () => {
+  test('after a peer connection drops, the node that accepted it reports the peer as crashed if the peer’s port is closed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.isOpen = false;
@@ -261,7 +261,7 @@ describe('a link between two nodes', () => {
     await until('evidence', () => b.heard.includes('closed a'));
   });
 
-  test('a graceful close does not report the peer as crashed', async () => {
+  test('a peer that shuts down gracefully is not reported as crashed', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     await b.stop();
@@ -270,7 +270,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).not.toContain('closed b');
   });
 
-  test('is established at the peer’s new address although the dialling end has only the old one', async () => {
+  test('a node connects to a peer that has moved, although it was configured with only the peer’s old address', async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -278,7 +278,7 @@ describe('a link between two nodes', () => {
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
   });
 
-  test('fails if a node advertises a wrong address, and that node logs a warning', async () => {
+  test('a node that advertises a wrong address logs a warning that its peer responds but cannot reach it', async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -291,14 +291,14 @@ describe('a link between two nodes', () => {
     expect(a.transport.dialingWrongAddress()).toEqual([]);
   });
 
-  test('a removed member is reported to Raft as unreachable', async () => {
+  test('the transport reports a peer to Raft as unreachable when that peer is removed from the cluster', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.setPeers(new Map());
     expect(a.heard).toContain('unreachable b');
   });
 
-  test('stays up while the dialling end tries another member at the same address', async () => {
+  test('a peer connection stays up while the node mistakenly dials another member at the same address', async () => {
     const [portA, portC] = (await freePorts(2)) as [number, number];
     const [a, c] = [new End('a', { b: portC, c: portC }), new End('c', { a: portA, b: portA })];
     await a.start(portA);
@@ -309,7 +309,7 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...c.heard].filter((word) => /^(down|refused)/.test(word))).toEqual([]);
   });
 
-  test('survives a long stall of the process, because pending messages are read first', async () => {
+  test('a peer connection survives a long process pause, because pending messages are read before the idle check', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', { b: portB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -327,18 +327,18 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('down'))).toEqual([]);
   });
 
-  test('a forwarded command is refused while the link is down, without notifying Raft', async () => {
+  test('forwarding a command to a disconnected peer fails without reporting the peer to Raft as unreachable', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const a = new End('a', { b: portB });
     await a.start(portA);
     const before = [...a.heard];
     const forward = { type: 'forward', batch: 1, start: 0, ends: Uint32Array.of(8), bytes: new Uint8Array(8) } as const;
     expect(a.transport.sendApp('b' as NodeId, forward)).toBe(false);
-    // A notification would start a turn that retries the command, which would be a busy loop.
+    // Reporting the peer as unreachable would wake the main loop, which would retry the command: a busy loop.
     expect(a.heard).toEqual(before);
   });
 
-  test('is closed with the reason `malformed` after an invalid frame, and is re-established', async () => {
+  test('a peer connection is closed as `malformed` after an invalid frame, and is then re-established', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.send({
@@ -358,20 +358,23 @@ describe('a link between two nodes', () => {
 describe('the log of unreachable peers', () => {
   const complaints = ({ logged }: End): string[] => logged.filter((line) => line.startsWith('cannot reach a peer'));
 
-  test.each(['a', 'c'])('a closed peer port is logged once, with the connection error (own name: %s)', async (name) => {
-    const [own, nobody] = (await freePorts(2)) as [number, number];
-    const end = new End(name, { b: nobody });
-    await end.start(own);
-    await realDelay(100);
-    // No warning yet, because the peer may still be starting.
-    expect(complaints(end)).toEqual([]);
-    stalledMs += PEER_LIMITS.warnAfterMs;
-    await until('the word', () => complaints(end).length > 0);
-    await realDelay(1000);
-    expect(complaints(end)).toEqual([`cannot reach a peer: connect ECONNREFUSED 127.0.0.1:${nobody}`]);
-  });
+  test.each(['a', 'c'])(
+    'node %s logs a peer whose port is closed only once, with the connection error',
+    async (name) => {
+      const [own, nobody] = (await freePorts(2)) as [number, number];
+      const end = new End(name, { b: nobody });
+      await end.start(own);
+      await realDelay(100);
+      // No warning yet, because the peer may still be starting.
+      expect(complaints(end)).toEqual([]);
+      stalledMs += PEER_LIMITS.warnAfterMs;
+      await until('the word', () => complaints(end).length > 0);
+      await realDelay(1000);
+      expect(complaints(end)).toEqual([`cannot reach a peer: connect ECONNREFUSED 127.0.0.1:${nobody}`]);
+    },
+  );
 
-  test('another service at the peer’s address, such as the client port, is logged once with a hint', async () => {
+  test('a node that finds another service at a peer’s address logs one warning that suggests checking the peer port', async () => {
     const [own, other] = (await freePorts(2)) as [number, number];
     const forClients = new WebSocketServer({ port: other, host: '127.0.0.1' });
     forClients.on('connection', (socket) => socket.close(1002));
@@ -392,7 +395,7 @@ describe('a second process with a member’s data directory', () => {
     ['dials', 'a', 'b'],
     ['is dialled', 'c', 'b'],
   ])(
-    'is refused while the first one responds, and the existing link stays up (the member %s)',
+    'a second process with a connected member’s data directory is refused, and the member stays connected (the member %s)',
     async (_how, name, peer) => {
       const [portMember, portPeer, portCopy] = (await freePorts(3)) as [number, number, number];
       const member = start(name, { [peer]: portPeer }, 'first');
@@ -410,7 +413,7 @@ describe('a second process with a member’s data directory', () => {
     },
   );
 
-  test('replaces a first process that no longer responds', async () => {
+  test('a second process with a member’s data directory is accepted if the first process no longer responds', async () => {
     const [portPeer, portMember] = (await freePorts(2)) as [number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -425,7 +428,7 @@ describe('a second process with a member’s data directory', () => {
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
-  test('an isolated copy makes no link until a peer dials the member at its address', async () => {
+  test('a node on a copied data directory opens no peer connection until a peer dials the member at the new address', async () => {
     const [portPeer, portMember, portCopy] = (await freePorts(3)) as [number, number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -445,16 +448,16 @@ describe('a second process with a member’s data directory', () => {
 describe('refused peers', () => {
   const cases: readonly [string, (ports: Record<string, number>) => End, string][] = [
     ['another initial cluster', (ports) => new End('b', ports, 'other'), 'another-bootstrap'],
-    ['another name at the address', (ports) => new End('c', ports), 'wrong-address'],
-    ['this node’s own name', (ports) => new End('a', { b: ports['a'] as number }), 'same-name'],
+    ['a name other than the one dialed', (ports) => new End('c', ports), 'wrong-address'],
+    ['the node’s own name', (ports) => new End('a', { b: ports['a'] as number }), 'same-name'],
   ];
-  test.each(cases)('a peer is refused for %s', async (_what, makeB, code) => {
+  test.each(cases)('a node refuses a peer that presents %s', async (_what, makeB, code) => {
     const { a } = await pair({ b: makeB });
     await until('the refusal', () => a.logged.some((line) => line.endsWith(`: ${code}`)));
     expect(a.isUp('b')).toBe(false);
   });
 
-  test('a refusal by the driver, such as for another cluster, is logged once on each side', async () => {
+  test('a peer refusal, such as for a different cluster ID, is logged only once on each side', async () => {
     const { a, b } = await pair({
       b: (ports) => {
         const end = new End('b', ports);
@@ -474,7 +477,7 @@ describe('refused peers', () => {
 
   const hello = { type: 'hello', version: 1, name: 'z', instanceId: 'i', incarnation: 1 };
 
-  test('a member that was removed while offline is refused as `removed`, even if it is not the dialling end', async () => {
+  test('a member that was removed while offline is refused as `removed`, even if it normally waits to be dialed', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', {}), new End('b', { a: portA })];
     a.removed.add('instance of b');
@@ -483,17 +486,17 @@ describe('refused peers', () => {
     await until('the word', () => b.heard.includes('refused by a: removed'));
   });
 
-  test('embedded members log no error while one is not yet in the other’s configuration', async () => {
+  test('embedded nodes log a refusal as info, not as an error, while one is not yet in the other’s configuration', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', { b: portB }, 'same', {}, true), new End('b', {}, 'same', {}, true)];
     await b.start(portB);
     await a.start(portA);
     await until('the refusal', () => a.heard.includes('refused by b: unknown-node'));
-    // An error would be recorded with its code.
+    // The test logger would append the refusal's code to a message of level error.
     expect([a.logged, b.logged]).toEqual([['refused by a peer'], ['refused a peer']]);
   });
 
-  test('an unknown node is refused cleanly although its name exceeds the size of a WebSocket close reason', async () => {
+  test('an unknown peer is refused cleanly although its name exceeds the size limit of a WebSocket close reason', async () => {
     const { b, ports } = await pair();
     const socket = new WebSocket(`ws://127.0.0.1:${ports[1]}/`);
     socket.on('open', () => socket.send(JSON.stringify({ ...hello, name: 'ö'.repeat(200) })));
@@ -501,7 +504,7 @@ describe('refused peers', () => {
     expect([code, b.logged]).toEqual([4000, expect.arrayContaining(['refused a peer: unknown-node'])]);
   });
 
-  test('an unknown node, another protocol version and a malformed hello are each refused with their own code', async () => {
+  test('the peer port refuses an unknown node, another protocol version and a malformed handshake, each with its own code', async () => {
     const { ports } = await pair();
     for (const [frame, code] of [
       [JSON.stringify(hello), 'unknown-node'],

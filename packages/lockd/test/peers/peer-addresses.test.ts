@@ -63,7 +63,7 @@ function addressesFor(self: string, settings: Readonly<Record<string, string>>):
 const FOUNDING = { n1: 'own:1', n2: 'two:1', n3: 'three:1' };
 
 describe('the address of a member', () => {
-  test('an address set by an operator overrides the list of this node, which overrides the advertised address', () => {
+  test('a peer address set by an operator overrides the node’s own settings, which override the address that the peer advertises', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'self-said:1', client: undefined, isGiven: false });
     expect(addresses.peerAddressOf(node('n2'))).toBe('two:1');
@@ -73,7 +73,7 @@ describe('the address of a member', () => {
     expect(addresses.peerAddressOf(node('n4'))).toBe('four:1');
   });
 
-  test('a newly advertised address is dialled only if the member once advertised its listed address', () => {
+  test('a node dials a member’s newly advertised address only if the member previously advertised the configured one', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'two:1', client: undefined, isGiven: false });
     inLog.set('n3', { peer: 'behind:1', client: undefined, isGiven: false });
@@ -85,7 +85,7 @@ describe('the address of a member', () => {
     expect([...peers.values()]).toEqual(['two:1,moved:1', 'three:1']);
   });
 
-  test('a client gets the address in the log for a member that is not connected', () => {
+  test('a member’s client address comes from its handshake, or from the Raft log if it has not connected', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: undefined, client: 'ws://log:2', isGiven: false });
     expect(addresses.clientAddressOf(node('n2'))).toBe('ws://log:2');
@@ -95,7 +95,7 @@ describe('the address of a member', () => {
 });
 
 describe('the set of peers', () => {
-  test('includes the members in the log, also those that the settings omit', () => {
+  test('a node connects to all members in its Raft log, including those that its settings omit', () => {
     const addresses = addressesFor('n1', FOUNDING);
     learners = ['n4'];
     inLog.set('n4', { peer: 'four:1', client: undefined, isGiven: true });
@@ -107,7 +107,7 @@ describe('the set of peers', () => {
     ]);
   });
 
-  test('includes a removed member until the change is confirmed', () => {
+  test('a node stays connected to a removed member until the membership change is confirmed', () => {
     const addresses = addressesFor('n1', FOUNDING);
     addresses.refresh();
     voters = ['n1', 'n2'];
@@ -119,7 +119,7 @@ describe('the set of peers', () => {
     expect([...peers.keys()]).toEqual(['n2']);
   });
 
-  test('a node without a log uses the nodes in its settings, and those that they report', () => {
+  test('a node without a log connects to the nodes in its settings, and to the members that those report', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', { n1: 'one:1' });
@@ -132,7 +132,7 @@ describe('the set of peers', () => {
     ]);
   });
 
-  test('keeps only the 64 most recently reported members', () => {
+  test('a joining node remembers only the 64 members that its peers reported most recently', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', {});
@@ -141,7 +141,7 @@ describe('the set of peers', () => {
     expect(peers.size).toBe(64);
   });
 
-  test('includes a leader that is not in the node’s log yet', () => {
+  test('a node connects to a leader that is not yet a member in the node’s own log', () => {
     leader = 'n9';
     const addresses = addressesFor('n1', FOUNDING);
     addresses.onReported({ n9: 'nine:1' });
@@ -150,7 +150,7 @@ describe('the set of peers', () => {
 });
 
 describe('a leader', () => {
-  test('records the addresses that members advertise, once, unless an operator has set one', () => {
+  test('the leader records each member’s advertised address in the log once, unless an operator has set one', () => {
     role = 'leader';
     leader = 'n1';
     said.set('n2', { peer: 'two:1', client: 'ws://two:2' });

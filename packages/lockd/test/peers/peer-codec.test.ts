@@ -23,7 +23,7 @@ function roundTrip(items: readonly Item[]): ReturnType<typeof unpackFrame> {
   return unpackFrame(packFrame(items), FROM, TO);
 }
 
-/** Converts a message to plain values for comparison, because a run may start at any offset in its buffer. */
+/** Converts a message to plain values for comparison, because equal entries may be at different buffer offsets. */
 function plain(message: Message): unknown {
   if (message.type !== 'append-request') return message;
   return {
@@ -45,7 +45,7 @@ const configuration = fc.record({
   autoLeave: fc.boolean(),
 });
 
-/** Consecutive runs, some of them slices of a larger buffer. */
+/** Generates consecutive batches of entries, some of which are slices of a larger buffer. */
 const append = fc
   .record({
     previousIndex: fc.nat(1_000_000),
@@ -107,7 +107,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
 ) as fc.Arbitrary<Message>;
 
 describe('frames between nodes', () => {
-  test('every Raft message round-trips', () => {
+  test('every Raft message is unchanged after encoding and decoding as a peer frame', () => {
     fc.assert(
       fc.property(fc.array(message, { maxLength: 10 }), (messages) => {
         const arrived = roundTrip(messages.map(encodeMessage)).map((item) =>
@@ -118,7 +118,7 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('application payloads, probes and snapshot transfers round-trip', () => {
+  test('forwarded commands, renewals, reads, join probes and snapshot chunks are unchanged after encoding and decoding', () => {
     const payloads: AppPayload[] = [
       { type: 'forward', batch: 3, start: 0, ends: Uint32Array.of(2, 5), bytes: Uint8Array.of(1, 2, 1, 3, 4) },
       { type: 'forward-refused', batch: 3, reason: 'not-leader' },
@@ -153,7 +153,7 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('decoded entries share the frame’s buffer instead of copying it', () => {
+  test('log entries decoded from a peer frame share the frame’s buffer instead of copying it', () => {
     const run = new EntryRun(1 as LogIndex, 1 as Term, Uint8Array.of(1, 2, 3), 0, Uint32Array.of(3));
     const sent: Message = {
       type: 'append-request',
@@ -189,32 +189,32 @@ describe('malformed frames', () => {
 
   test.each<[string, unknown]>([
     ['a frame that is not an array', 7],
-    ['an item that is not an array', [7]],
-    ['an unknown item', [[99]]],
+    ['a message that is not an array', [7]],
+    ['an unknown message type', [[99]]],
     ['a missing field', [[ITEM.heartbeat, 1]]],
     ['a negative term', [[ITEM.timeoutNow, -1]]],
     ['a term beyond 2^53', [[ITEM.timeoutNow, 2 ** 60]]],
-    ['a fraction', [[ITEM.timeoutNow, 1.5]]],
-    ['a run that is not consecutive', [run(6, offsets(1), Uint8Array.of(1))]],
-    ['an empty run', [run(5, offsets(), Uint8Array.of())]],
+    ['a fractional term', [[ITEM.timeoutNow, 1.5]]],
+    ['entries that do not follow the previous index', [run(6, offsets(1), Uint8Array.of(1))]],
+    ['an empty batch of entries', [run(5, offsets(), Uint8Array.of())]],
     ['an entry without its kind byte', [run(5, offsets(1, 1), Uint8Array.of(1))]],
-    ['decreasing offsets', [run(5, offsets(3, 2), Uint8Array.of(1, 1))]],
-    ['offsets beyond the bytes', [run(5, offsets(1, 9), Uint8Array.of(1, 1))]],
-    ['bytes beyond the offsets', [run(5, offsets(1), Uint8Array.of(1, 1))]],
-    ['offsets of a broken length', [run(5, Uint8Array.of(1, 0, 0), Uint8Array.of(1))]],
-    ['bytes that are text', [run(5, offsets(1), 'x')]],
+    ['decreasing entry offsets', [run(5, offsets(3, 2), Uint8Array.of(1, 1))]],
+    ['entry offsets beyond the data', [run(5, offsets(1, 9), Uint8Array.of(1, 1))]],
+    ['data beyond the last entry offset', [run(5, offsets(1), Uint8Array.of(1, 1))]],
+    ['entry offsets that are not a multiple of four bytes', [run(5, Uint8Array.of(1, 0, 0), Uint8Array.of(1))]],
+    ['entry data that is a string', [run(5, offsets(1), 'x')]],
     ['renewals that are not pairs', [[ITEM.renew, [1, 2, 3]]]],
-  ])('MalformedFrame is thrown for %s', (_what, frame) => {
+  ])('decoding a peer frame throws MalformedFrame for %s', (_what, frame) => {
     expect(() => unpackFrame(pack.pack(frame), FROM, TO)).toThrow(MalformedFrame);
   });
 
-  test('a frame of a million empty arrays is refused before it can use many times its size in memory', () => {
+  test('a peer frame of a million empty arrays is rejected before it can use many times its size in memory', () => {
     const frame = new Uint8Array(1_000_005).fill(0x90);
     frame.set([0xdd, 0, 0x0f, 0x42, 0x40]);
     expect(() => unpackFrame(frame, FROM, TO)).toThrow(/lists/);
   });
 
-  test('arbitrary bytes either decode or throw MalformedFrame', () => {
+  test('decoding arbitrary bytes as a peer frame either succeeds or throws MalformedFrame', () => {
     fc.assert(
       fc.property(
         fc.oneof(

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { PeerLog } from '../../src/peers/peer-log.ts';
 import { silentLogger } from '../../src/support/log.ts';
 
-test('repeated mutual refusals are logged once each, until the link’s state changes', () => {
+test('repeated handshake refusals between two peers are logged only once, until the connection’s state changes', () => {
   const lines: string[] = [];
   const log = new PeerLog({ ...silentLogger, error: (message) => lines.push(message) });
   const refuseEachOther = (): void => {

@@ -18,42 +18,102 @@ const bootstrapped = side('n1', 1, true);
 const alone = side('n1', 1, true, {});
 
 test.each<[string, Side, Side, string | undefined]>([
-  ['pending, meeting a cluster with a leader', pending('n1'), side('n2', 3, true), 'second-recovery'],
-  ['pending, meeting an active recovered node', pending('n1'), side('n2', 1, false, {}), 'second-recovery'],
-  ['pending, meeting a pending node with a smaller name', pending('n2'), pending('n1'), 'second-recovery'],
-  ['pending, meeting a pending node with a larger name', pending('n1'), pending('n2'), undefined],
-  ['pending, meeting a survivor without a leader', pending('n1'), side('n2', 3, false), undefined],
-  ['pending, meeting a survivor of an earlier recovery', pending('n1'), side('n2', 3, false, {}), undefined],
-  ['a sole voter, meeting a later recovery', alone, side('n2', 1, true, { firstIndex: 200 }), 'second-recovery'],
-  ['a sole voter, meeting an earlier recovery', alone, side('n2', 1, true, { firstIndex: 50 }), undefined],
   [
-    'a sole voter, meeting a recovery with more voters',
+    'a recovered node that has not served yet stops if the other has a leader',
+    pending('n1'),
+    side('n2', 3, true),
+    'second-recovery',
+  ],
+  [
+    'a recovered node that has not served yet stops for one that has',
+    pending('n1'),
+    side('n2', 1, false, {}),
+    'second-recovery',
+  ],
+  [
+    'of two recovered nodes that have not served yet, the larger name stops',
+    pending('n2'),
+    pending('n1'),
+    'second-recovery',
+  ],
+  [
+    'of two recovered nodes that have not served yet, the smaller name continues',
+    pending('n1'),
+    pending('n2'),
+    undefined,
+  ],
+  ['a newly recovered node continues if the other has no leader', pending('n1'), side('n2', 3, false), undefined],
+  [
+    'a newly recovered node continues if the other is an earlier recovery without a leader',
+    pending('n1'),
+    side('n2', 3, false, {}),
+    undefined,
+  ],
+  [
+    'a recovered sole voter stops if the other was recovered later',
+    alone,
+    side('n2', 1, true, { firstIndex: 200 }),
+    'second-recovery',
+  ],
+  [
+    'a recovered sole voter continues if the other was recovered earlier',
+    alone,
+    side('n2', 1, true, { firstIndex: 50 }),
+    undefined,
+  ],
+  [
+    'a recovered sole voter stops if the other is a recovery with more voters',
     alone,
     side('n2', 2, true, { firstIndex: 50 }),
     'second-recovery',
   ],
   [
-    'a sole voter, meeting a later drill',
+    'a recovered sole voter continues if the other is a later recovery without --successor',
     alone,
     side('n2', 1, true, { firstIndex: 200, isSuccessor: false }),
     undefined,
   ],
-  ['a sole voter, meeting a recovery of another cluster', alone, side('n2', 3, true, { source: 'other' }), undefined],
-  ['a sole voter, meeting the lost cluster', alone, side('n2', 3, true), undefined],
-  ['one of two recovered voters, meeting three', side('n1', 2, true, {}), side('n2', 3, true, {}), undefined],
-  ['bootstrapped, dialled by a cluster with more voters', bootstrapped, side('n2', 3, true), 'bootstrapped-again'],
-  ['bootstrapped, dialled by a node without a leader', bootstrapped, side('n2', 3, false), undefined],
-  ['bootstrapped, dialled by a cluster of its size', side('n1', 3, true), side('n2', 3, true), undefined],
-  ['bootstrapped, and no member there', bootstrapped, { ...side('n2', 3, true), listsOther: false }, undefined],
-])('the quarantine decision for a node that is %s', (_, own, other, cause) => {
+  [
+    'a recovered sole voter continues if the other was recovered from a different cluster',
+    alone,
+    side('n2', 3, true, { source: 'other' }),
+    undefined,
+  ],
+  ['a recovered sole voter continues if the other is the original cluster', alone, side('n2', 3, true), undefined],
+  [
+    'a recovered cluster of two voters continues even if the other has three',
+    side('n1', 2, true, {}),
+    side('n2', 3, true, {}),
+    undefined,
+  ],
+  [
+    'a bootstrapped node stops if the other dials it and has more voters',
+    bootstrapped,
+    side('n2', 3, true),
+    'bootstrapped-again',
+  ],
+  ['a bootstrapped node continues if the other has no leader', bootstrapped, side('n2', 3, false), undefined],
+  [
+    'a bootstrapped node continues if the other has as many voters',
+    side('n1', 3, true),
+    side('n2', 3, true),
+    undefined,
+  ],
+  [
+    'a bootstrapped node continues if the other does not list it as a member',
+    bootstrapped,
+    { ...side('n2', 3, true), listsOther: false },
+    undefined,
+  ],
+])('on contact with another cluster, %s', (_, own, other, cause) => {
   expect(quarantineAfter(own, other, true)?.cause).toBe(cause);
 });
 
-test('a bootstrapped node keeps serving if the other cluster dials another name at its address', () => {
+test('a newly bootstrapped node keeps serving if a larger cluster dials its address but asks for another node name', () => {
   expect(quarantineAfter(bootstrapped, side('n2', 3, true), false)).toBeUndefined();
 });
 
-test('of two sole voters that were recovered from one cluster, exactly one stops', () => {
+test('if two single-node clusters were recovered from the same cluster and contact each other, exactly one stops', () => {
   const recovered = (clusterId: string): fc.Arbitrary<Side> =>
     fc
       .tuple(fc.constantFrom('n1', 'n2'), fc.constantFrom('pending', 'alone'), fc.nat(1), fc.boolean())

@@ -12,7 +12,7 @@ export type Term = Branded<number, 'Term'>;
 /** Name of a member, unique in the cluster. A machine that replaces another one may take over its name. */
 export type NodeId = Branded<string, 'NodeId'>;
 
-/** Number of a heartbeat round of one leader. Never reused while the process lives. */
+/** Number of a ReadIndex round, in which a leader confirms reads by heartbeats. Never reused within a process. */
 export type ReadRound = Branded<number, 'ReadRound'>;
 
 export const ZERO_INDEX = 0 as LogIndex;

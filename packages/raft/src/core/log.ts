@@ -281,9 +281,9 @@ export class RaftLog {
   }
 
   /**
-   * Index of the second-to-last configuration entry, or of the base if there are fewer than two. This entry is
-   * certainly committed, even if this node has not learned that. A leader appends a configuration only after it has
-   * applied the one before, and every log that has the later entry has the earlier one too.
+   * Index of the second-to-last configuration entry, or `baseIndex` if there are fewer than two. That entry is
+   * certainly committed, even if this node has not learned so: a leader appends a configuration only after it has
+   * applied the previous one.
    */
   get supersededConfigurationIndex(): LogIndex {
     return this.#configurationIndexes.at(-2) ?? this.#baseIndex;

@@ -14,6 +14,6 @@ export interface NodeFacts {
   readonly lastIndex: LogIndex;
   /** Everything up to this index is durable on this node. */
   readonly stableIndex: LogIndex;
-  /** The configuration in force. */
+  /** The active configuration: the last one that this node has applied. */
   readonly configuration: Configuration;
 }

@@ -161,7 +161,7 @@ export class NodeState {
     );
   }
 
-  /** Whether the log has a configuration that is not in force yet. */
+  /** Whether the log has a configuration entry that is not applied yet. */
   get isChangePending(): boolean {
     return this.log.lastConfigurationIndex(this.#appliedIndex, this.log.lastIndex) !== undefined;
   }

@@ -48,7 +48,7 @@ export class ReadRounds {
     return true;
   }
 
-  /** Records that a quorum has confirmed all rounds up to `round`. */
+  /** Records that a quorum has confirmed all ReadIndex rounds up to `round`. */
   confirm(round: number): void {
     if (!this.#isUnderWay || round < this.#started) return;
     this.#isUnderWay = false;

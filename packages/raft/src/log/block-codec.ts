@@ -18,7 +18,7 @@ const MAGIC = 0x426c;
 const FORMAT = 1;
 const HEADER_BYTES = 44;
 
-/** Number of bytes that a block with this many entries needs in addition to their payload. */
+/** Returns the bytes that a block (database record) of this many entries needs in addition to their payload. */
 export function blockOverheadBytes(entries: number): number {
   return HEADER_BYTES + 4 * entries + DIGEST_BYTES;
 }

@@ -23,8 +23,8 @@ export class BlockList {
   #sizes: number[] = [];
   #byteLength = 0;
   /**
-   * Number of blocks at the front that are dropped already. Removing them from the arrays each time would take seconds
-   * if there are very many blocks.
+   * Number of compacted blocks that are still at the front of the arrays. They are removed lazily, because shifting
+   * very large arrays each time would take seconds.
    */
   #dropped = 0;
   /** Index of the last entry, or of the snapshot if no entry follows it. */
@@ -200,7 +200,10 @@ export class BlockReader {
   readonly #snapshotIndex: LogIndex;
   readonly #snapshotTerm: Term;
   readonly #list: BlockList;
-  /** The entries after the snapshot, without those of the last block. The next block determines where that one ends. */
+  /**
+   * The recovered entries after the snapshot. Those of the last block are added later, because the next block may
+   * overwrite its tail.
+   */
   readonly #runs = new RunJoiner(JOINED_RUN_BYTES);
   #last: Block | undefined;
   #leftovers: readonly DatabaseOperation[] = [];
@@ -262,7 +265,7 @@ export class BlockReader {
     return { list, runs: this.#runs.finish(), leftovers: this.#leftovers };
   }
 
-  /** Forgets the blocks that were read so far, because the snapshot covers them. */
+  /** Discards the blocks of entries read so far, and queues them for deletion, because the snapshot covers them. */
   #forget(): void {
     this.#leftovers = this.#leftovers.concat([...this.#list.clear(this.#snapshotIndex, this.#snapshotTerm)]);
     this.#last = undefined;

@@ -62,8 +62,8 @@ const SYNCED_PUT = { ...ENCODINGS, sync: true } as const;
 const UNSYNCED_PUT = { ...ENCODINGS, sync: false } as const;
 /**
  * With this flag, a write returns only when it is durable. That needs one thread pool job instead of two, and waking a
- * pool thread is the main cost of a marker write. Linux only: on other systems it guarantees less than `datasync`
- * (macOS keeps the data in the drive's cache).
+ * pool thread is the main cost of a small write. Linux only: on other systems it guarantees less than `datasync` (macOS
+ * keeps the data in the drive's cache).
  */
 const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 

@@ -161,9 +161,8 @@ const PUT = 1;
 const DELETE = 0;
 
 /**
- * Whether a record of LevelDB's write-ahead file is one complete batch. Its operations must fill it exactly, and every
- * value of the log store must end with its digest. LevelDB has a checksum for each piece of a record, but none for the
- * whole record.
+ * Whether a record of LevelDB's write-ahead file is one complete write batch: its operations must fill it exactly, and
+ * every value must end with lockd's own checksum. LevelDB has a checksum only for each fragment of a record.
  */
 function isWholeBatch(record: Buffer): boolean {
   if (record.length < BATCH_HEADER_BYTES) return false;

@@ -52,7 +52,7 @@ function encodeSlot(sequence: number, marker: Marker, slot: Buffer): Buffer {
     hardState.votedFor ?? null,
     hardState.commitIndex,
     starts,
-    // Older versions ignore this field, and omit it when they write the marker.
+    // Older versions ignore this field, and omit it when they rewrite the file.
     home ?? null,
   ];
   // `write` silently truncates text that does not fit. The check below catches that, as the digest then cannot fit.
@@ -188,8 +188,8 @@ export class MarkerWriter {
   }
 
   /**
-   * Updates the marker's log position, and its hard state if one is given. The change is in memory at once, and on the
-   * disk after `lagMs`.
+   * Records that the log is synced up to this entry, and the hard state if one is given. The change is in memory at
+   * once, and is written to the marker file after `lagMs`.
    */
   claim(lastIndex: LogIndex, lastTerm: Term, hardState: HardState = this.#current.hardState): void {
     this.#current.lastIndex = lastIndex;

@@ -10,7 +10,9 @@ type JoinDecision =
   | { readonly type: 'wait'; readonly reason: string; readonly isFounding?: boolean }
   /** Bootstrap the cluster: write the bootstrap configuration as entry 1. */
   | { readonly type: 'bootstrap' }
-  /** Bootstrap the cluster: write this starting point, which this node or another initial member has chosen. */
+  /**
+   * Bootstrap the cluster with this cluster ID and first log index, which this node or another initial member chose.
+   */
   | { readonly type: 'receive'; readonly beginning: Beginning }
   /** The cluster exists and its leader has registered this directory. */
   | { readonly type: 'admitted' };

@@ -252,7 +252,7 @@ export class Members {
     const leader = status?.leader;
     const configuration = status?.configuration ?? NO_MEMBERS;
     const registered = this.registry.instanceOf(peer);
-    // If this node has no leader, or its leader is this peer, its registry may be stale.
+    // This node's record of the members' data directories may be stale if it has no leader, or its leader is this peer.
     const isLedByOthers = leader !== undefined && leader !== peer;
     // With a stale registry, accept an unknown directory that may have replaced the registered one. It has this
     // cluster's ID, so it was admitted at some time. It was never removed, so it is not older than the registered one.
@@ -289,7 +289,7 @@ export class Members {
     ) {
       return refuse('another-instance', `${peer} has a new data directory (ID ${instanceId}, was ${known})`);
     }
-    // Do not refuse a removed peer if this node's registry may be stale: they may need each other for a quorum.
+    // Refuse a removed peer only if this node's view is current. Otherwise the two may need each other for a quorum.
     const isRemoved = this.registry.hasRemoved(instanceId) && !isMember(configuration, peer);
     if (isLedByOthers && isRemoved && node?.isConfigurationConfirmed === true) {
       return refuse('removed', `${peer} was removed from the cluster`);

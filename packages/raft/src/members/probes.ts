@@ -106,8 +106,7 @@ export class Probes {
 
 function phaseOf(status: RaftStatus | undefined, isEmpty: boolean): JoinPhase {
   if (status === undefined) return isEmpty ? 'empty' : 'used';
-  // If the log does not begin with the bootstrap configuration, the leader of an existing cluster has admitted this
-  // node.
+  // Only a log with just the bootstrap configuration is `fresh`. Any other log means that a cluster already exists.
   return status.lastIndex === 1 && hasOnlyBeginning(status) ? 'fresh' : 'used';
 }
 

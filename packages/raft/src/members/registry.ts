@@ -88,7 +88,7 @@ export class Registry {
   #succession: Succession | undefined;
   #origin: Origin | undefined;
 
-  /** Returns the registry of a cluster without members. */
+  /** Creates a member registry that has no members yet. */
   static of(clusterId: string, format: number, succession: Succession | undefined): Registry {
     const registry = new Registry();
     registry.#clusterId = clusterId;
@@ -183,7 +183,7 @@ export class Registry {
     this.#origin = undefined;
   }
 
-  /** Returns the registry as bytes, for the head of a snapshot's content. */
+  /** Serializes the member registry, for the start of a snapshot. */
   preamble(): Uint8Array {
     const fields = {
       clusterId: this.#clusterId ?? null,

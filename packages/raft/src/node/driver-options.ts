@@ -37,8 +37,8 @@ export interface DriverOptions {
    */
   readonly firstIndex?: (() => { readonly index: number } | { readonly problem: string }) | undefined;
   /**
-   * Returns a random id for a new cluster. Without `firstIndex`, every candidate for first leader generates an id, and
-   * the cluster keeps the id in the first committed entry of a leader.
+   * Returns a random id for a new cluster. Without `firstIndex`, each new leader proposes an id in its first entry
+   * until one of them is committed.
    */
   readonly newClusterId: () => string;
   /** Below this much free disk space, in bytes, the node reports `disk-full`. Default 128 MiB. 0 disables the check. */

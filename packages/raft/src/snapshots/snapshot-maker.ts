@@ -6,7 +6,7 @@ import type { LogStorage, SnapshotSink } from '../log/storage.ts';
 import { StorageError } from '../log/storage-error.ts';
 import type { SnapshotReader } from '../node/state-machine.ts';
 
-/** A possible compaction point is recorded once per this many applied bytes. */
+/** An index up to which the log could later be compacted is recorded once per this many applied bytes. */
 const POINT_BYTES = 64 * 1024;
 /** Milliseconds after which serializing a snapshot yields to the event loop. The current chunk is still finished. */
 const SLICE_MS = 3;

@@ -118,8 +118,8 @@ export class SnapshotSender {
         this.#end(to);
         this.#options.onDone(to, sending.source.metadata.index, false);
       } else if (!sending.isReading && nowMs - Math.max(sending.lastAnswerMs, sending.lastSentMs) > sending.timeoutMs) {
-        // Ask for the peer's offset with a single chunk. On a slow link, all chunks may still be in flight, and more
-        // copies would only delay new ones.
+        // Resend only one chunk, to learn the follower's offset. On a slow link, all chunks may still be in flight, and
+        // more copies would only delay new ones.
         sending.unanswered = 0;
         sending.isAskedAgain = true;
         this.#updateTimeout(sending, 2 * sending.timeoutMs);

@@ -7,8 +7,8 @@ interface Timer {
 }
 
 /**
- * A clock that the test advances. Timers run in order of due time, then of creation. All pending promise callbacks run
- * after each timer and each end-of-turn callback.
+ * A fake clock that the test advances. Timers run in order of due time, then of creation. All pending promise callbacks
+ * run after each timer and each `endOfTurn` callback.
  */
 export class ManualClock implements Clock {
   #nowMs = 0;

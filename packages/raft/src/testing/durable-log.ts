@@ -12,7 +12,7 @@ import type { SimulatedDisk } from './simulated-disk.ts';
 export class DurableLog {
   readonly #disk: SimulatedDisk;
   readonly #onRun: (run: EntryRun, previousTerm: number) => void;
-  /** Term of each entry, by index. 0 if no block holds the entry. */
+  /** Term of each entry, by index. 0 if the entry is not stored. */
   #terms: number[] = [];
   /** Index of the first entry of each block, ascending. */
   #firsts: number[] = [];

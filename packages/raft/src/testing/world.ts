@@ -57,7 +57,7 @@ export class World {
     return next !== undefined && next.atUs <= this.#nowUs;
   }
 
-  /** Notes that promises may have been resolved, so that they run before anything else happens. */
+  /** Signals that the current event may have resolved promises, so that their handlers run before the next event. */
   touch(): void {
     this.#isTouched = true;
   }

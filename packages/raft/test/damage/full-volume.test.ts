@@ -40,7 +40,8 @@ describe('a full volume', () => {
     const ballast = path.join(volume, 'ballast');
     for (let round = 0; round < 5; round++) {
       const directory = path.join(volume, `data-${round}`);
-      // Reopening needs free space too: LevelDB converts the write-ahead file into a table file.
+      // Fill most of the volume with a file that is deleted later. Reopening needs that space, because LevelDB converts
+      // the write-ahead file into a table file.
       writeFileSync(ballast, Buffer.alloc(11 * 1024 * 1024 + round * 1000));
       let storage = levelStorage(directory, realClock);
       const first = await storage.recover();

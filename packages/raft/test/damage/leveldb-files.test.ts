@@ -16,7 +16,8 @@ import { sample } from './sample.ts';
  * write-ahead file, a snapshot and a vote. It must either contain everything that was acknowledged, or be refused at
  * this start and the next. It must never open with data missing.
  *
- * Not covered (see docs/guarantees.md): the last 10 ms before a crash, in which the marker file may lag.
+ * Not covered (see docs/guarantees.md): the last 10 ms before a crash, which the marker file (the record of the last
+ * synced write) may not include yet.
  */
 
 const LAST_INDEX = 180;
@@ -52,7 +53,7 @@ beforeAll(async () => {
   await sink.commit({ replaceLog: false });
   await storage.compact(logIndex(80), term(1));
   await storage.close();
-  // Opening turns the write-ahead file into a table file.
+  // Reopen the storage, so that LevelDB converts the write-ahead file into a table file.
   storage = levelStorage(directory, realClock);
   await recoverWhole(storage);
   await append(storage, 121, LAST_INDEX);
@@ -146,7 +147,7 @@ async function outcomeAfter(
   return first;
 }
 
-/** Every file that is read at recovery, below the data directory. */
+/** Lists every file in the data directory that recovery reads. */
 async function filesOf(ending: keyof typeof originals): Promise<string[]> {
   const own = (await readdir(originals[ending])).filter((name) => name !== 'log');
   const database = (await readdir(path.join(originals[ending], 'log'))).filter((name) => !name.startsWith('LO'));
@@ -154,7 +155,7 @@ async function filesOf(ending: keyof typeof originals): Promise<string[]> {
 }
 
 describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s', (ending) => {
-  test('an uncorrupted directory opens with all its data', async () => {
+  test('an uncorrupted data directory opens with all its data', async () => {
     expect(await outcomeAfter(ending, async () => undefined)).toEqual({ type: 'whole' });
     const files = (await filesOf(ending)).map((name) => path.extname(name) || path.basename(name).split('-')[0]);
     expect(files).toEqual(
@@ -162,7 +163,7 @@ describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s
     );
   });
 
-  test('a directory with one flipped bit at any position opens with all its data or is refused', async () => {
+  test('a data directory with one flipped bit either opens with all its data or is refused', async () => {
     const seen = new Map<string, number>();
     for (const file of await filesOf(ending)) {
       const original = await readFile(path.join(originals[ending], file));
@@ -189,7 +190,7 @@ describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s
     );
   }, 600_000);
 
-  test('a directory with a truncated file opens with all its data or is refused', async () => {
+  test('a data directory with a truncated file either opens with all its data or is refused', async () => {
     for (const file of await filesOf(ending)) {
       const original = await readFile(path.join(originals[ending], file));
       const { length } = file.endsWith('.log') ? contentOf(original) : original;
@@ -202,7 +203,7 @@ describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s
     }
   }, 240_000);
 
-  test('a directory that lacks one of its files is refused', async () => {
+  test('a data directory that lacks any one of its files is refused', async () => {
     for (const file of await filesOf(ending)) {
       const outcome = await outcomeAfter(ending, (directory) => rm(path.join(directory, file)));
       expect(outcome.type, `${file} deleted: ${JSON.stringify(outcome)}`).toBe('refused');
@@ -212,7 +213,7 @@ describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s
     );
   });
 
-  test('a directory with garbage appended to its write-ahead file opens with all its data or is refused', async () => {
+  test('a data directory with garbage appended to LevelDB’s write-ahead file either opens with all its data or is refused', async () => {
     for (const length of [1, 7, 100, 5000, 40_000]) {
       const outcome = await outcomeAfter(ending, async (directory) => {
         const names = (await readdir(path.join(directory, 'log'))).filter((name) => name.endsWith('.log'));
@@ -227,7 +228,7 @@ test('a database opens even if LevelDB’s LOG file exceeds the maximum string l
   const mib = 1024 * 1024;
   const outcome = await outcomeAfter('closed', async (directory) => {
     const log = path.join(directory, 'log', 'LOG');
-    // A sparse file, which uses no disk space.
+    // Extend the file sparsely, so that it uses no disk space.
     await truncate(log, 513 * mib);
     await appendFile(log, '\nthe last line\n');
   });
@@ -236,14 +237,14 @@ test('a database opens even if LevelDB’s LOG file exceeds the maximum string l
 
 // A flipped bit in the length of a key fails an assertion in LevelDB, which aborts the process.
 describe('corruption that crashes LevelDB', () => {
-  test('corruption that crashed one start is reported at every later start', async () => {
+  test('corruption that makes LevelDB abort the process is reported as an error at every later start', async () => {
     const outcome = await outcomeAfter('closed', async (directory) => {
       await writeFile(path.join(directory, 'opening'), 'left behind by the start that died');
       for (const name of await readdir(path.join(directory, 'log'))) {
         if (!name.endsWith('.ldb')) continue;
         const file = path.join(directory, 'log', name);
         const bytes = await readFile(file);
-        // The length of the first key, which must be at least eight bytes.
+        // Corrupt the length of the first key, which LevelDB asserts to be at least eight bytes.
         bytes[1] = 1;
         await writeFile(file, bytes);
       }
@@ -254,7 +255,7 @@ describe('corruption that crashes LevelDB', () => {
     });
   });
 
-  test('a directory whose previous start was killed is not reported as corrupt', async () => {
+  test('a data directory is not reported as corrupt just because the node was killed while opening it', async () => {
     const outcome = await outcomeAfter('crashed', (directory) =>
       writeFile(path.join(directory, 'opening'), 'left behind by the start that was killed'),
     );
@@ -262,12 +263,12 @@ describe('corruption that crashes LevelDB', () => {
   });
 });
 
-test('SIGTERM during the trial read of the log does not mark the directory as damaged', async () => {
+test('a data directory is not marked as damaged if the child process that test-opens its database gets SIGTERM', async () => {
   const directory = path.join(root, 'stopped');
   await cp(originals.crashed, directory, { recursive: true });
   await writeFile(path.join(directory, 'opening'), 'left behind by the start that was killed');
   const { execPath } = process;
-  // Ctrl-C and a service manager signal the whole group.
+  // Replace the child process with a script that gets SIGTERM, as when a service manager signals the process group.
   const program = path.join(root, 'stopped-at-once');
   await writeFile(program, '#!/bin/sh\nkill -TERM $$\n', { mode: 0o755 });
   process.execPath = program;
@@ -279,7 +280,7 @@ test('SIGTERM during the trial read of the log does not mark the directory as da
   expect(await open(directory)).toEqual({ type: 'whole' });
 });
 
-test('the child process for the trial read of the log ignores preloads in NODE_OPTIONS', async () => {
+test('the child process that test-opens the database ignores --require flags in NODE_OPTIONS', async () => {
   const preload = path.join(root, 'abort.cjs');
   await writeFile(preload, 'process.abort()');
   vi.stubEnv('NODE_OPTIONS', `--require ${preload}`);
@@ -289,9 +290,9 @@ test('the child process for the trial read of the log ignores preloads in NODE_O
 
 describe('messages for the operator', () => {
   const cases: readonly [string, (directory: string) => Promise<void>, RegExp][] = [
-    ['a deleted marker', (directory) => rm(path.join(directory, 'marker')), /marker file is missing/],
+    ['a deleted marker file', (directory) => rm(path.join(directory, 'marker')), /marker file is missing/],
     [
-      'a deleted identity',
+      'a deleted identity file',
       (directory) => rm(path.join(directory, 'identity')),
       /has data, but its identity file is missing/,
     ],
@@ -313,7 +314,7 @@ describe('messages for the operator', () => {
       /STORAGE_FORMAT_NEWER.*format 2/,
     ],
   ];
-  test.each(cases)('the error for a directory with %s names the cause', async (_name, spoil, expected) => {
+  test.each(cases)('the error for a data directory with %s names the cause', async (_name, spoil, expected) => {
     const outcome = await outcomeAfter('crashed', spoil);
     expect(outcome.type === 'refused' ? outcome.reason : outcome.type).toMatch(expected);
   });

@@ -20,7 +20,7 @@ import { sample } from './sample.ts';
 const PAGE_BYTES = 4096;
 /** The block size of LevelDB's write-ahead file. */
 const BLOCK_BYTES = 32_768;
-/** Two blocks and a part of a third. */
+/** Size of a large write: two of LevelDB's blocks and a part of a third. */
 const WRITE_BYTES = 70_000;
 const ACKNOWLEDGED = 30;
 /** Indexes of the large writes: one among the small ones, and the one in progress when the power fails. */
@@ -33,8 +33,8 @@ let root: string;
 let synced: string;
 let walName: string;
 /**
- * The write-ahead file at that point (`before`), after one more write (`after`), and after a different write of the
- * same length (`other`).
+ * LevelDB's write-ahead file when all data was synced (`before`), after one more write (`after`), and after a different
+ * write of the same length (`other`).
  */
 let before: Buffer;
 let after: Buffer;
@@ -81,7 +81,10 @@ async function append(storage: LogStorage, index: number, text: string): Promise
   });
 }
 
-/** Corrupts and opens a copy. Returns 'whole' (with or without the last write), or a description of the problem. */
+/**
+ * Corrupts a copy of the directory and opens it. Returns 'whole' if all acknowledged data is there, with or without the
+ * last write. Otherwise returns a description of the problem.
+ */
 async function openWith(spoil: (directory: string) => Promise<unknown>): Promise<string> {
   const directory = path.join(root, 'copy');
   await rm(directory, { recursive: true, force: true });
@@ -153,7 +156,7 @@ const forms: readonly (readonly [string, (whole: Buffer, from: number) => Buffer
 
 describe('a power failure during a write', () => {
   test.each(forms)(
-    'the directory opens intact if the unsynced tail of the write-ahead file %s',
+    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file %s',
     async (_, form) => {
       const places = boundaries(before.length, after.length);
       expect(places.length).toBeGreaterThan(15);
@@ -166,7 +169,7 @@ describe('a power failure during a write', () => {
   );
 
   test.each(forms.slice(0, 5))(
-    'data loss is reported if a part of the write-ahead file with acknowledged entries %s',
+    'data loss is reported if a part of LevelDB’s write-ahead file that has acknowledged entries %s',
     async (_, form) => {
       const places = boundaries(PAGE_BYTES, before.length - PAGE_BYTES);
       expect(places.length).toBeGreaterThan(15);
@@ -179,11 +182,11 @@ describe('a power failure during a write', () => {
   );
 
   test.each(forms.slice(0, 5))(
-    'the directory opens intact if the unsynced tail of LevelDB’s MANIFEST %s',
+    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s MANIFEST %s',
     async (_, form) => {
       const name = (await readdir(path.join(synced, 'log'))).find((file) => file.startsWith('MANIFEST')) as string;
       const manifest = await readFile(path.join(synced, 'log', name));
-      // A record with an invalid checksum.
+      // Append a MANIFEST record with an invalid checksum, as the unsynced tail.
       const record = Buffer.alloc(3 * PAGE_BYTES, 'a change to the list ');
       record.writeUInt16LE(record.length - 7, 4);
       record[6] = 1;
@@ -198,7 +201,7 @@ describe('a power failure during a write', () => {
   );
 });
 
-test('after a torn write of the marker file, recovery uses the marker’s other slot', async () => {
+test('after a torn write to the file that records the last synced entry, recovery uses that file’s second copy of the record', async () => {
   const older = await readFile(path.join(synced, 'marker'));
   const newer = await readFile(path.join(root, 'running', 'marker'));
   for (const slot of [0, PAGE_BYTES]) {
@@ -226,7 +229,7 @@ test('recovery ignores half-written temporary and table files left by a power fa
   expect(outcome).toBe('whole');
 });
 
-test('after a power failure during the first start, the directory opens as empty', async () => {
+test('after a power failure during a node’s first start, its data directory opens as empty', async () => {
   const directory = path.join(root, 'first');
   const contents = [Buffer.alloc(0), Buffer.alloc(50), EMPTY_MANIFEST.subarray(0, 20), Buffer.alloc(5000, 'other')];
   for (const manifest of contents) {

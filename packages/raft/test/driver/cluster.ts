@@ -12,7 +12,7 @@ export interface Member {
   node: TestNode | undefined;
 }
 
-/** Three nodes in virtual time. */
+/** A simulated cluster of three nodes, with an in-memory network, simulated disks and a manual clock. */
 export class Cluster {
   readonly clock = new ManualClock();
   readonly network: MemoryNetwork;

@@ -36,7 +36,7 @@ describe('a data directory that was moved to another disk', () => {
     move(cluster, follower);
     propose(leader, 'b');
     await cluster.clock.advance(100);
-    // The node receives only vote requests, so it is asked to vote while it lacks the entries committed meanwhile.
+    // Let the moved node receive only vote requests, so that it is asked to vote while it lacks committed entries.
     const votes: boolean[] = [];
     cluster.network.filter = (from, to, payload) => {
       if (payload.kind !== 'raft') return true;
@@ -83,7 +83,7 @@ describe('a data directory that was moved to another disk', () => {
     expect(leader.machine.texts).toEqual(['a']);
   });
 
-  test('without a leader, moved nodes wait until all members answer or the operator passes `moved`', async () => {
+  test('without a leader, nodes with moved data directories wait until all members answer or the operator confirms the move', async () => {
     const { cluster } = await founded();
     for (const id of IDS) move(cluster, id);
     for (const id of ['n1', 'n2']) await cluster.start(id);
@@ -136,7 +136,7 @@ describe('two members restored from old copies, and one up-to-date member', () =
     },
   );
 
-  test('two restored members elect no leader after the member with the newer log stops, even if they restart', async () => {
+  test('two members restored from old copies elect no leader after the member with the newer log stops, even if they restart', async () => {
     const cluster = await restored(1);
     cluster.network.filter = (from, _to, { kind }) => from !== 'n3' || kind === 'probe';
     await cluster.clock.advance(12_000);
@@ -151,7 +151,7 @@ describe('two members restored from old copies, and one up-to-date member', () =
 });
 
 describe('an incomplete copy of a running node’s directory', () => {
-  test('a corrupt copy of a directory is reported as a copy at each start, and the original keeps serving', async () => {
+  test('a corrupt copy of a data directory is reported as an incomplete copy at each start, and the original keeps serving', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     const copy = new SimulatedDisk({ clock: cluster.clock, random: () => 0, identity: 'of the copy' });
@@ -181,7 +181,7 @@ describe('a data directory that has lost acknowledged entries', () => {
     propose(leader, 'b', 'c');
     await cluster.clock.advance(500);
     cluster.end(follower, 'kill');
-    // The backup is from the node's current start, so the start count matches and only the log shows the rollback.
+    // The backup was made since the node's last start, so its start count matches. Only the log shows the rollback.
     rollBack();
     await cluster.start(follower);
     await cluster.clock.advance(2000);
@@ -193,7 +193,7 @@ describe('a data directory that has lost acknowledged entries', () => {
     expect(cluster.members.get(follower)!.disk.names().files).not.toContain('damaged');
   });
 
-  test('a node whose directory was refused as outdated still waits for admission after a power failure', async () => {
+  test('a node that a peer has refused as an outdated copy still waits for a leader to admit it after a power failure', async () => {
     const { cluster, follower } = await founded();
     const others = IDS.filter((id) => id !== follower);
     for (const id of others) cluster.end(id, 'kill');
@@ -212,7 +212,7 @@ describe('a data directory that has lost acknowledged entries', () => {
 });
 
 describe('data directories written by early releases', () => {
-  test('a directory whose marker records no file identity is not treated as a copy', async () => {
+  test('a data directory from an older release, which recorded no inode number, is not treated as a copy', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     move(cluster, follower);
@@ -228,7 +228,7 @@ describe('data directories written by early releases', () => {
     'n3 says that this data directory was rolled back to an older copy: n1 comes with start 2, after start 3',
     'the log ends at index 12, but n2 knows that 14 was acknowledged',
   ])(
-    'a directory marked as damaged because of the peer report "%s" serves again once a leader admits it',
+    'a data directory that an older release marked as damaged with the reason "%s" serves again once a leader admits it',
     async (words) => {
       const { cluster, follower } = await founded();
       cluster.end(follower, 'kill');
@@ -245,7 +245,7 @@ describe('data directories written by early releases', () => {
     },
   );
 
-  test('a directory marked as damaged because of a peer report stays damaged if it is also corrupt', async () => {
+  test('a data directory that an older release marked as damaged on a peer’s report stays damaged if it is also corrupt', async () => {
     const { cluster, follower } = await founded();
     cluster.end(follower, 'kill');
     const { disk } = cluster.members.get(follower)!;

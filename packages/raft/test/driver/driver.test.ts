@@ -33,7 +33,7 @@ async function alone(options: Parameters<typeof openNode>[2] = {}): Promise<{
   return { clock, disk, storage, node };
 }
 
-test('a sole voter leads after a restart without waiting for the election timeout', async () => {
+test('a sole voter becomes leader after a restart without waiting for the election timeout', async () => {
   const id = nodeId('n1');
   const cluster = new Cluster({ initialCluster: [id] });
   await cluster.start(id);
@@ -47,7 +47,7 @@ test('a sole voter leads after a restart without waiting for the election timeou
 });
 
 describe('one turn of the driver loop', () => {
-  test('an idle node adds no delay: proposed, stored, sent, committed and applied at the same instant', async () => {
+  test('an idle Raft cluster commits and applies a proposal without waiting for any timer', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(1000);
@@ -58,7 +58,7 @@ describe('one turn of the driver loop', () => {
     expect(cluster.clock.nowMs()).toBe(beforeMs);
   });
 
-  test('the proposals of one turn share one disk write, and those that arrive during it share the next', async () => {
+  test('proposals in one event loop iteration share one disk write, and those that arrive during it share the next', async () => {
     const cluster = new Cluster({}, { syncDelayMs: () => 3 });
     const leader = await cluster.startAll();
     await cluster.clock.advance(1000);
@@ -67,11 +67,11 @@ describe('one turn of the driver loop', () => {
     await cluster.clock.advance(1);
     for (let number = 0; number < 50; number++) propose(leader, `b${number}`);
     await cluster.clock.advanceUntil(() => leader.machine.commands.length === 100, 100);
-    // Two writes of entries, and one or two writes of the marker file.
+    // Allow two syncs for the entries, and up to two for the marker file that records the last synced write.
     expect(cluster.diskOf(leader).syncs - before).toBeLessThanOrEqual(4);
   });
 
-  test('reads are confirmed once the state machine has caught up', async () => {
+  test('the leader confirms a linearizable read, and a follower refuses it with the leader’s name', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     propose(leader, 'a');
@@ -101,7 +101,7 @@ describe('one turn of the driver loop', () => {
     expect(applied[0]).toBeLessThan(100);
   });
 
-  test('a long queue of committed entries is applied over several turns', async () => {
+  test('a long queue of committed entries is applied over several event loop iterations', async () => {
     const cluster = new Cluster({ applyTurnMs: 0, applySliceBytes: 100 });
     const leader = await cluster.startAll();
     const turns = leader.record.turns;
@@ -119,7 +119,7 @@ describe('a stalled event loop', () => {
     const manual = new ManualClock();
     let waiting: Message[] = [];
     let deliver: (message: Message) => void = () => undefined;
-    // As in Node.js: timers run first, then sockets are read, then end-of-turn callbacks run.
+    // Order events as Node.js does: timers run first, then sockets are read, then `setImmediate` callbacks run.
     const clock: Clock = {
       nowMs: () => manual.nowMs(),
       after: (delayMs, callback) => manual.after(delayMs, callback),
@@ -200,7 +200,7 @@ describe('disk faults', () => {
     expect(new Set(cluster.nodes.map(({ machine }) => machine.texts.join())).size).toBe(1);
   });
 
-  test('the reason for disk-full reports the current free space', async () => {
+  test('a node that is low on disk space keeps updating the amount of free space in its status message', async () => {
     const { clock, disk, node } = await alone({ minFreeBytes: 128 * 2 ** 20 });
     for (const mib of [79, 3]) {
       disk.freeBytes = mib * 2 ** 20;
@@ -238,7 +238,7 @@ describe('disk faults', () => {
     expect(cluster.nodes.map(({ driver }) => driver.snapshotCounters.made > 0)).toEqual([true, true, true]);
   });
 
-  test('entries read at startup are garbage-collected once the log is compacted', async () => {
+  test('log entries read at startup are garbage-collected once the log is compacted', async () => {
     setFlagsFromString('--expose_gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const clock = new ManualClock();
@@ -268,7 +268,7 @@ describe('disk faults', () => {
     expect(firstRun?.deref()).toBeUndefined();
   });
 
-  test('a failed write stops the node, and the other nodes keep serving', async () => {
+  test('a failed disk write stops the node, and the other nodes keep serving', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     cluster.diskOf(leader).failNext('batch');
@@ -306,7 +306,7 @@ describe('disk faults', () => {
     expect(leader.machine.texts).toEqual(next.machine.texts);
   });
 
-  test('a marker write that fails on a full disk puts the node into disk-full, from which it recovers', async () => {
+  test('a node reports disk-full and later recovers if the disk fills up while it records its last synced index', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(100);
@@ -341,7 +341,7 @@ describe('disk faults', () => {
     node.driver.makeSnapshot();
     await clock.settle();
     expect([node.driver.condition(), disk.freeBytes]).toEqual(['serving', 2000]);
-    // The next attempt is delayed.
+    // A snapshot that is requested now must wait for the retry delay.
     node.driver.makeSnapshot();
     await clock.advance(4000);
     expect(attempts).toBe(1);
@@ -370,7 +370,7 @@ describe('disk faults', () => {
     propose(node, 'x'.repeat(10_000));
     await clock.advance(500);
     expect(node.driver.snapshotCounters).toMatchObject({ made: 1 });
-    // The state is now empty, so the next snapshot is small.
+    // Empty the state machine, so that the next snapshot is small enough to fit.
     node.machine.commands = [];
     node.machine.apply = () => undefined;
     disk.freeBytes = 5000;
@@ -406,7 +406,7 @@ describe('disk faults', () => {
     expect(follower.machine.texts).toEqual(leader.machine.texts);
   });
 
-  test('a node that is woken during its recovery from a full disk keeps applying entries afterwards', async () => {
+  test('a node whose main loop is woken during its recovery from a full disk keeps applying entries afterwards', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000 });
     const leader = await cluster.startAll();
     const disk = cluster.diskOf(leader);
@@ -429,7 +429,7 @@ describe('disk faults', () => {
     expect(machine.texts).toContain('b');
   });
 
-  test('a node that is stopped while it closes its full storage does not restart when space is freed', async () => {
+  test('a node that is stopped just after its disk fills up does not restart when space is freed', async () => {
     let delayMs = 0;
     const cluster = new Cluster({}, { syncDelayMs: () => delayMs });
     const leader = await cluster.startAll();
@@ -449,7 +449,7 @@ describe('disk faults', () => {
     expect(leader.machine.resets).toBe(0);
   });
 
-  test('a node stopped right after a peer refused its directory as rolled back persists the refusal first', async () => {
+  test('a node that is stopped right after a peer reports its data directory as rolled back first records that on disk', async () => {
     let delayMs = 0;
     const cluster = new Cluster({}, { syncDelayMs: () => delayMs });
     const leader = await cluster.startAll();
@@ -466,7 +466,7 @@ describe('disk faults', () => {
     expect(decodeMarkerFile(cluster.diskOf(victim).file('marker')!)?.marker.home).toBe(ELSEWHERE);
   });
 
-  test('low disk space first sets disk-full, then refuses proposals, and clears only above a margin', async () => {
+  test('as free space shrinks, a node reports disk-full and then refuses proposals, and it recovers only above a margin', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000 });
     const leader = await cluster.startAll();
     cluster.diskOf(leader).freeBytes = 900;
@@ -477,7 +477,8 @@ describe('disk faults', () => {
     cluster.diskOf(leader).freeBytes = 100;
     await cluster.clock.advance(1100);
     expect(propose(leader, 'x')).toMatchObject({ type: 'refused', reason: 'overloaded' });
-    // A few more bytes do not clear the condition. Otherwise it would flap, and disconnect the clients every second.
+    // Slightly more than the minimum is not enough. Otherwise `disk-full` would flap, and disconnect clients every
+    // second.
     cluster.diskOf(leader).freeBytes = 1100;
     await cluster.clock.advance(1100);
     expect(leader.driver.condition()).toBe('disk-full');
@@ -486,7 +487,7 @@ describe('disk faults', () => {
     expect(leader.driver.condition()).toBe('serving');
   });
 
-  test('a node with a damaged directory neither votes nor acknowledges, and reports why', async () => {
+  test('a node with a damaged data directory neither votes nor acknowledges entries, and reports why', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     propose(leader, 'a');
@@ -507,7 +508,7 @@ describe('disk faults', () => {
     expect(sent).toEqual([]);
   });
 
-  test('peers detect a directory that was rolled back to an older copy, and the leader brings it up to date', async () => {
+  test('peers detect a data directory that was rolled back to an older copy, and the leader brings it up to date', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
@@ -520,7 +521,7 @@ describe('disk faults', () => {
     rollBack();
     await cluster.start(victim.id);
     const rolledBack = cluster.members.get(victim.id)!.node!;
-    // The peers have already seen a start with this number, which reveals the rollback.
+    // The peers have already seen another process with this start count, which reveals the rollback.
     await cluster.clock.advance(1000);
     expect(rolledBack.driver.condition()).toBe('joining');
     expect(rolledBack.driver.conditionReason()).toMatch(
@@ -533,7 +534,7 @@ describe('disk faults', () => {
     expect(rolledBack.machine.texts).toEqual(['a']);
   });
 
-  test('a peer that has seen a later start of a directory refuses the earlier one', async () => {
+  test('a node refuses a peer whose data directory has a lower start count than before, unless the peer admits that it may be a copy', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
@@ -542,7 +543,7 @@ describe('disk faults', () => {
     const verdict = leader.driver.handler.onPeerIdentity(victim.id, identity);
     expect(verdict).toMatchObject({ accept: false, code: 'superseded' });
     expect(leader.driver.handler.onPeerIdentity(victim.id, { ...identity, isInDoubt: true })).toEqual({ accept: true });
-    // From now on, the peer accepts that start as the current one.
+    // From now on, the leader accepts the lower start count as the current one.
     expect(leader.driver.handler.onPeerIdentity(victim.id, identity)).toEqual({ accept: true });
   });
 });
@@ -558,7 +559,7 @@ describe('bootstrap and membership', () => {
     );
   });
 
-  test('a refused node reports the refusal once, for as long as it lasts', async () => {
+  test('a joining node that its peers keep refusing reports the refusal once, and clears it when the refusals stop', async () => {
     const cluster = new Cluster();
     await cluster.start('n1');
     const { driver, record } = cluster.nodes[0]!;
@@ -631,7 +632,7 @@ describe('bootstrap and membership', () => {
       expect(conditions(cluster)).toEqual(['joining', 'joining']);
     });
 
-    test('with an initial member of an early release, a majority bootstraps after five seconds', async () => {
+    test('if one initial member runs an older release, a majority bootstraps the cluster after five seconds without the rest', async () => {
       const cluster = new Cluster();
       cluster.network.filter = (from, _to, payload) => {
         if (from === 'n1' && payload.kind === 'probe') {
@@ -688,7 +689,7 @@ describe('bootstrap and membership', () => {
     expect(node.record.turns).toBe(turns);
   });
 
-  test('a single node that has just bootstrapped reports no stall when idle, and detects a full disk', async () => {
+  test('a single node that has just bootstrapped reports no event loop stall while idle, and detects a full disk', async () => {
     const clock = new ManualClock();
     const disk = new SimulatedDisk({ clock, random: seededRandom(1), syncDelayMs: () => 1 });
     const storage = new LogStore(disk.mount(), clock, { newInstanceId: () => 'i' });
@@ -706,7 +707,7 @@ describe('bootstrap and membership', () => {
     expect(driver.condition()).toBe('disk-full');
   });
 
-  test('a node that fails to restore its snapshot releases the directory, so that the next start can open it', async () => {
+  test('a node that fails to restore its snapshot unlocks the data directory, so that the next start can open it', async () => {
     const clock = new ManualClock();
     const disk = new SimulatedDisk({ clock, random: seededRandom(1) });
     const open = (stateMachine: ListMachine): Promise<OpenDriver> =>
@@ -758,7 +759,7 @@ describe('bootstrap and membership', () => {
     expect(foreign).toMatchObject({ accept: false, code: 'another-cluster' });
   });
 
-  test('a rolled-back directory is refused even if it has been started several times since the rollback', async () => {
+  test('a rolled-back data directory is refused even if it has been started several times since the rollback', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
@@ -766,15 +767,15 @@ describe('bootstrap and membership', () => {
     const judge = (incarnation: number, [start, ...earlierStarts]: readonly string[]) =>
       leader.driver.handler.onPeerIdentity(victim.id, { instanceId, clusterId, incarnation, start, earlierStarts });
     expect(judge(4, ['d', 'c', 'b'])).toEqual({ accept: true });
-    // A copy made during start 2, and started three times since.
+    // This peer runs on a copy that was made during start 2, and has been started three times since.
     expect(judge(5, ['z', 'y', 'x', 'b'])).toMatchObject({ accept: false, code: 'superseded' });
-    // The original directory, after a start that this node did not see.
+    // This peer runs on the original directory, after a start that the leader did not see.
     expect(judge(6, ['f', 'e', 'd', 'c'])).toEqual({ accept: true });
-    // After this many starts, the histories no longer overlap, so a rollback cannot be detected.
+    // After this many starts, the lists of start IDs no longer overlap, so a rollback cannot be detected.
     expect(judge(40, ['w', 'v'])).toEqual({ accept: true });
   });
 
-  test('an outdated directory is still refused after its member is removed and added again', async () => {
+  test('an outdated copy of a data directory is still refused after its member is removed and added again', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -788,19 +789,19 @@ describe('bootstrap and membership', () => {
     expect(leader.driver.handler.onPeerIdentity(gone.id, identity)).toMatchObject({ code: 'superseded' });
   });
 
-  test('a directory with a known start number but another start ID is refused as rolled back', async () => {
+  test('a peer is refused as a rolled-back copy if it repeats a known start count with a different random start ID', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
     const victim = cluster.nodes.find((node) => node !== leader)!;
     const identity = victim.driver.identity()!;
-    // The same start may connect as often as it likes.
+    // The same process may reconnect any number of times.
     expect(leader.driver.handler.onPeerIdentity(victim.id, identity)).toEqual({ accept: true });
     const verdict = leader.driver.handler.onPeerIdentity(victim.id, { ...identity, start: 'another' });
     expect(verdict).toMatchObject({ accept: false, code: 'superseded' });
   });
 
-  test('a node accepts an unregistered directory from its leader, or from any member while it has no leader', async () => {
+  test('a node accepts an unknown data directory from its leader, or from any member while it has no leader and may be stale', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -819,7 +820,7 @@ describe('bootstrap and membership', () => {
     expect(handler.onPeerIdentity(third.id, ofThird)).toEqual({ accept: true });
   });
 
-  test('before directories are registered, a peer refuses a member that returns with another directory', async () => {
+  test('just after bootstrap, a node refuses a member that reconnects with a different data directory', async () => {
     const cluster = new Cluster();
     for (const id of IDS) await cluster.start(id);
     await cluster.clock.advanceUntil(() => cluster.nodes.every(({ driver }) => driver.condition() === 'serving'), 5000);
@@ -903,7 +904,7 @@ describe('bootstrap and membership', () => {
     expect(left.driver.handler.onPeerIdentity(gone.id, identity)).toEqual({ accept: true });
   });
 
-  test('a node that finds its directory registered under another name stops', async () => {
+  test('a node stops if the log shows that its data directory belongs to another member', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -919,7 +920,7 @@ describe('bootstrap and membership', () => {
     expect(misplaced.driver.conditionReason()).toContain(`the data directory belongs to member ${one.id}`);
   });
 
-  test('stop() completes after its timeout if the disk hangs', async () => {
+  test('stopping a Raft node completes after stopTimeoutMs if its disk hangs', async () => {
     let delayMs = 0;
     const cluster = new Cluster({ stopTimeoutMs: 2000 }, { syncDelayMs: () => delayMs });
     const leader = await cluster.startAll();
@@ -935,7 +936,7 @@ describe('bootstrap and membership', () => {
     expect(hasStopped).toBe(true);
   });
 
-  test('a member that connects while it is being removed leaves no registered directory under its name', async () => {
+  test('a member that connects while it is being removed does not keep a new data directory from joining under its name', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -956,7 +957,7 @@ describe('bootstrap and membership', () => {
     expect(leader.driver.instanceOf(name)).toBe('second');
   });
 
-  // The leader must not register the directory that it last saw under this name.
+  // When the member is added again, the leader must not register the old directory that it last saw under that name.
   test('a member that is removed and added again can join with a new data directory', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
@@ -1016,7 +1017,7 @@ describe('snapshot transfer to a follower', () => {
     expect(lost).toBeGreaterThan(0);
   });
 
-  test('a snapshot transfer resumes at its offset after a temporary partition', async () => {
+  test('a snapshot transfer resumes where it stopped after a temporary partition', async () => {
     const { cluster, leader, behind } = await withOneBehind();
     const offsets: number[] = [];
     let chunks = 0;
@@ -1155,6 +1156,6 @@ describe('three nodes that are killed and lose power', () => {
   }, 240_000);
 });
 
-test('entry kinds keep their numbers, which are part of the stored format', () => {
+test('the kinds of log entry keep their numeric values, which are part of the on-disk format', () => {
   expect(ENTRY_KIND).toEqual({ termStart: 0, command: 1, configuration: 2, registration: 3, format: 4 });
 });

@@ -6,7 +6,7 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { Cluster } from './cluster.ts';
 import { IDS, propose, type TestNode } from './harness.ts';
 
-/** A time in microseconds. */
+/** A Unix time in microseconds, which serves as the first log index. */
 const NOW = 1_782_000_000_000_000;
 
 /** Node options that derive the first log index from the current time, with a different clock offset for each node. */
@@ -28,7 +28,7 @@ async function founded(settings: ConstructorParameters<typeof Cluster>[1] = {}):
 const firstIndexes = (nodes: readonly TestNode[]): number[] =>
   nodes.map(({ machine }) => machine.commands[0]?.index ?? 0);
 
-test('an empty node reports that it is bootstrapping only after its peers have had time to answer', async () => {
+test('an empty node reports that it is waiting to bootstrap only after its peers have had time to answer', async () => {
   const cluster = new Cluster();
   await cluster.start('n1');
   const [{ driver }] = cluster.nodes as [TestNode];
@@ -39,7 +39,7 @@ test('an empty node reports that it is bootstrapping only after its peers have h
 });
 
 describe('a log whose first index is the bootstrap time', () => {
-  test('one initial member chooses the first log index, and the others adopt it', async () => {
+  test('at bootstrap, one initial member chooses the first log index, and the others adopt it', async () => {
     const cluster = await founded();
     propose(await cluster.leader(), 'a');
     await cluster.clock.advance(200);
@@ -51,12 +51,12 @@ describe('a log whose first index is the bootstrap time', () => {
     expect(cluster.nodes.every(({ driver }) => driver.isConfigurationConfirmed())).toBe(true);
   });
 
-  test('a bootstrap with a time-based first index elects a leader within 700 ms', async () => {
+  test('a new cluster whose first log index is derived from the clock elects a leader within 700 ms', async () => {
     const cluster = await founded({ syncDelayMs: () => 5, delayMs: () => 1 });
     expect(cluster.clock.nowMs()).toBeLessThan(700);
   });
 
-  test('a single node bootstraps at once with a time-based first index', async () => {
+  test('a single node bootstraps at once, with a first log index that is derived from the clock', async () => {
     const cluster = new Cluster({ initialCluster: [nodeId('n1')] });
     await cluster.start('n1', { firstIndex: () => ({ index: NOW }) });
     const leader = await cluster.leader(100);
@@ -83,7 +83,7 @@ describe('a log whose first index is the bootstrap time', () => {
     expect((await cluster.leader()).driver.clusterId()).toBe('cluster-of-n1');
   });
 
-  test('all logs begin at index 1 if one initial member does not support a time-based first index', async () => {
+  test('a new cluster’s log begins at index 1 if one initial member cannot derive the first index from the clock', async () => {
     const cluster: Cluster = new Cluster();
     const options = clocks(() => cluster);
     for (const id of ['n1', 'n2']) await cluster.start(id, options(id));
@@ -142,7 +142,7 @@ describe('a log whose first index is the bootstrap time', () => {
     propose(await cluster.leader(), 'end');
     await cluster.clock.advance(1000);
     expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([[], [...texts, 'end'], [...texts, 'end']]);
-    // It has acknowledged nothing, and is not damaged.
+    // n1 has ignored the other cluster's entries, and is not marked as damaged.
     expect(cluster.members.get('n1')?.node?.driver.condition()).toBe('serving');
   });
 });
@@ -176,7 +176,7 @@ describe('bootstrap under crashes, power failures, disk loss and partitions', ()
         if (member.node === undefined) await cluster.start(id, { ...options(id), found: below(10) === 0 });
         else if (below(4) === 0) {
           cluster.end(id, below(2) === 0 ? 'kill' : 'losePower');
-          // A disk may be lost only while nothing is committed.
+          // Wipe a disk only while nothing is committed, because losing committed data is outside Raft's fault model.
           if (mayLoseDisks && committed.size === 0 && running === 3) cluster.emptyDisk(id);
         } else if (below(6) === 0) network.cut(id, IDS[below(3)]!);
         else if (below(3) === 0) network.heal();

@@ -12,7 +12,7 @@ function nodeOf(cluster: Cluster, id: string): TestNode {
   return cluster.members.get(id)!.node!;
 }
 
-test('a quarantined node stops at once, stays stopped after a power failure, and keeps its data', async () => {
+test('a node that is quarantined against split brain stops at once, stays stopped after a power failure, and keeps its data', async () => {
   const cluster = new Cluster({ initialCluster: [nodeId('n1')] });
   await cluster.start('n1');
   const { driver } = await cluster.leader();
@@ -60,7 +60,7 @@ async function recovered(founder: string): Promise<Cluster> {
   return cluster;
 }
 
-test('a node recovered from a backup stays pending across restarts until activate(), and then stays active', async () => {
+test('a node recovered from a backup does not serve until activate() is called, and both states survive a restart', async () => {
   const cluster = await recovered('n1');
   const state = (): unknown[] => {
     const { driver } = nodeOf(cluster, 'n1');
@@ -80,7 +80,7 @@ test('a node recovered from a backup stays pending across restarts until activat
   expect(state()).toEqual(['alone', true, 'new']);
 });
 
-test('a directory that was recovered for another member does not start', async () => {
+test('a node refuses to start with a data directory that was recovered for another member', async () => {
   const { driver } = nodeOf(await recovered('n3'), 'n1');
   expect(driver.condition()).toBe('stopped');
   expect(driver.conditionReason()).toMatch(/belongs to member n3, not to n1/);

@@ -79,7 +79,7 @@ function snapshot(leaderTerm: number, index: number, registry = new Registry()):
   };
 }
 
-test('a follower takes no snapshot of entries whose write a received snapshot has superseded', async () => {
+test('a follower does not snapshot applied entries that are not yet on disk when the leader’s snapshot replaces them', async () => {
   const { clock, disk, node } = await openFollower();
   const { handler } = node.driver;
   disk.holdSyncs();
@@ -98,7 +98,7 @@ test('a follower takes no snapshot of entries whose write a received snapshot ha
   expect(node.machine.texts).toEqual(['all up to 10']);
 });
 
-test('a snapshot that waits for a slow write is installed, although the next leader sends a later one meanwhile', async () => {
+test('a follower installs both snapshots if a new leader sends a later one while the first waits for a slow disk write', async () => {
   const { clock, disk, node } = await openFollower();
   const { handler } = node.driver;
   disk.holdSyncs();
@@ -116,7 +116,7 @@ test('a snapshot that waits for a slow write is installed, although the next lea
   expect(node.machine.texts).toEqual(['all up to 20']);
 });
 
-test('a snapshot that is announced but not sent, or is longer than announced, is ignored', async () => {
+test('a follower ignores a snapshot that is announced but not sent, or is longer than announced', async () => {
   const { clock, node } = await openFollower();
   const { handler } = node.driver;
   handler.onMessage(entries(2, 1, 2));
@@ -171,7 +171,7 @@ test('a local snapshot that is still being written does not overwrite a newer on
   expect(node.machine.texts).toEqual(['all up to 10', '11']);
 });
 
-test('recovery from a full disk waits for a snapshot installation in progress', async () => {
+test('a node that recovers from a full disk first waits for a snapshot installation in progress', async () => {
   let delayMs = 0;
   const { clock, storage, node } = await openFollower(() => delayMs);
   const { handler } = node.driver;
@@ -199,7 +199,10 @@ test('recovery from a full disk waits for a snapshot installation in progress', 
   expect(node.machine.texts).toEqual(['all up to 10', '11']);
 });
 
-/** Calls `onRemoved` for each file of an unfinished snapshot that is removed. Opening a file takes until `opening` resolves. */
+/**
+ * Calls `onRemoved` whenever an unfinished snapshot file is removed. Delays opening such a file until `opening`
+ * resolves.
+ */
 function watchFiles(storage: LogStore, onRemoved: () => void, opening: Promise<void> = Promise.resolve()): void {
   const createSnapshot = storage.createSnapshot.bind(storage);
   storage.createSnapshot = async (metadata) => {

@@ -13,7 +13,7 @@ const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeId) as [
 const given = (peer: string) => ({ peer, client: undefined, isGiven: true });
 const said = (peer: string, client?: string) => ({ peer, client, isGiven: false });
 
-/** Returns a registry with these entries applied, and one restored from its snapshot preamble. Both must be equal. */
+/** Returns a member registry with these entries applied, and a copy that was restored from its serialized form. */
 async function registriesAfter(...entries: readonly Uint8Array[]): Promise<readonly Registry[]> {
   const registry = new Registry();
   registry.apply(runOf(1, term(1), entries));
@@ -25,7 +25,7 @@ async function registriesAfter(...entries: readonly Uint8Array[]): Promise<reado
 }
 
 describe('the member registry', () => {
-  test('an address set by an operator overrides earlier and later advertised addresses', async () => {
+  test('a member address set by an operator overrides addresses that the member advertises earlier or later', async () => {
     for (const registry of await registriesAfter(
       addressEntry(n1, said('a:1', 'ws://a:2')),
       addressEntry(n2, said('b:1')),
@@ -38,7 +38,7 @@ describe('the member registry', () => {
     }
   });
 
-  test('removing a member clears its directory and address, and the name can rejoin with a new directory', async () => {
+  test('removing a member forgets its data directory and address, so that its name can rejoin with a new directory', async () => {
     const without = configurationEntry(configurationOf([n1, n2]));
     for (const registry of await registriesAfter(
       registrationEntry(n3, 'old'),
@@ -55,7 +55,7 @@ describe('the member registry', () => {
     }
   });
 
-  test('a removed directory that is added again no longer counts as removed', async () => {
+  test('the data directory of a removed member no longer counts as removed once it is added again', async () => {
     for (const registry of await registriesAfter(
       registrationEntry(n3, 'same'),
       configurationEntry(configurationOf([n1, n2])),
@@ -65,12 +65,12 @@ describe('the member registry', () => {
       expect(registry.hasRemoved('same')).toBe(false);
   });
 
-  test('the first directory registered for a name wins', async () => {
+  test('if two data directories are registered for one member name, the first one wins', async () => {
     for (const registry of await registriesAfter(registrationEntry(n3, 'first'), registrationEntry(n3, 'second')))
       expect(registry.instanceOf(n3)).toBe('first');
   });
 
-  test('the registry keeps only the last 1,000 removed directories', async () => {
+  test('the member registry remembers only the last 1,000 data directories of removed members', async () => {
     const entries: Uint8Array[] = [];
     for (let count = 0; count < 1001; count++)
       entries.push(registrationEntry(n3, `d${count}`), configurationEntry(configurationOf([n1, n2])));

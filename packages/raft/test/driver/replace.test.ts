@@ -1,4 +1,4 @@
-/** Replacing a member whose disk is lost, in the steps of `lockd member replace`, with a crash in each of them. */
+/** Tests replacing a member whose disk is lost, as `lockd member replace` does it, with a crash at each step. */
 import { describe, expect, test } from 'vitest';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import { isMember, membersOf } from '../../src/core/membership.ts';
@@ -13,12 +13,12 @@ const DOWN_MS = 700;
 
 type Victim = 'leader' | 'follower' | 'replacement' | 'everybody';
 
-/** Plays an operator who replaces a member, and retries each step until it has taken effect. */
+/** Simulates an operator who replaces a member, and retries each step until it has taken effect. */
 class Replacement {
   readonly cluster = new Cluster({}, { syncDelayMs: () => 1, delayMs: () => 1 });
   /** The longest list of commands that any node has applied. None of them may be lost. */
   acknowledged: readonly string[] = [];
-  /** The number of distinct states that the procedure went through. */
+  /** The number of distinct states that the replacement has gone through so far. */
   situations = 0;
   isDone = false;
   #isRemoved = false;
@@ -28,7 +28,9 @@ class Replacement {
   readonly #crashAt: number;
   readonly #victim: Victim;
 
-  /** `victim` loses power in state number `crashAt`, counted from 1. With 0, no node does. */
+  /**
+   * `victim` loses power when the replacement reaches its state number `crashAt`, counted from 1. With 0, no node does.
+   */
   constructor(crashAt: number, victim: Victim) {
     this.#crashAt = crashAt;
     this.#victim = victim;
@@ -77,7 +79,7 @@ class Replacement {
     } else this.isDone = driver.isConfigurationConfirmed() && driver.instanceOf(LOST) !== undefined;
   }
 
-  /** Counts the distinct states, and crashes the victim in the chosen one. */
+  /** Counts the states of the replacement, and crashes the victim when the count reaches `crashAt`. */
   #observe(leader: TestNode): void {
     const { driver } = leader;
     const { configuration } = driver.status();
@@ -133,7 +135,7 @@ describe('replacing a lost member', () => {
       const faultFree = new Replacement(0, victim);
       await faultFree.run();
       expect(faultFree.isDone).toBe(true);
-      // The states: removed, confirmed, added, registered, caught up, promoted, confirmed.
+      // A replacement has at least seven states: removed, confirmed, added, registered, caught up, promoted, confirmed.
       expect(faultFree.situations).toBeGreaterThanOrEqual(7);
       for (let crashAt = 1; crashAt <= faultFree.situations; crashAt += 1) {
         const replacement = new Replacement(crashAt, victim);
@@ -162,7 +164,7 @@ async function removeAndEmptyOthers(cluster: Cluster, survivor: TestNode): Promi
   return others;
 }
 
-test('wiped initial members that rejoin as learners elect no leader under the bootstrap configuration', async () => {
+test('wiped initial members that rejoin as learners do not use the bootstrap configuration to elect a leader', async () => {
   const cluster = new Cluster({ keepLogBytes: 0 });
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();
@@ -188,7 +190,7 @@ test('wiped initial members that rejoin as learners elect no leader under the bo
   expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([['a'], ['a'], ['a']]);
 });
 
-test('a wiped initial member does not bootstrap with a peer that a leader has already admitted', async () => {
+test('a wiped initial member does not bootstrap a second cluster with another wiped member that has already rejoined', async () => {
   const cluster = new Cluster();
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();
@@ -213,7 +215,7 @@ describe('a wiped member whose partial log still lists it as a voter', () => {
   const COMMANDS = Array.from({ length: 200 }, (_, number) => `${number} ${'x'.repeat(50)}`);
   const SMALL_APPENDS = { raft: { maxAppendBytes: 100 } };
 
-  /** From now on, these nodes receive only the first entries of the log. */
+  /** Drops appends to these nodes once they have 15 entries. Returns a function that checks if a node has that many. */
   function holdBack({ network, members }: Cluster, ids: readonly string[]): (id: string) => boolean {
     const hasBeginning = (id: string): boolean => (members.get(id)?.node?.driver.status().lastIndex ?? 0) >= 15;
     network.filter = (_from, to, payload) =>
@@ -238,7 +240,7 @@ describe('a wiped member whose partial log still lists it as a voter', () => {
     cluster.end(survivor.id, 'losePower');
     network.filter = () => true;
     await clock.advance(1500);
-    // Without a leader, neither node can trust its registry, so each accepts the other's connection.
+    // Without a leader, each node's record of the members' directories may be stale, so each accepts the other.
     network.heal();
     await clock.advance(5000);
     expect(leaderOf(cluster.nodes)).toBeUndefined();
@@ -284,7 +286,7 @@ describe('a wiped member whose partial log still lists it as a voter', () => {
   });
 });
 
-test('a member that joined empty does not report itself as empty to probes while its disk is full', async () => {
+test('a member that joined with an empty disk still tells its peers that it has data while its disk is full', async () => {
   const cluster = new Cluster({ minFreeBytes: 1000 });
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();

@@ -8,7 +8,9 @@ import type { StateMachine } from '../../src/node/state-machine.ts';
 import { restoreSnapshot } from '../../src/snapshots/snapshot-restore.ts';
 
 const TURN_MS = 5;
-/** The time that the state machine takes for each chunk, and for each of its final steps. */
+/**
+ * Milliseconds that the fake state machine takes for each snapshot chunk, and for each step of finishing the restore.
+ */
 const PIECE_MS = 2;
 const CONTENT_BYTES = 1_000_000;
 const LAST_PIECES = 100;

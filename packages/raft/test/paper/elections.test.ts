@@ -12,7 +12,7 @@ const voteRequests = (messages: readonly Message[]) => messages.filter((message)
 
 describe('§5.1 terms', () => {
   test.each(['follower', 'candidate', 'leader'] as const)(
-    'a %s that sees a later term becomes follower in it',
+    'a %s that receives a message from a later term becomes a follower in that term',
     (role) => {
       const subject = new Subject();
       if (role === 'candidate') subject.becomeCandidate();
@@ -22,7 +22,7 @@ describe('§5.1 terms', () => {
     },
   );
 
-  test('a request of an earlier term is refused, with the later term in the answer', () => {
+  test('a node rejects appends, heartbeats and vote requests from an earlier term, and responds with its own term', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 3);
     expect(subject.receive(appendRequest('b', 2, [1, 1], [2]))).toMatchObject([
       { type: 'append-response', success: false, term: 3 },
@@ -34,7 +34,7 @@ describe('§5.1 terms', () => {
     expect(subject.status).toMatchObject({ term: 3, leader: undefined, lastIndex: 1 });
   });
 
-  test('the term survives a crash', () => {
+  test('a candidate’s term and vote survive a crash', () => {
     const subject = new Subject();
     subject.becomeCandidate();
     subject.member.crash();
@@ -53,7 +53,7 @@ describe('§5.2 leader election', () => {
     expect(subject.status).toMatchObject({ role: 'follower', leader: 'b', term: 1 });
   });
 
-  test('election timeouts are drawn from [T, 2T), anew for each attempt', () => {
+  test('election timeouts are drawn at random from [T, 2T), anew for each attempt', () => {
     const drawn = new Set<number>();
     const subject = new Subject();
     for (let attempt = 0; attempt < 200; attempt += 1) {
@@ -65,7 +65,7 @@ describe('§5.2 leader election', () => {
     expect(drawn.size).toBeGreaterThan(50);
   });
 
-  test('a candidate enters the next term, votes for itself and asks everybody else', () => {
+  test('a candidate increments its term, votes for itself, and requests votes from all other voters', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1]);
     const asked = subject.becomeCandidate();
     expect(subject.status).toMatchObject({ role: 'candidate', term: 2, votedFor: 'a' });
@@ -74,7 +74,7 @@ describe('§5.2 leader election', () => {
     );
   });
 
-  test('a candidate with the votes of a majority leads, and announces that to all members', () => {
+  test('a candidate becomes leader with the votes of a majority, and sends an append to all members', () => {
     const subject = new Subject(['a', 'b', 'c', 'd', 'e']);
     const [toB, toC] = voteRequests(subject.becomeCandidate());
     subject.receive(grant(toB!));
@@ -115,7 +115,7 @@ describe('§5.2 leader election', () => {
     expect(voteAnswers(subject.receive(voteRequest('c', 1, [9, 1])))).toEqual([false]);
   });
 
-  test('a node votes once a term, first come first served, and again for the same candidate', () => {
+  test('a node votes only for the first candidate in a term, and repeats that vote if the candidate asks again', () => {
     const subject = new Subject();
     expect(voteAnswers(subject.receive(voteRequest('b', 1, [0, 0])))).toEqual([true]);
     expect(voteAnswers(subject.receive(voteRequest('c', 1, [0, 0])))).toEqual([false]);
@@ -130,7 +130,7 @@ describe('§5.2 leader election', () => {
     expect(voteAnswers(subject.receive(voteRequest('c', 7, [2, 1])))).toEqual([true]);
   });
 
-  test('a vote is given only when it is durable (known bug 1)', () => {
+  test('a node sends its vote only after the vote is durable (known bug 1)', () => {
     const subject = new Subject();
     subject.member.step({ type: 'receive', message: voteRequest('b', 1, [0, 0]) }, 0);
     expect(voteAnswers(subject.takeUnsettled())).toEqual([]);
@@ -146,7 +146,7 @@ describe('§5.2 leader election', () => {
     expect(subject.settle()).toMatchObject([{ type: 'vote-response', to: 'c', term: 2, granted: true }]);
   });
 
-  test("a candidate's own vote counts, and its requests go out, only when term and vote are durable (known bug 2)", () => {
+  test('a candidate sends vote requests only after its term and its own vote are durable (known bug 2)', () => {
     const subject = new Subject();
     const asked = voteRequests(subject.timeOut());
     for (const request of asked)
@@ -205,7 +205,7 @@ test('a candidate counts its own vote only when the write with that vote complet
 });
 
 describe('§5.4.1 election restriction', () => {
-  // The voter's log ends in entry 3 of term 2.
+  // In each case, the voter's log ends at index 3 and term 2.
   test.each([
     [[3, 2], true],
     [[4, 2], true],
@@ -213,7 +213,7 @@ describe('§5.4.1 election restriction', () => {
     [[2, 2], false],
     [[9, 1], false],
   ] as const)(
-    'a candidate whose log ends at (index, term) %j gets the vote of a node at [3,2]: %s',
+    'a node whose log ends at (index, term) [3,2] answers a candidate whose log ends at %j with granted: %s',
     (last, granted) => {
       for (const preVote of [false, true]) {
         const subject = new Subject(['a', 'b', 'c'], [1, 1, 2]);
@@ -250,7 +250,7 @@ describe('thesis §9.6 PreVote', () => {
     expect(subject.status).toMatchObject({ role: 'pre-candidate', term: 4 });
   });
 
-  test('a pre-candidate adopts the later term of a rejection (known bugs 7, 8)', () => {
+  test('a node whose pre-vote is rejected with a later term adopts that term (known bugs 7, 8)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     const [asked] = voteRequests(subject.timeOut());
     subject.receive(refusal(asked!, 6));
@@ -318,7 +318,7 @@ describe('thesis §6.2 CheckQuorum', () => {
       subject.nowMs = subject.member.node.nextDeadlineMs();
       subject.member.step({ type: 'tick' }, subject.nowMs);
       subject.settle();
-      // One answer is not a quorum of five.
+      // Only b responds, which is not a quorum in a cluster of five.
       subject.receive({
         type: 'heartbeat-response',
         from: nodeId('b'),

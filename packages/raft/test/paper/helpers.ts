@@ -9,8 +9,8 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 const ID = nodeId('a');
 
 /**
- * One node, `a`, of a cluster whose other members are played by the test. Its log begins with entries of the given
- * terms (the configuration precedes it), and it is in the given term.
+ * A single Raft node, `a`, for which the test simulates the other members. Its log has one entry for each of
+ * `logTerms`, and its current term is `inTerm`.
  */
 export class Subject {
   nowMs = 0;
@@ -58,7 +58,7 @@ export class Subject {
     return this.settle();
   }
 
-  /** Makes it a candidate: its pre-vote is granted by everybody. */
+  /** Makes the node a candidate, by letting it time out and granting all its pre-vote requests. */
   becomeCandidate(): Message[] {
     for (const asked of this.timeOut()) {
       if (asked.type === 'vote-request') this.member.step({ type: 'receive', message: grant(asked) }, this.nowMs);
@@ -102,7 +102,7 @@ export function voteRequest(
   };
 }
 
-/** Entries of the given terms after the point `previous`. */
+/** Builds an append request with one entry for each of `terms`, after the index and term in `previous`. */
 export function appendRequest(
   from: string,
   inTerm: number,

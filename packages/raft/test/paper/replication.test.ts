@@ -11,7 +11,7 @@ const appends = (messages: readonly Message[], to?: string) =>
 const answers = (messages: readonly Message[]) =>
   messages.flatMap((message) => (message.type === 'append-response' ? [message] : []));
 
-/** A leader in term 1 whose first entry is committed by `b` and `c`. */
+/** Returns a leader whose first entry `b` and `c` have acknowledged. */
 function leader(names?: readonly string[], logTerms?: readonly number[], inTerm?: number, raft = {}): Subject {
   const subject = new Subject(names, logTerms, inTerm, raft);
   subject.becomeLeader();
@@ -31,7 +31,7 @@ function receiveHeartbeatResponse(subject: Subject, from: string, round = 0): Me
 }
 
 describe('§5.3 log replication', () => {
-  test('a new leader appends a term-start entry (§8)', () => {
+  test('a new leader appends an entry at the start of its term (§8)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1, {
       termStartPayload: (lastIndex) => Uint8Array.of(lastIndex, 7),
     });
@@ -41,7 +41,7 @@ describe('§5.3 log replication', () => {
     );
   });
 
-  test('the proposals of one turn are sent as one batch, in one message per peer', () => {
+  test('the leader sends all pending proposals as one batch, in one message per peer', () => {
     const subject = leader();
     expect(subject.member.propose(['x', 'y'], 0)).toEqual({ type: 'accepted', firstIndex: 2, term: 1 });
     expect(subject.member.propose(['z'], 0)).toEqual({ type: 'accepted', firstIndex: 4, term: 1 });
@@ -86,7 +86,7 @@ describe('§5.3 log replication', () => {
     expect(appends(subject.receive(accepted('c', 1, 3)))).toEqual([]);
   });
 
-  test('pending entries carry the commit index to a waiting follower, without an extra append', () => {
+  test('the leader piggybacks a new commit index on pending entries, instead of sending a waiting follower an extra append', () => {
     const subject = leader();
     subject.member.propose(['x'], 0, nodeId('b'));
     subject.settle();
@@ -119,7 +119,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.stableIndex).toBe(4);
   });
 
-  // The follower's log: entries 1 and 2 of term 1, 3 and 4 of term 2.
+  // In each case, the follower has entries 1 and 2 in term 1, and entries 3 and 4 in term 2.
   test.each([
     ['a gap', [5, 2], { matchIndex: 5, hintIndex: 4, hintTerm: 2 }],
     ['a term mismatch at the previous index', [4, 3], { matchIndex: 4, hintIndex: 4, hintTerm: 2 }],
@@ -135,36 +135,40 @@ describe('§5.3 log replication', () => {
     },
   );
 
-  // Figure 7: the leader of term 8 has entries 1 to 10; its followers' logs are as in (a) to (f).
+  // The logs in figure 7 of the Raft paper, as the term of each entry. The followers' logs are its cases (a) to (f).
   const LEADER = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   test.each([
     ['(a) one entry missing', [1, 1, 1, 4, 4, 5, 5, 6, 6]],
     ['(b) many entries missing', [1, 1, 1, 4]],
     ['(c) one entry too many', [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6]],
     ['(d) two entries of a later term', [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]],
-    ['(e) a term of its own', [1, 1, 1, 4, 4, 4, 4]],
-    ['(f) two terms of its own', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
-  ])('figure 7: a leader repairs the log of a follower with %s within three rejections', (_, followerTerms) => {
-    const lead = new Subject(['a', 'b', 'c'], LEADER, 7);
-    const follow = new Subject(['a', 'b', 'c'], followerTerms, 7);
-    const toFollower = (message: Message): Message[] =>
-      follow.receive({ ...message, to: nodeId('a'), from: nodeId('b') });
-    const toLeader = (message: Message): Message[] => lead.receive({ ...message, to: nodeId('a'), from: nodeId('b') });
-    let inFlight = appends(lead.becomeLeader(), 'b');
-    let refusals = 0;
-    for (let turn = 0; turn < 20 && inFlight.length > 0; turn += 1) {
-      const answered = inFlight.flatMap((message) => answers(toFollower(message)));
-      refusals += answered.filter(({ success }) => !success).length;
-      inFlight = answered.flatMap((message) => appends(toLeader(message), 'b'));
-    }
-    expect(
-      follow.member
-        .logText()
-        .split(' ')
-        .map((entry) => Number(entry[0])),
-    ).toEqual([...LEADER, 8]);
-    expect(refusals).toBeLessThanOrEqual(3);
-  });
+    ['(e) extra entries of an old term', [1, 1, 1, 4, 4, 4, 4]],
+    ['(f) entries of two terms that the leader lacks', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
+  ])(
+    'a leader repairs the log of a follower with %s within three rejections (Raft paper, figure 7)',
+    (_, followerTerms) => {
+      const lead = new Subject(['a', 'b', 'c'], LEADER, 7);
+      const follow = new Subject(['a', 'b', 'c'], followerTerms, 7);
+      const toFollower = (message: Message): Message[] =>
+        follow.receive({ ...message, to: nodeId('a'), from: nodeId('b') });
+      const toLeader = (message: Message): Message[] =>
+        lead.receive({ ...message, to: nodeId('a'), from: nodeId('b') });
+      let inFlight = appends(lead.becomeLeader(), 'b');
+      let refusals = 0;
+      for (let turn = 0; turn < 20 && inFlight.length > 0; turn += 1) {
+        const answered = inFlight.flatMap((message) => answers(toFollower(message)));
+        refusals += answered.filter(({ success }) => !success).length;
+        inFlight = answered.flatMap((message) => appends(toLeader(message), 'b'));
+      }
+      expect(
+        follow.member
+          .logText()
+          .split(' ')
+          .map((entry) => Number(entry[0])),
+      ).toEqual([...LEADER, 8]);
+      expect(refusals).toBeLessThanOrEqual(3);
+    },
+  );
 
   test('a follower deletes a conflicting entry and all entries after it (known bug 17)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 2, 2, 2], 3);
@@ -192,7 +196,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.lastIndex).toBe(5);
   });
 
-  test('a follower commits no further than what the leader verified (known bug 18)', () => {
+  test('a follower advances its commit index only up to the last entry known to match the leader’s log (known bug 18)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 1, 1], 2);
     // The logs match up to index 2. Entries 3 and 4 may be from another leader.
     subject.receive(appendRequest('b', 2, [2, 1], [], 9));
@@ -201,7 +205,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status).toMatchObject({ commitIndex: 3, lastIndex: 3 });
   });
 
-  test('heartbeats carry min(commit, match) (known bug 18)', () => {
+  test('a heartbeat carries the leader’s commit index, capped at the follower’s match index (known bug 18)', () => {
     const subject = leader(['a', 'b', 'c', 'd', 'e']);
     const beats = subject
       .timeOut()
@@ -215,7 +219,7 @@ describe('§5.3 log replication', () => {
     ]);
   });
 
-  test('a malformed append is ignored', () => {
+  test('a follower ignores an append whose entries have a gap, decreasing terms, or a term above the leader’s', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 2);
     const gap = { ...appendRequest('b', 2, [1, 1], [2]), previousIndex: logIndex(0), previousTerm: term(0) };
     const fallingTerm = appendRequest('b', 2, [1, 1], [2, 1]);
@@ -224,7 +228,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.lastIndex).toBe(1);
   });
 
-  test('an append with the maximum term, or with an undecodable configuration entry, is ignored', () => {
+  test('a follower ignores an append with a term of 2^53 - 1, or with an undecodable configuration entry', () => {
     const subject = new Subject(['a', 'b', 'c'], [2, 2], 3);
     subject.receive(appendRequest('b', 3, [2, 2], [], 2));
     const unreadable = {
@@ -294,7 +298,7 @@ describe('progress of a follower', () => {
     // The entries after 6 were lost in transit. The follower has acknowledged up to 5.
     expect(appends(subject.receive(refused('b', 2, 8, [6, 2])), 'b')).toMatchObject([{ previousIndex: 6 }]);
     expect(appends(subject.receive(refused('b', 2, 6, [0, 0])), 'b')).toMatchObject([{ previousIndex: 5 }]);
-    // A late refusal of what has been acknowledged since changes nothing.
+    // A delayed rejection of entries that the follower has acknowledged since causes no resend.
     expect(appends(subject.receive(refused('b', 2, 4, [1, 1])), 'b')).toEqual([]);
   });
 
@@ -305,7 +309,7 @@ describe('progress of a follower', () => {
     expect(appends(subject.receive(refused('b', 2, 7, [2, 1])), 'b')).toMatchObject([{ previousIndex: 5 }]);
   });
 
-  test('a peer reported as unreachable is probed from its match index', () => {
+  test('the leader probes a follower from its match index after the transport reports it as unreachable', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.settle();
@@ -315,7 +319,7 @@ describe('progress of a follower', () => {
     expect(appends(subject.settle(), 'b')).toEqual([]);
   });
 
-  test('appends lost on a broken link no longer count toward the in-flight limit', () => {
+  test('appends lost on a broken connection no longer count toward the leader’s in-flight limit', () => {
     const subject = leader(undefined, undefined, undefined, { maxInflightMessages: 2, maxAppendBytes: 1 });
     subject.member.propose(['x', 'y', 'z'], 0);
     expect(appends(subject.settle(), 'b')).toMatchObject([{ previousIndex: 1 }, { previousIndex: 2 }]);
@@ -378,7 +382,7 @@ describe('§5.4.2 committing entries from earlier terms', () => {
 });
 
 describe('§5 persistence, thesis §10.2.1', () => {
-  test('a leader sends while its own write runs, and counts itself when it is durable', () => {
+  test('a leader replicates entries while it writes them, and counts itself toward the quorum only once they are durable', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     expect(appends(subject.takeUnsettled())).toHaveLength(2);
@@ -388,7 +392,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status.commitIndex).toBe(2);
   });
 
-  test('followers alone may commit before the leader has written', () => {
+  test('an entry is committed before the leader has written it if the followers that have it form a quorum', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.takeUnsettled();
@@ -412,7 +416,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.member.write?.runs.map((run) => run.count)).toEqual([1, 1]);
   });
 
-  test('a completion for any write other than the one in flight is ignored', () => {
+  test('a Raft node ignores a write completion that does not belong to the write in flight', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.takeUnsettled();
@@ -422,7 +426,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status.stableIndex).toBe(1);
   });
 
-  test('a completed write of entries that were replaced meanwhile is not acknowledged (known bug 22)', () => {
+  test('a follower does not acknowledge written entries that a new leader replaced during the write (known bug 22)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 2);
     subject.receive(heartbeat('b', 2));
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [1, 1], [2, 2], 0, 'old') }, 0);
@@ -476,7 +480,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(answers(subject.takeUnsettled())).toMatchObject([{ matchIndex: 10 }]);
   });
 
-  test('a second snapshot that arrives during an installation is ignored', () => {
+  test('a follower ignores a second snapshot that arrives while it installs the first', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     const { configuration } = subject.status;
     const [from, to] = [nodeId('b'), nodeId('a')];
@@ -490,7 +494,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status.lastIndex).toBe(9);
   });
 
-  test('hard state is written with the entries, and only where term or vote changed', () => {
+  test('a node writes its hard state together with new entries, and only if its term or vote changed', () => {
     const subject = new Subject();
     subject.member.step({ type: 'receive', message: appendRequest('b', 1, [0, 0], [1]) }, 0);
     subject.takeUnsettled();
@@ -536,7 +540,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.timeOut()).toEqual([]);
   });
 
-  test('a node that detects lost entries also drops the responses that were waiting for a write', () => {
+  test('a node that detects that it has lost acknowledged entries also drops responses that were waiting for a disk write', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     subject.member.step({ type: 'receive', message: appendRequest('b', 1, [1, 1], [1]) }, 0);
     subject.takeUnsettled();
@@ -599,7 +603,7 @@ describe('thesis §6.4 ReadIndex', () => {
     ]);
   });
 
-  test('a response to another round, or from a non-member, confirms no read (known bug 32)', () => {
+  test('a heartbeat response confirms no read if it is for another ReadIndex round or from a non-member (known bug 32)', () => {
     const subject = leader();
     subject.member.node.requestRead(0);
     subject.settle();
@@ -609,7 +613,7 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toEqual([]);
   });
 
-  test('read round numbers are not reused in a later term', () => {
+  test('a leader does not reuse ReadIndex round numbers when it is elected again in a later term', () => {
     const subject = leader();
     subject.member.node.requestRead(0);
     subject.settle();
@@ -634,7 +638,7 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toEqual([{ round: 1, index: 2 }]);
   });
 
-  test('the read index is the commit index at the start of the read’s round', () => {
+  test('a read’s index is the commit index at the start of its heartbeat round, not at the end', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.member.node.requestRead(0);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { configurationOf } from '../../src/core/membership.ts';
 import { logIndex, nodeId, Subject, term } from './helpers.ts';
 
-test('a snapshot replaces a longer log that has another term at the snapshot’s index', () => {
+test('a snapshot replaces a follower’s longer log if that log has another term at the snapshot’s index', () => {
   const subject = new Subject(['a', 'b', 'c'], [1, 1, 1, 1, 1], 1);
   const configuration = configurationOf(['a', 'b', 'c'].map(nodeId));
   const metadata = { index: logIndex(3), term: term(2), configuration };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { accepted, nodeId, Subject } from './helpers.ts';
 
-test('a follower keeps receiving entries although its link repeatedly breaks with appends in flight', () => {
+test('a follower keeps receiving entries although its connection repeatedly breaks with appends in flight', () => {
   const subject = new Subject(undefined, undefined, undefined, { maxInflightBytes: 100 });
   subject.becomeLeader();
   for (const peer of ['b', 'c']) subject.receive(accepted(peer, 1, 1));
@@ -10,7 +10,7 @@ test('a follower keeps receiving entries although its link repeatedly breaks wit
     expect(
       subject.settle().filter((m) => m.type === 'append-request' && m.to === 'b' && m.runs.length > 0),
     ).toHaveLength(1);
-    // The link breaks before the answer; then the follower acknowledges what it got.
+    // The connection breaks before the response. Afterwards the follower acknowledges the entries that it received.
     subject.member.step({ type: 'unreachable', peer: nodeId('b') }, 0);
     subject.settle();
     subject.receive(accepted('b', 1, round + 2));

@@ -89,7 +89,7 @@ function change(log: RaftLog, naive: NaiveLog, wanted: Step): void {
 }
 
 describe('the in-memory log', () => {
-  test('the log matches an array model under any sequence of appends, truncations, compactions and resets', () => {
+  test('the Raft log matches an array model under any sequence of appends, truncations, compactions and resets', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(40), (steps, maxBytes) => {
         const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
@@ -102,7 +102,7 @@ describe('the in-memory log', () => {
     );
   });
 
-  test('the log matches an array model while it merges single entries into larger runs', () => {
+  test('the Raft log matches an array model while it merges single entries into larger batches', () => {
     const random = seededRandom(3);
     const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
     const naive = new NaiveLog();
@@ -117,14 +117,14 @@ describe('the in-memory log', () => {
     compare(log, naive, 1000);
   });
 
-  test('the log stores 10,000 small entries in fewer than 300 objects', () => {
+  test('the in-memory Raft log stores 10,000 small entries in fewer than 300 objects', () => {
     const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
     for (let index = 1; index <= 10_000; index += 1)
       log.append(runOf(index, term(1), [Uint8Array.of(ENTRY_KIND.command)]));
     expect(log.runsBetween(logIndex(1), log.lastIndex).length).toBeLessThan(300);
   });
 
-  test('findConflict returns the same index as an entry-by-entry comparison', () => {
+  test('RaftLog.findConflict() returns the same index as an entry-by-entry comparison of the two logs', () => {
     const terms = fc
       .array(fc.integer({ min: 1, max: 4 }), { maxLength: 12 })
       .map((list) => list.toSorted((left, right) => left - right));

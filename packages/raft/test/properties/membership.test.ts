@@ -37,7 +37,7 @@ function throughJoint(from: Configuration, list: readonly ConfigurationChange[])
   return joint === undefined ? undefined : resultOf(leaveJoint(joint));
 }
 
-/** One change at a time, each without a joint configuration. */
+/** Applies the membership changes one at a time, each without a joint configuration. */
 function oneByOne(from: Configuration, list: readonly ConfigurationChange[]): Configuration | undefined {
   return list.reduce<Configuration | undefined>(
     (current, next) => current && resultOf(changeSimply(current, [next])),
@@ -67,7 +67,7 @@ function check(configuration: Configuration): void {
 }
 
 describe('a change of configuration', () => {
-  test('a joint change and the same changes made one by one give the same configuration', () => {
+  test('a joint consensus change and the same membership changes made one by one give the same configuration', () => {
     fc.assert(
       fc.property(start, changes, (from, list) => {
         const joint = throughJoint(from, list);
@@ -93,7 +93,7 @@ describe('a change of configuration', () => {
     );
   });
 
-  test('a configuration survives encoding and decoding, and malformed bytes are rejected', () => {
+  test('a Raft configuration survives encoding and decoding, and malformed bytes are rejected', () => {
     const ids = fc
       .uniqueArray(
         fc.string({ minLength: 1, maxLength: 255, unit: 'binary' }).filter((id) => id.length <= 255),
@@ -151,7 +151,7 @@ describe('a change of configuration', () => {
         autoLeave: true,
       },
     ],
-  ])('a configuration change %s', (_, list, expected) => {
+  ])('a Raft membership change %s', (_, list, expected) => {
     expect(resultOf(changeConfiguration(configurationOf(['a', 'b', 'c'].map(nodeId)), list))).toMatchObject(expected);
   });
 

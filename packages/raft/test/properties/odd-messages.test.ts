@@ -33,7 +33,7 @@ const entry = fc.oneof(
     .map(([kind, body]) => Uint8Array.from([kind, ...body])),
   configuration.map(configurationEntry),
 );
-/** Runs have consecutive indexes, as the peer codec guarantees. Their terms are arbitrary. */
+/** Generates batches of entries with arbitrary terms. Their indexes are consecutive, as the peer codec guarantees. */
 const runs = fc.array(fc.tuple(counter, fc.array(entry, { minLength: 1, maxLength: 3 })), { maxLength: 3 });
 
 const envelope = { from: id, to: fc.constant('a'), term: counter };
@@ -93,7 +93,7 @@ describe('odd input', () => {
     );
   });
 
-  test('a corrupted configuration is rejected, or decodes to a value that encodes to the same bytes', () => {
+  test('a corrupted Raft configuration is rejected, or decodes to a value that encodes to the same bytes', () => {
     fc.assert(
       fc.property(configuration, fc.nat(), fc.nat(255), (given, place, byte) => {
         const bytes = encodeConfiguration(given);

@@ -15,7 +15,7 @@ function subsets(list: readonly NodeId[]): NodeId[][] {
   return list.reduce<NodeId[][]>((found, node) => [...found, ...found.map((subset) => [...subset, node])], [[]]);
 }
 
-/** Every set of nodes that contains a majority of both halves, by enumeration. */
+/** Enumerates every set of nodes that contains a majority of both the incoming and the outgoing voters. */
 function quorumsOf({ voters: incoming, outgoing }: Configuration): NodeId[][] {
   const isMajority = (half: readonly NodeId[], set: readonly NodeId[]): boolean =>
     half.length === 0 || half.filter((node) => set.includes(node)).length * 2 > half.length;
@@ -35,7 +35,7 @@ describe('quorum arithmetic', () => {
     );
   });
 
-  test('a vote is won once a quorum has granted it, and lost once no quorum is possible', () => {
+  test('an election is won once a quorum has granted its votes, and lost once no quorum is possible', () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 });
     fc.assert(
       fc.property(configurations, votes, (configuration, cast) => {
@@ -54,7 +54,7 @@ describe('quorum arithmetic', () => {
     expect(quorumVote(configuration, (node) => (node === 'a' ? undefined : true))).toBe('pending');
   });
 
-  test('a node with unknown progress counts as being at index 0', () => {
+  test('quorumIndex() counts a voter with unknown progress as being at index 0', () => {
     const acknowledged = new Map([['a', 5]]);
     const reached = (node: NodeId): number | undefined => acknowledged.get(node);
     expect(quorumIndex(configurationOf(['a', 'b', 'c'].map(nodeId)), reached)).toBe(0);
@@ -62,7 +62,7 @@ describe('quorum arithmetic', () => {
     expect(quorumIndex(configurationOf(['a', 'b', 'c'].map(nodeId)), reached)).toBe(3);
   });
 
-  test('a configuration without voters commits nothing and wins no vote', () => {
+  test('a Raft configuration without voters commits nothing and wins no election', () => {
     expect(quorumIndex(NO_MEMBERS, () => 9)).toBe(0);
     expect(quorumVote(NO_MEMBERS, () => true)).toBe('lost');
     expect(majorityIndex([], () => 9)).toBe(Infinity);

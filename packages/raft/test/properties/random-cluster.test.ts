@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { RandomCluster, type RandomClusterOptions } from './random-cluster.ts';
 
-/** The first seed follows the run's seed; a failure names the one to replay. */
+/** The first cluster seed is derived from `FC_SEED`. A failure reports the seed with which to replay it. */
 const FIRST_SEED = Math.abs(Number(process.env['FC_SEED'] ?? 1)) % 1_000_000_000;
 
 /** The number of clusters per test. Set `RAFT_SEEDS` for a longer search. */
@@ -28,7 +28,7 @@ function runSeeds(
 }
 
 describe('a cluster under random faults', () => {
-  test('a cluster under random faults keeps the safety properties of figure 3, and recovers when the faults end', {
+  test('a cluster under random faults keeps Raft’s safety properties, and recovers when the faults end', {
     timeout: 60_000 + SEEDS * 2_000,
   }, () => {
     const total = runSeeds(SEEDS, {}, 8_000);
@@ -36,7 +36,7 @@ describe('a cluster under random faults', () => {
     expect(total.reads).toBeGreaterThan(SEEDS * 10);
   });
 
-  test('a cluster under random faults keeps the safety properties during membership changes', {
+  test('a cluster under random faults keeps Raft’s safety properties during membership changes', {
     timeout: 60_000 + SEEDS * 2_000,
   }, () => {
     const total = runSeeds(SEEDS, { changesMembers: true }, 8_000);

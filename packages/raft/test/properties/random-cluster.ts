@@ -25,9 +25,9 @@ interface Event {
 }
 
 /**
- * A cluster under random faults: delays, losses, duplicates, crashes that lose what was not synced, partitions,
- * snapshots, transfers, changes of members. Everything follows from the seed. `run` throws a `SafetyViolation` where
- * Raft's promises are broken, also where the cluster does not recover once it is healed.
+ * A cluster under random faults: delayed, lost and duplicated messages, crashes that lose unsynced data, partitions,
+ * snapshots, leadership transfers and membership changes. The seed determines everything. `run` throws a
+ * `SafetyViolation` if a safety property is violated, or if the cluster does not recover after the faults end.
  */
 export class RandomCluster {
   nowMs = 0;

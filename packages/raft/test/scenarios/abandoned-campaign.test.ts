@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { logIndex, type ReadRound } from '../../src/core/ids.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 
-// The vote requests wait for the write. They must be dropped if the campaign ends meanwhile.
+// A candidate holds its vote requests until its term is on disk. It must drop them if its campaign ends meanwhile.
 test('a candidate that becomes follower before its own vote is durable sends no vote requests', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.run();

@@ -1,6 +1,6 @@
 /**
- * Elections among several nodes under partitions, slow disks and closed links. Known faults are listed in
- * test/faults.test.ts of the repository.
+ * Tests elections among several nodes under partitions, slow disks and closed connections. "Known bug N" refers to the
+ * list in test/faults.test.ts of the repository.
  */
 import { describe, expect, test } from 'vitest';
 import { logIndex, nodeId, term } from '../../src/core/ids.ts';
@@ -45,7 +45,7 @@ test('an election sends pre-votes, votes and the first append in that order', ()
 });
 
 describe('pre-vote, CheckQuorum and stickiness together', () => {
-  test('a node that was cut off comes back without a change of leader (known bug 6)', () => {
+  test('a partitioned node rejoins without causing a change of leader or term (known bug 6)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.isolate('c');
@@ -58,7 +58,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.member('c').node.status().leader).toBe('a');
   });
 
-  test('a node in a later term with a shorter log can join again (known bug 7)', () => {
+  test('a node with a later term and a shorter log than the leader’s can rejoin the cluster (known bug 7)', () => {
     const names = ['a', 'b', 'c'];
     const cluster = new CoreCluster(names, { disks: { c: diskOf(names, [], 9) } });
     cluster.isolate('c');
@@ -85,7 +85,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
   test('an old leader’s heartbeats do not keep a connected quorum from electing a new leader (known bug 9)', () => {
     const cluster = new CoreCluster(['a', 'b', 'bridge', 'old', 'off']);
     cluster.elect('old');
-    // a, b and bridge are connected. The old leader reaches only bridge, and off is isolated.
+    // The nodes a, b and `bridge` reach each other. The leader `old` reaches only `bridge`, and `off` is isolated.
     cluster.isolate('off');
     for (const name of ['a', 'b']) {
       cluster.cut(name, 'old');
@@ -98,14 +98,14 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.member('bridge').appliedCommands()).toEqual(['x']);
   });
 
-  // All ways in which the three links among three nodes can be up, in both directions.
+  // The three links among three nodes. Each bit of the test's mask keeps one of them up.
   const LINKS = [
     ['a', 'b'],
     ['b', 'c'],
     ['a', 'c'],
   ] as const;
   test.each([1, 2, 3, 4, 5, 6, 7])(
-    'a connected majority keeps a stable leader when only the links in bit mask %i are up (known bug 10)',
+    'a connected majority of three nodes keeps a stable leader under partial partition number %i (known bug 10)',
     (mask) => {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed: mask });
       LINKS.forEach(([from, to], position) => {
@@ -146,7 +146,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
   test('a follower does not campaign while it receives appends, even if it rejects them all (known bug 12)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
-    // Drop all regular messages of c. It receives only appends that it must reject.
+    // Drop all regular messages to and from c, so that it receives only the invalid appends below.
     cluster.lose = ({ from, to }) => from === 'c' || to === 'c';
     const [append] = cluster.delivered
       .filter((message) => message.type === 'append-request' && message.to === 'c')
@@ -180,7 +180,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
 });
 
 describe('fast failover when the link to the leader closes', () => {
-  test('the followers elect a leader within 200 ms after their links to a crashed leader close', () => {
+  test('the followers elect a leader within 200 ms after their connections to a crashed leader close', () => {
     for (let seed = 1; seed <= 50; seed += 1) {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed });
       cluster.elect('a');
@@ -194,7 +194,7 @@ describe('fast failover when the link to the leader closes', () => {
   });
 
   test.each([10, 80, 400])(
-    'with a round trip of %i ms, the followers elect a new leader in one term and two round trips',
+    'with a round trip of %i ms, followers replace a crashed leader in one term and two round trips',
     (roundTripMs) => {
       for (let seed = 1; seed <= 30; seed += 1) {
         const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e'], { seed });
@@ -205,13 +205,13 @@ describe('fast failover when the link to the leader closes', () => {
         const begunMs = cluster.nowMs;
         passApart(cluster, roundTripMs / 2, () => cluster.leader !== undefined);
         expect(cluster.leader?.node.status().term).toBe(3);
-        // The first survivor does not wait. There are a pre-vote and a vote.
+        // The first follower campaigns at once, and needs one round trip for the pre-vote and one for the vote.
         expect(cluster.nowMs - begunMs).toBeLessThanOrEqual(1 + 2 * roundTripMs);
       }
     },
   );
 
-  test('a pre-vote request that arrives before the receiver’s own link to the leader closes is granted when it closes', () => {
+  test('a follower that has just ignored a pre-vote request grants it when its own connection to the leader closes', () => {
     for (const laterMs of [1, 5, 60]) {
       const cluster = new CoreCluster(['a', 'b', 'c']);
       cluster.elect('a');
@@ -226,7 +226,7 @@ describe('fast failover when the link to the leader closes', () => {
     }
   });
 
-  test('an old pre-vote request is not granted when the receiver’s link to the leader closes later', () => {
+  test('a follower does not grant an old, ignored pre-vote request when its connection to the leader closes much later', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
@@ -238,7 +238,7 @@ describe('fast failover when the link to the leader closes', () => {
     expect(cluster.transcript()).toEqual([]);
   });
 
-  test('after a closed link, a pre-vote starts at once and is retried up to three times, 10 to 80 ms apart', () => {
+  test('when its connection to the leader closes, a follower starts a pre-vote at once, and retries three times within 80 ms each', () => {
     for (let seed = 1; seed <= 20; seed += 1) {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed });
       cluster.elect('a');
@@ -257,7 +257,7 @@ describe('fast failover when the link to the leader closes', () => {
     }
   });
 
-  test('after a closed link, followers campaign staggered by name, to avoid a split vote', () => {
+  test('when their connections to the leader close, followers campaign staggered by name, to avoid a split vote', () => {
     for (let seed = 1; seed <= 50; seed += 1) {
       const names = ['a', 'b', 'c', 'd', 'e'];
       const cluster = new CoreCluster(names, { seed });
@@ -274,7 +274,7 @@ describe('fast failover when the link to the leader closes', () => {
     }
   });
 
-  test('a follower with many unapplied entries campaigns later than the others', () => {
+  test('after the leader crashes, a follower with many unapplied entries campaigns later than the others', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('c');
     cluster.slowApplies.add('a');
@@ -290,7 +290,7 @@ describe('fast failover when the link to the leader closes', () => {
     expect(ready).toBeLessThanOrEqual(80);
   });
 
-  test('one follower’s closed link causes no election while the others still reach the leader', () => {
+  test('one follower’s lost connection to the leader causes no election while the others still reach the leader', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
@@ -301,7 +301,7 @@ describe('fast failover when the link to the leader closes', () => {
     expect(cluster.member('b').node.status().leader).toBe('a');
   });
 
-  test('a follower keeps its leader when its link to another follower closes', () => {
+  test('a follower keeps its leader when its connection to another follower closes', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('c') }, cluster.nowMs);
@@ -347,7 +347,7 @@ describe('leadership transfer and stepping down', () => {
     expect(cluster.member('b').appliedCommands()).toEqual(['x', 'y']);
   });
 
-  test('an entry proposed in the same turn as a leadership transfer is committed by the new leader', () => {
+  test('an entry proposed just before a leadership transfer is committed by the new leader', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('a').propose(['x'], cluster.nowMs);
@@ -459,7 +459,8 @@ describe('leadership transfer and stepping down', () => {
     for (let count = 0; count < 40; count += 1) cluster.propose('a', 'x');
     cluster.crash('c');
     cluster.heal();
-    // One entry per 400 ms: each step is far below the stall timeout, but the total is well above it.
+    // b acknowledges one entry per 400 ms. That is far below the timeout for a stalled follower, but the total is above
+    // it.
     cluster.hold = ({ from, type }) => from === 'b' && type === 'append-response';
     for (let count = 0; count < 60; count += 1) {
       cluster.advance(400);
@@ -471,7 +472,7 @@ describe('leadership transfer and stepping down', () => {
   });
 });
 
-/** Lets time pass until `isDone`, while each message takes `delayMs`. */
+/** Runs the cluster until `isDone` returns true, and delays each message by `delayMs`. */
 function passApart(cluster: CoreCluster, delayMs: number, isDone: () => boolean): void {
   const underWay: { readonly dueMs: number; readonly message: Message }[] = [];
   cluster.hold = () => true;

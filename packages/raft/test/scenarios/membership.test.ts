@@ -1,4 +1,4 @@
-/** Changes of the members: joint consensus, learners, removed leaders, and nodes that know old configurations. */
+/** Tests membership changes: joint consensus, learners, removed leaders, and nodes with stale configurations. */
 import { describe, expect, test } from 'vitest';
 import type { ConfigurationChange } from '../../src/core/configuration.ts';
 import { logIndex, nodeId, term } from '../../src/core/ids.ts';
@@ -59,10 +59,10 @@ describe('single membership changes', () => {
     expect(node.proposeConfiguration([remove('c')], cluster.nowMs)).toMatchObject({ reason: 'change-pending' });
   });
 
-  test('of two leaders’ concurrent removals, only the one of the newer leader takes effect (known bug 25)', () => {
+  test('if an old and a new leader each remove a member, only the new leader’s removal takes effect (known bug 25)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
-    // a's removal of d reaches nobody; b is elected and removes c.
+    // The isolated leader a proposes to remove d, which reaches nobody. Another node is elected and removes a.
     cluster.isolate('a');
     cluster.member('a').node.proposeConfiguration([remove('d')], cluster.nowMs);
     cluster.advance(1_500);
@@ -91,7 +91,7 @@ describe('single membership changes', () => {
 });
 
 describe('joint consensus (§6)', () => {
-  test('a joint change replaces two of three voters at once, and the joint configuration ends automatically', () => {
+  test('a joint consensus change replaces two of three voters at once, and the joint configuration ends automatically', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.addEmpty('d');
     cluster.addEmpty('e');
@@ -150,7 +150,7 @@ describe('joint consensus (§6)', () => {
     expect(cluster.member('c').node.status().role).toBe('learner');
   });
 
-  test('the next leader completes a joint change if the first leader crashes during it', () => {
+  test('the next leader completes a joint consensus change if the first leader crashes during it', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.addEmpty('d');
     cluster.elect('a');
@@ -173,7 +173,7 @@ describe('removal', () => {
     cluster.advance(10);
     expect(cluster.member('a').node.status()).toMatchObject({ role: 'learner', leader: undefined });
     for (const name of ['b', 'c']) expect(configurationAt(cluster, name).voters).toEqual(['b', 'c']);
-    // The machine is switched off: the two that are left do not need it.
+    // Shut down the removed leader. The two remaining voters must not need it.
     cluster.crash('a');
     cluster.advance(1_500);
     cluster.propose(cluster.leader!.id, 'x');
@@ -183,19 +183,22 @@ describe('removal', () => {
   test.each([
     ['one voter', [learn('a')], ['b', 'c']],
     ['all voters', [learn('a'), learn('b'), learn('c'), add('d')], ['d']],
-  ])('a leader that loses its vote in a change of %s hands over without an election timeout', (_, changes, voters) => {
-    const cluster = new CoreCluster(['a', 'b', 'c']);
-    cluster.addEmpty('d');
-    cluster.elect('a');
-    change(cluster, learn('d'));
-    cluster.advance(300);
-    change(cluster, ...changes);
-    cluster.advance(10);
-    expect(voters).toContain(cluster.leader?.id);
-    expect(cluster.member('a').node.status()).toMatchObject({ role: 'learner', leader: cluster.leader?.id });
-  });
+  ])(
+    'a leader that is demoted to learner in a change of %s transfers leadership without an election timeout',
+    (_, changes, voters) => {
+      const cluster = new CoreCluster(['a', 'b', 'c']);
+      cluster.addEmpty('d');
+      cluster.elect('a');
+      change(cluster, learn('d'));
+      cluster.advance(300);
+      change(cluster, ...changes);
+      cluster.advance(10);
+      expect(voters).toContain(cluster.leader?.id);
+      expect(cluster.member('a').node.status()).toMatchObject({ role: 'learner', leader: cluster.leader?.id });
+    },
+  );
 
-  test('a leader that loses its vote steps down even if no voter takes over', () => {
+  test('a leader that is demoted to learner steps down even if no voter takes over', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.lose = ({ type }) => type === 'timeout-now';
@@ -204,7 +207,7 @@ describe('removal', () => {
     expect(cluster.leader).toBeUndefined();
   });
 
-  test('a pending read is confirmed once the only other member is removed', () => {
+  test('a read that waits for the only follower’s heartbeat response is confirmed once that follower is removed', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.elect('a');
     cluster.lose = ({ type }) => type === 'heartbeat-response';
@@ -246,7 +249,7 @@ describe('removal', () => {
     ]) {
       const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
       cluster.elect('a');
-      // Commit notices are lost; only the entries themselves arrive.
+      // Drop the empty appends that only carry the commit index, so that only entries arrive.
       cluster.lose = (message) => message.type === 'append-request' && message.runs.length === 0;
       change(cluster, remove('d'));
       cluster.advance(20);
@@ -259,7 +262,7 @@ describe('removal', () => {
     }
   });
 
-  test('a membership change is confirmed even if the previous configuration entry has been compacted', () => {
+  test('a quorum of the new voters can elect a leader after a membership change whose previous configuration was compacted', () => {
     for (const isRestarted of [false, true]) {
       const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
       cluster.elect('a');
@@ -269,7 +272,7 @@ describe('removal', () => {
         for (const name of ['a', 'b', 'c', 'd']) cluster.restart(name);
         cluster.elect('a');
       }
-      // Commit notices are lost; only the entries themselves arrive.
+      // Drop the empty appends that only carry the commit index, so that only entries arrive.
       cluster.lose = (message) => message.type === 'append-request' && message.runs.length === 0;
       change(cluster, remove('d'));
       cluster.advance(20);
@@ -282,7 +285,7 @@ describe('removal', () => {
     }
   });
 
-  test('a leader that restarts from a snapshot confirms its configuration with exactly one new entry', () => {
+  test('a leader that restarts from a snapshot appends its configuration exactly once more, to prove that it is committed', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('c'));
@@ -342,12 +345,12 @@ describe('removal', () => {
 });
 
 describe('nodes with a stale configuration', () => {
-  test('a node asked for its vote gives it although it is a learner in its own configuration (known bug 14)', () => {
+  test('a promoted learner grants a requested vote although it has not applied its promotion yet (known bug 14)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c'], {
       configuration: configurationOf(['a', 'b'].map(nodeId), [nodeId('c')]),
     });
     cluster.elect('a');
-    // The promotion of c is applied at a and b; c has the entry and does not know that it is committed.
+    // Let only a and b apply the promotion of c. c has the entry, but does not apply it.
     cluster.slowApplies.add('c');
     change(cluster, add('c'));
     cluster.advance(50);

@@ -1,6 +1,6 @@
 /**
- * Replication among several nodes: figure 8, late messages, lost state, snapshots. Known faults are listed in
- * test/faults.test.ts of the repository.
+ * Tests replication among several nodes: figure 8 of the Raft paper, late messages, lost state and snapshots. "Known
+ * bug N" refers to the list in test/faults.test.ts of the repository.
  */
 import { describe, expect, test } from 'vitest';
 import { logIndex, nodeId, term } from '../../src/core/ids.ts';
@@ -8,7 +8,7 @@ import { configurationOf } from '../../src/core/membership.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 import { bootstrappedDisk, commandOf } from '../../src/testing/core-member.ts';
 
-test('replication sends the entries, and then the new commit index', () => {
+test('the leader sends new entries to its followers, and then the new commit index', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.transcript();
@@ -40,12 +40,14 @@ function figure8(commitsByCounting: boolean): CoreCluster {
     disks[name]!.entries.push({ term: term(inTerm), bytes: commandOf(text) });
     disks[name]!.hardState = { ...disks[name]!.hardState, term: term(inTerm) };
   };
-  // (a) a led term 2 and replicated to b; (b) e was elected in term 3 by c, d and itself, and wrote another entry.
+  // Steps (a) and (b) of figure 8: a led term 2 and replicated entry 2 to b. Then e was elected in term 3 by c, d and
+  // itself, and wrote another entry 2.
   for (const name of ['a', 'b']) add(name, 2, 'two');
   add('e', 3, 'three');
   for (const name of ['a', 'c', 'd']) disks[name]!.hardState = { ...disks[name]!.hardState, term: term(3) };
   const cluster = new CoreCluster(names, { disks });
-  // (c) e is gone; a is elected in term 4 and brings entry 2 to c. Nothing of term 4 gets there.
+  // Step (c) of figure 8: e is isolated, and a is elected in term 4. It replicates entry 2 to c, but no entry of term
+  // 4.
   cluster.isolate('e');
   cluster.lose = ({ from, type }) => from === 'a' && type === 'append-request';
   cluster.run();
@@ -86,7 +88,7 @@ describe('§5.4.2, figure 8', () => {
     const cluster = figure8(false);
     expect(cluster.member('c').logText()).toBe('1:(configuration) 2:two');
     expect(cluster.member('a').node.status()).toMatchObject({ role: 'leader', term: 4, commitIndex: 1 });
-    // (d) a is gone, e is elected and overwrites entry 2 everywhere.
+    // Step (d) of figure 8: a crashes, and e is elected and overwrites entry 2 on all other nodes.
     electE(cluster);
     for (const name of ['b', 'c', 'd', 'e']) expect(cluster.member(name).appliedCommands()).toEqual(['three']);
   });
@@ -105,7 +107,7 @@ describe('§5.4.2, figure 8', () => {
 });
 
 describe('late messages', () => {
-  test('a delayed append does not truncate what was acknowledged after it (known bug 16)', () => {
+  test('a delayed append does not truncate entries that the follower has acknowledged since (known bug 16)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.hold = ({ to, type }) => to === 'b' && type === 'append-request';
@@ -120,7 +122,7 @@ describe('late messages', () => {
     expect(cluster.member('b').disk.entries).toHaveLength(5);
   });
 
-  test('redelivering all earlier messages changes no log', () => {
+  test('redelivering all earlier Raft messages changes no node’s log', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.propose('a', 'x');
@@ -137,7 +139,9 @@ describe('late messages', () => {
   });
 });
 
-/** a leads term 2 and is cut off with b, whose disk is slow; c, d and e go on without them. */
+/**
+ * Returns a cluster in which the old leader a is partitioned with b, whose disk is slow. c, d and e have a new leader.
+ */
 function replacedBeforeDurable(): CoreCluster {
   const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e']);
   cluster.elect('a');
@@ -219,7 +223,7 @@ describe('§7 snapshots', () => {
     return cluster;
   }
 
-  test('a follower behind the compacted log gets the snapshot and the rest', () => {
+  test('a follower that needs compacted entries gets the snapshot and then the remaining entries', () => {
     const cluster = withLaggard();
     cluster.heal();
     cluster.transcript();
@@ -246,7 +250,7 @@ describe('§7 snapshots', () => {
     const c = cluster.member('c');
     const metadata = { ...cluster.member('a').disk.snapshot.metadata };
     cluster.heal();
-    // The entries are there, but not known to be committed.
+    // Give c the entries that the snapshot covers, without telling it that they are committed.
     cluster.deliver({
       type: 'append-request',
       from: nodeId('a'),
@@ -264,7 +268,7 @@ describe('§7 snapshots', () => {
     expect(c.node.status().commitIndex).toBeGreaterThanOrEqual(4);
   });
 
-  test('a snapshot no newer than what is committed is answered and ignored', () => {
+  test('a follower acknowledges, but does not install, a snapshot at or below its commit index', () => {
     const cluster = withLaggard();
     const metadata = { ...cluster.member('a').disk.snapshot.metadata, index: logIndex(1), term: term(1) };
     cluster.transcript();
@@ -287,9 +291,9 @@ describe('§7 snapshots', () => {
     cluster.propose('a', 'late');
     cluster.advance(50);
     expect(cluster.transcript().filter((line) => line.startsWith('c>a') && line.includes('appended'))).toEqual([]);
-    // The entry after the snapshot has arrived; the next one waits for its acknowledgement.
+    // c has received one entry after the snapshot. The leader sends no more until c acknowledges it.
     expect(c.node.status().lastIndex).toBe(5);
-    // The installation is acknowledged alone; the entries behind it wait for their own write.
+    // c acknowledges only the snapshot now. The entry after it needs a write of its own first.
     c.completeInstall(cluster.nowMs);
     c.pull();
     const acknowledged = c.outbox.flatMap((message) =>
@@ -302,7 +306,7 @@ describe('§7 snapshots', () => {
     expect(c.appliedCommands()).toEqual(['x', 'y', 'z', 'late']);
   });
 
-  test('a node restarts from a snapshot with log entries before and after it (known bug 29)', () => {
+  test('a node restarts correctly from a snapshot when its log has entries both before and after it (known bug 29)', () => {
     const cluster = new CoreCluster(['a']);
     cluster.elect('a');
     cluster.propose('a', '1', '2', '3', '4');
@@ -314,7 +318,7 @@ describe('§7 snapshots', () => {
     expect(cluster.member('a').appliedCommands()).toEqual(['1', '2', '3', '4', '5']);
   });
 
-  test('compaction after every few entries, with followers that come and go, loses nothing (known bug 30)', () => {
+  test('compacting the log after every few entries loses nothing while a follower is repeatedly partitioned (known bug 30)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     const expected: string[] = [];
@@ -346,7 +350,7 @@ test('acknowledged entries survive when all nodes lose their unsynced writes at 
   for (const member of cluster.members) expect(member.appliedCommands()).toEqual(['x']);
 });
 
-test('reads at an old leader are not confirmed after another one was elected (known bug 33)', () => {
+test('an old leader does not confirm reads after another leader was elected (known bug 33)', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   // a is cut off, and still considers itself leader.

@@ -8,7 +8,7 @@ import { textOf } from '../../src/testing/core-member.ts';
 const eventsOf = (cluster: CoreCluster, name: string): TraceEvent[] =>
   cluster.trace.filter(({ state }) => state.node === name);
 
-test('the trace shows a node’s election, appends and commits in order', () => {
+test('a Raft node’s trace events show its election, appends and commits in order', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.propose('a', 'x');
@@ -37,7 +37,7 @@ test('the trace shows a node’s election, appends and commits in order', () => 
   expect(appended.map((run) => textOf(run.entry(run.firstIndex)))).toEqual(['(term-start)', 'x']);
 });
 
-test('the trace shows a restart as a second start event with the persisted state', () => {
+test('a Raft node’s trace shows a restart as a second start event with the persisted state', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.propose('a', 'x');
@@ -50,7 +50,7 @@ test('the trace shows a restart as a second start event with the persisted state
   ]);
 });
 
-test('a durable event reports the term that was written, even if the node’s term has advanced since', () => {
+test('the trace event of a completed write reports the term that was written, even if the node’s term has advanced since', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.slowDisks.add('c');
@@ -74,7 +74,7 @@ test('a durable event reports the term that was written, even if the node’s te
   );
 });
 
-test('the trace shows that a snapshot replaces the log at once, and is durable after its installation', () => {
+test('a Raft node’s trace shows that a snapshot replaces the log at once, but is durable only after its installation', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.isolate('c');

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { logIndex, type Term } from '../../src/core/ids.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 
-// The installation must not reuse the number of the write that the vote waits for, which would release the vote.
-test('a vote response waits for its own write, even if a snapshot installation completes first', () => {
+// The vote waits for a numbered write. If the snapshot installation took that number, the vote would be sent too early.
+test('a node sends its vote only after the vote is on disk, even if a snapshot installation completes first', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.slowDisks.add('b');

@@ -11,7 +11,7 @@ const NUMBER = fc.oneof(fc.integer({ min: 1, max: 2 ** 33 }), fc.constantFrom(2 
 const ENTRY = fc.uint8Array({ maxLength: 40 });
 const DIGEST = fc.uint8Array({ minLength: 8, maxLength: 8 });
 
-/** Consecutive runs of entries. A new term always starts a new run, but two runs may have the same term. */
+/** Generates consecutive batches of entries. Each batch has one term, which may be the same as the previous batch's. */
 const RUNS = fc
   .tuple(
     NUMBER,
@@ -38,7 +38,7 @@ function contentOf(runs: readonly EntryRun[]): string[] {
 }
 
 describe('log blocks', () => {
-  test('a log block encodes to the same bytes as in earlier releases', () => {
+  test('a block of log entries encodes to the same bytes as in earlier releases', () => {
     const run = runOf(7, term(3), [Uint8Array.of(1, 2, 3), Uint8Array.of(1, 9)]);
     const { record, digest } = encodeBlock([run], term(2), Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8));
     const hex = [
@@ -56,7 +56,7 @@ describe('log blocks', () => {
     expect(digest.toString('hex')).toBe('e91abf37c2ceab95');
   });
 
-  test('entries survive being split into blocks, encoded and decoded', () => {
+  test('log entries are unchanged after being split into storage blocks, encoded and decoded', () => {
     fc.assert(
       fc.property(RUNS, DIGEST, fc.integer({ min: 60, max: 400 }), (runs, digest, maxBytes) => {
         const blocks = cutIntoBlocks(runs, maxBytes);
@@ -75,7 +75,7 @@ describe('log blocks', () => {
     );
   });
 
-  test('decoding rejects a block with a changed byte, a truncated block, and a block under the wrong key', () => {
+  test('decodeBlock() rejects a block of log entries that has a changed byte, is truncated, or is under the wrong key', () => {
     fc.assert(
       fc.property(RUNS, DIGEST, fc.nat(), fc.integer({ min: 1, max: 255 }), (runs, digest, at, change) => {
         const block = runs.filter((run) => run.term === runs[0]?.term);
@@ -92,7 +92,7 @@ describe('log blocks', () => {
   });
 });
 
-test('a marker file of the first format, which lists no start IDs, is still decoded', () => {
+test('the file that records the last synced write is still decoded in its older format 1', () => {
   const sealed = seal(Buffer.from(JSON.stringify([1, 5, 7, 40, 9, 11, 'n2', 30])));
   const slot = Buffer.alloc(4096);
   slot.writeUInt16LE(sealed.length, 0);
@@ -113,15 +113,18 @@ test.each([
   ['an unknown version number', JSON.stringify([3, 6, 'whatever'])],
   ['a JSON object', '{"format":3}'],
   ['content that is not JSON', 'format three'],
-])('a marker file with a valid checksum and %s is reported as from a later version', (_how, content) => {
-  const sealed = seal(Buffer.from(content));
-  const file = Buffer.alloc(8192);
-  file.writeUInt16LE(sealed.length, 4096);
-  file.set(sealed, 4098);
-  expect(() => decodeMarkerFile(file)).toThrow(/^the data directory is from a later version: its marker has /);
-});
+])(
+  'the file that records the last synced write is reported as from a later version if it has a valid checksum but %s',
+  (_how, content) => {
+    const sealed = seal(Buffer.from(content));
+    const file = Buffer.alloc(8192);
+    file.writeUInt16LE(sealed.length, 4096);
+    file.set(sealed, 4098);
+    expect(() => decodeMarkerFile(file)).toThrow(/^the data directory is from a later version: its marker has /);
+  },
+);
 
-test('an identity file of a later format is distinguished from a corrupt one by its first line alone', () => {
+test('a data directory’s identity file from a later version is distinguished from a corrupt one', () => {
   const ours = Buffer.from(encodeIdentity('some', 2)).toString();
   expect(decodeIdentity(Buffer.from(ours), 2)).toEqual({ type: 'known', instanceId: 'some', format: 2 });
   expect(decodeIdentity(Buffer.from(ours.replace('format 2', 'format 3')), 2)).toEqual({ type: 'bad' });
@@ -130,7 +133,7 @@ test('an identity file of a later format is distinguished from a corrupt one by 
   expect(decodeIdentity(later, 2)).toEqual({ type: 'newer', format: 12 });
 });
 
-test('a marker file decodes to the same content after any one byte is corrupted', () => {
+test('the file that records the last synced write decodes to the same content after any one byte is corrupted', () => {
   const marker = {
     incarnation: 7,
     starts: ['seventh', 'sixth'],

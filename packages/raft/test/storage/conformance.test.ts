@@ -23,7 +23,7 @@ async function levelFixture(): Promise<StorageFixture> {
       opened.push(storage);
       return storage;
     },
-    // The directory as it is at this moment: what a process that is killed leaves behind.
+    // Simulate a kill: copy the open directory as it is now, and continue with the copy.
     crash: async () => {
       await cp(path.join(root, String(generation)), path.join(root, String(generation + 1)), { recursive: true });
       generation += 1;

@@ -38,7 +38,7 @@ test('an open database cannot be opened again under any path, and stays locked a
   expect(await openElsewhere()).toBe('opened');
 });
 
-test('a directory claimed through one copy of this package is locked for a second copy in the same process', async () => {
+test('a data directory claimed through one copy of @lockd/raft is locked for a second copy in the same process', async () => {
   const copies: (typeof DirectoryClaim)[] = [];
   for (let copy = 0; copy < 2; copy++) {
     vi.resetModules();
@@ -52,12 +52,15 @@ test('a directory claimed through one copy of this package is locked for a secon
   (await two.claimDirectory(directory))();
 });
 
-test.skipIf(!existsSync(built))('a child process does not inherit its parent’s claim on a directory', async () => {
-  const database = await new LevelDisk(directory).openDatabase({ create: true });
-  const program = `
+test.skipIf(!existsSync(built))(
+  'a child process does not mistake its parent’s inherited LevelDB lock file for a lock of its own',
+  async () => {
+    const database = await new LevelDisk(directory).openDatabase({ create: true });
+    const program = `
     const { claimDirectory } = await import(${JSON.stringify(built.href)});
     console.log(await claimDirectory(${JSON.stringify(directory)}).then(() => 'free', (error) => error.message));`;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program]);
-  expect(stdout.trim()).toBe('free');
-  await database.close();
-});
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program]);
+    expect(stdout.trim()).toBe('free');
+    await database.close();
+  },
+);

@@ -56,7 +56,7 @@ async function describeRecovered(store: LogStore, recovered: Recovered): Promise
   ]);
 }
 
-/** One random change of the log: the model after it, and the calls that make it. */
+/** Picks a random change to the log. Returns the expected model afterwards, and a function that makes the change. */
 function randomChange(
   model: Model,
   random: (bound: number) => number,
@@ -111,7 +111,7 @@ function randomChange(
       : undefined;
   const isReplacing = random(4) === 0 && last > base;
   const first = isReplacing ? base + 1 + random(last - base) : last + 1;
-  // Replacing entries may have an older term than the entries that they replace.
+  // New entries may have an older term than the entries that they overwrite.
   const runTerm = isReplacing ? Math.max(1, lastTerm + 2 - random(3)) : lastTerm + random(2);
   const texts = Array.from({ length: random(4) + (hardState === undefined ? 1 : 0) }, (_, at) => `${label}.${at}`);
   const kept = texts.length === 0 ? model.entries : model.entries.slice(0, first - 1);
@@ -146,7 +146,7 @@ interface Bugs {
   readonly keepsBlocksAbove?: boolean;
 }
 
-/** Wraps a disk with a planted bug: blocks that are replaced are never deleted. */
+/** Wraps a disk with an injected bug: overwritten blocks of entries are never deleted. */
 function withoutDeletions(disk: Disk): Disk {
   return new Proxy(disk, {
     get(target, property, receiver) {
@@ -233,10 +233,10 @@ async function live(
 const SEEDS = Number(process.env['RAFT_DRIVER_SEEDS'] ?? 80);
 
 describe('a store whose disk loses power at random moments', () => {
-  test('after a power failure, the store has every acknowledged write, and all or none of the interrupted one', async () => {
+  test('after a power failure, the log store has every acknowledged write, and all or none of the interrupted one', async () => {
     const changes = { acknowledged: 0, cut: 0, happened: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) expect(await live(seed, {}, changes), `seed ${seed}`).toBeUndefined();
-    // Both outcomes of an interrupted write must be frequent.
+    // Check that the test is not trivial: interrupted writes must often survive, and often be lost.
     expect(changes.acknowledged).toBeGreaterThan(SEEDS * 20);
     expect(changes.happened).toBeGreaterThan(SEEDS / 2);
     expect(changes.cut - changes.happened).toBeGreaterThan(SEEDS / 2);
@@ -246,7 +246,7 @@ describe('a store whose disk loses power at random moments', () => {
     expect(await firstCaught({ acknowledgesBeforeSync: true })).toBeLessThan(50);
   }, 60_000);
 
-  test('the power failure test fails if overwriting a block does not delete the blocks after it', async () => {
+  test('the power failure test fails if overwriting log entries does not delete the stored entries after them', async () => {
     expect(await firstCaught({ keepsBlocksAbove: true })).toBeLessThan(50);
   }, 60_000);
 });
@@ -303,7 +303,10 @@ async function write(
   });
 }
 
-/** Ten entries in five blocks, a vote and a snapshot; the marker has caught up. */
+/**
+ * Returns a disk with ten entries in five blocks, a vote and a snapshot, all of which the marker file records as
+ * synced.
+ */
 async function filled(): Promise<Scene> {
   const made = scene();
   const { store } = await made.open();
@@ -325,7 +328,7 @@ async function reasonOf(made: Scene): Promise<string> {
 }
 
 describe('damage', () => {
-  test('a database that lost its last batches is refused, whether or not it reports corruption', async () => {
+  test('a log database that lost its last writes is refused, whether or not it reports corruption', async () => {
     for (const count of [1, 2, 3, 5]) {
       for (const complains of [false, true]) {
         const made = await filled();
@@ -336,13 +339,13 @@ describe('damage', () => {
     }
   });
 
-  test('a database that reports corruption is refused, even if no batch is missing', async () => {
+  test('a log database that reports corruption is refused, even if no write is missing', async () => {
     const made = await filled();
     made.disk.forgetBatches(0, { complains: true });
     expect(await reasonOf(made)).toMatch(/dropped unreadable records/);
   });
 
-  test('a directory stays refused if the database reported corruption only at the first open', async () => {
+  test('a data directory stays refused if its database reported corruption only at the first open', async () => {
     const made = await filled();
     const mounted = made.disk.mount();
     const open = mounted.openDatabase.bind(mounted);
@@ -356,7 +359,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/dropped unreadable records/);
   });
 
-  test('a flipped bit or a lost record anywhere is refused', async () => {
+  test('a data directory is refused if any database record has a flipped bit, or a needed record or file is missing', async () => {
     const { keys, files } = (await filled()).disk.names();
     for (const key of keys) {
       for (let byte = 0; byte < 60; byte += 7) {
@@ -365,7 +368,7 @@ describe('damage', () => {
         expect(await reasonOf(made), `byte ${byte} of ${key}`).not.toBe('whole');
       }
     }
-    // Blocks before the snapshot are no longer needed: the first may go, but none in the middle.
+    // Skip the first key: that block of entries is covered by the snapshot, so losing it is harmless.
     for (const key of keys.slice(1)) {
       const made = await filled();
       made.disk.remove({ key });
@@ -378,7 +381,7 @@ describe('damage', () => {
     }
   });
 
-  test('a flipped bit in any file other than the redundant marker is refused', async () => {
+  test('a data directory is refused if a bit is flipped in its identity file or its snapshot file', async () => {
     const { files } = (await filled()).disk.names();
     for (const file of files.filter((name) => name !== 'marker')) {
       for (let byte = 0; byte < 60; byte += 7) {
@@ -399,7 +402,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/term and vote .* sent to other nodes \(term 3\)/);
   });
 
-  test('a database that lost the overwrite of its last entry is refused', async () => {
+  test('a log database is refused if it lost the write that replaced its last entry', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a', 'b']);
@@ -411,7 +414,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/entry at index 2 differs from the one that was acknowledged/);
   });
 
-  test('a directory with only a snapshot file is refused, not treated as new', async () => {
+  test('a data directory with only a snapshot file is refused, not treated as new', async () => {
     const made = await filled();
     const { keys } = made.disk.names();
     for (const key of keys) made.disk.remove({ key });
@@ -419,7 +422,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/has data, but its identity file is missing/);
   });
 
-  test('a gap among compacted blocks is not damage, and the blocks before the gap are deleted', async () => {
+  test('recovery tolerates a gap among log entries that the snapshot covers, and deletes the entries before the gap', async () => {
     const made = scene();
     const { store } = await made.open();
     for (let index = 1; index <= 10; index++) await write(store, index, [`a${index}`]);
@@ -435,7 +438,7 @@ describe('damage', () => {
     expect(made.disk.names().keys.slice(0, 5)).toEqual(blocks.slice(5));
   });
 
-  test('one corrupt marker slot is tolerated like a torn write, and two corrupt slots are refused', async () => {
+  test('recovery tolerates one corrupt copy of the record of the last synced write, but refuses two corrupt copies', async () => {
     const made = await filled();
     made.disk.flipBit({ file: 'marker' }, 10);
     expect(await reasonOf(made)).toBe('whole');
@@ -445,7 +448,7 @@ describe('damage', () => {
     expect(await reasonOf(both)).toMatch(/both slots/);
   });
 
-  test('with one corrupt marker slot, the other slot still reveals the loss of two votes', async () => {
+  test('recovery detects lost votes even if one of the two copies of the record of the last synced write is corrupt', async () => {
     for (const byte of [10, 4106]) {
       const made = scene();
       const { store } = await made.open();
@@ -458,8 +461,8 @@ describe('damage', () => {
     }
   });
 
-  test('a directory opens as empty after a power failure at any point of its creation', async () => {
-    // Power is lost after each sync of the creation in turn.
+  test('a data directory opens as empty after a power failure at any point of its creation', async () => {
+    // Vary the time of the power failure, so that it follows each sync of the directory's creation.
     for (let delayMs = 0; delayMs < 12; delayMs++) {
       const clock = new ManualClock();
       const disk = new SimulatedDisk({ clock, random: seededRandom(delayMs + 1), syncDelayMs: () => 2 });
@@ -506,7 +509,7 @@ describe('a snapshot that replaces a longer log', () => {
     expect([...found]).toEqual(['snapshot undefined, log to 4', 'snapshot 2, log to undefined']);
   });
 
-  test('the loss of an acknowledged snapshot installation is reported as damage', async () => {
+  test('a data directory that lost an acknowledged snapshot installation is reported as damaged', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a', 'b', 'c', 'd']);
@@ -518,7 +521,7 @@ describe('a snapshot that replaces a longer log', () => {
 });
 
 describe('I/O errors', () => {
-  test('a failed write is reported, and nothing is accepted after it', async () => {
+  test('the log store reports a failed write, and rejects all writes after it', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a']);
@@ -527,7 +530,7 @@ describe('I/O errors', () => {
     await expect(write(store, 2, ['b'])).rejects.toMatchObject({ code: 'STORAGE_CLOSED' });
     await store.close();
     const { outcome } = await made.open();
-    // The write that reported an error is there after all.
+    // The write that reported an error has reached the disk after all, so both entries are recovered.
     expect('damage' in outcome ? 'damaged' : outcome.runs.map((run) => run.count)).toEqual([2]);
   });
 
@@ -539,7 +542,8 @@ describe('I/O errors', () => {
   });
 
   test('a permission error maps to STORAGE_DENIED, with advice to change the owner', () => {
-    // As after `sudo lockd start`: Node has a code for it, LevelDB only a text.
+    // After `sudo lockd start`, files belong to root. Node.js reports that with an error code, and LevelDB only as
+    // text.
     const fromNode = Object.assign(new Error("EACCES: permission denied, open 'opening.tmp'"), { code: 'EACCES' });
     const fromLevel = new Error('IO error: log/LOCK: Permission denied');
     for (const error of [fromNode, new Error('Database failed to open', { cause: fromLevel })]) {
@@ -557,14 +561,14 @@ describe('I/O errors', () => {
     expect([code, remedy]).toEqual(['STORAGE_READ_ONLY', expect.stringMatching(/you can use a copy of the directory/)]);
   });
 
-  test('a vote is not acknowledged when its marker cannot be written', async () => {
+  test('persisting a vote fails if the file that records the last synced write cannot be updated', async () => {
     const made = scene();
     const { store } = await made.open();
     made.disk.failNext('slot');
     await expect(write(store, 0, [], { term: 2, vote: 'n1' })).rejects.toMatchObject({ code: 'STORAGE_IO' });
   });
 
-  test('a marker slot that is rewritten after a failed write keeps its new content after a crash', async () => {
+  test('on the simulated disk, a successful in-place write survives a crash although an earlier one at that offset failed', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const mounted = disk.mount();
     await mounted.writeFile('slots', Buffer.from('old'));
@@ -576,7 +580,7 @@ describe('I/O errors', () => {
     expect(Buffer.from((await disk.mount().readFile('slots')) ?? []).toString()).toBe('new');
   });
 
-  test('a failed background write of the marker makes the next write fail', async () => {
+  test('the next log write fails if a background update of the file that records the last synced write has failed', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a']);
@@ -610,7 +614,7 @@ test('openSnapshot returns the newer snapshot if the current one is replaced whi
 });
 
 describe('the marker file', () => {
-  test('the marker is read only after the previous process has released the directory', async () => {
+  test('a starting node reads its directory’s start count only after the previous process has released the directory', async () => {
     const made = scene();
     const { store: first } = await made.open();
     const disk = made.disk.mount();
@@ -627,7 +631,7 @@ describe('the marker file', () => {
     expect((await made.open()).outcome).toMatchObject({ incarnation: 3 });
   });
 
-  test('with markerLagMs 0, as on macOS, the marker is synced before each write is acknowledged', async () => {
+  test('with markerLagMs 0, as on macOS, the record of the last synced index is updated before each write is acknowledged', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const store = new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'i', markerLagMs: 0 });
     await store.recover();
@@ -640,7 +644,7 @@ describe('the marker file', () => {
     }
   });
 
-  test('the marker is written at most every 10 ms for entries, but before a vote is acknowledged', async () => {
+  test('the record of the last synced write is updated at most every 10 ms for entries, but at once for a vote', async () => {
     const made = scene();
     const { store } = await made.open();
     const before = made.disk.syncs;
@@ -648,7 +652,7 @@ describe('the marker file', () => {
       await write(store, index, ['a']);
       await made.clock.advance(1);
     }
-    // 20 batches, and a marker each 10 ms.
+    // Allow one sync for each of the 20 writes, and one for the marker file every 10 ms.
     expect(made.disk.syncs - before).toBeLessThanOrEqual(20 + 3);
     const atVote = made.disk.syncs;
     await write(store, 0, [], { term: 2, vote: 'n1' });

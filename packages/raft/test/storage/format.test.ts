@@ -35,7 +35,7 @@ const write = (storage: LogStorage, run: EntryRun): Promise<void> =>
   storage.persist({ write: 1, hardState: undefined, runs: [run], term: run.term, lastIndex: run.lastIndex });
 
 describe('a data directory', () => {
-  test('a directory records a new format with its first entry of that format, so older versions refuse it as newer', async () => {
+  test('once a log has an entry of a new data format, older versions refuse its directory with STORAGE_FORMAT_NEWER', async () => {
     const storage = await open(2);
     await write(storage, runOf(1, term(1), [Uint8Array.of(1, 1), formatEntry(2)]));
     await storage.close();
@@ -45,7 +45,7 @@ describe('a data directory', () => {
     expect(await verifyDirectory(directory, 2)).toMatchObject({ type: 'whole', lastIndex: 2 });
   });
 
-  test('an entry of an unknown format is refused, and the directory is unchanged', async () => {
+  test('the log store refuses to write an entry of an unknown data format, and leaves the directory unchanged', async () => {
     const storage = await open(2);
     await write(storage, runOf(1, term(1), [Uint8Array.of(1, 1)]));
     await expect(write(storage, runOf(2, term(1), [formatEntry(3)]))).rejects.toMatchObject({
@@ -55,7 +55,7 @@ describe('a data directory', () => {
     expect(await verifyDirectory(directory, 1)).toMatchObject({ type: 'whole', lastIndex: 1 });
   });
 
-  test('a directory records a new format when it installs a snapshot of that format', async () => {
+  test('once a snapshot of a new data format is installed, older versions refuse the directory with STORAGE_FORMAT_NEWER', async () => {
     const registry = new Registry();
     registry.apply(runOf(1, term(1), [formatEntry(2)]));
     const storage = await open(2);

@@ -18,11 +18,12 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../src/testing/simulated-disk.ts';
 
 /**
- * More than a function call accepts as arguments. A client that awaits each response creates one block per operation.
+ * More blocks (database records) than a function call accepts as arguments. Real logs get that many, because a client
+ * that awaits each response creates one block per operation.
  */
 const BLOCKS = 150_000;
 const WRITES = 3;
-/** Every entry exceeds this size, and so gets a block of its own. */
+/** Every entry exceeds this size, and so is stored in a database record of its own. */
 const maxBlockBytes = 1;
 
 async function fill(storage: LogStorage, blocks: number, entry = Uint8Array.of(1)): Promise<void> {
@@ -52,7 +53,7 @@ async function install(storage: LogStorage, index: number): Promise<void> {
 vi.setConfig({ testTimeout: 60_000 });
 
 describe('a log of very many blocks', () => {
-  test('a snapshot can replace a log of 150,000 blocks', async () => {
+  test('a snapshot can replace a log of 150,000 database records', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     let ids = 0;
     const open = (): LogStore =>
@@ -64,7 +65,7 @@ describe('a log of very many blocks', () => {
     expect(await open().recover()).toMatchObject({ runs: [], snapshot: { index: BLOCKS * 2 } });
   });
 
-  test('a log opens if a crash undid its compaction except for one block', async () => {
+  test('a large log opens if a crash undid all deletions of its compaction except one', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const open = (): LogStore =>
       new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'instance', maxBlockBytes });
@@ -81,7 +82,7 @@ describe('a log of very many blocks', () => {
     expect(await open().recover()).toMatchObject({ runs: [], snapshot: { index: BLOCKS } });
   });
 
-  test('recovery reads a large log block by block, without holding all records in memory', async () => {
+  test('recovery reads a large log record by record, without holding all records in memory', async () => {
     setFlagsFromString('--expose_gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const blocks = 30_000;

@@ -13,7 +13,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-/** Every value in the log ends with its digest. */
+/** Writes one record. Its value ends with a checksum, as recovery expects of every value in the log. */
 const put = (database: LogDatabase, key: number, bytes: number, sync = true): Promise<void> =>
   database.batch([{ type: 'put', key: `${key}`.padStart(4, '0'), value: seal(Buffer.alloc(bytes, `${key} `)) }], {
     sync,
@@ -35,7 +35,7 @@ test('synced writes do not change the length of LevelDB’s preallocated write-a
   await database.close();
 });
 
-test('concurrent writes survive a close or a kill while the write-ahead file is being extended', async () => {
+test('concurrent writes survive a close or a kill while space is being preallocated in LevelDB’s write-ahead file', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const writes = 200;
   // Large writes arrive while the file is being extended.

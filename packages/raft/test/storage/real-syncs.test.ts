@@ -10,8 +10,8 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { LevelDisk } from '../../src/log/level-disk.ts';
 
 /**
- * The file operations, in order. The simulated disk checks when the store requests a sync. These tests check that the
- * real disk layer performs it.
+ * Records the file operations, in order. Tests on the simulated disk check when the store requests a sync. These tests
+ * check that the real disk layer performs it.
  */
 const done = vi.hoisted((): string[] => []);
 const system = vi.hoisted(() => ({ hasYarnHandles: false, renameRefusals: 0 }));
@@ -26,7 +26,7 @@ vi.mock('node:fs', async (original) => {
   return { ...files, fsync };
 });
 
-// The child never exits, and its timeout passes quickly.
+// Replace the child process with one that hangs, and shorten its timeout to 50 ms.
 vi.mock('node:child_process', async (original) => {
   const { execFile } = await original<typeof ChildProcesses>();
   return {
@@ -91,13 +91,13 @@ test('writeFile syncs the file, renames it, and syncs the directory before it re
   ]);
 });
 
-test("a file and its name are also synced with the file handles of Yarn's Plug'n'Play", async () => {
+test("writeFile() still syncs the file and its directory under Yarn's Plug'n'Play, whose FileHandle.sync() throws", async () => {
   system.hasYarnHandles = true;
   await new LevelDisk(directory).writeFile('snapshot', Buffer.from('state'));
   expect(done).toEqual(['fsync', 'rename snapshot.tmp snapshot', 'fsync']);
 });
 
-test('only on Windows, a refused rename is retried, and the directory is not synced', async () => {
+test('only on Windows, writeFile() retries a rename that fails with EPERM, and does not sync the directory', async () => {
   const disk = new LevelDisk(directory);
   system.renameRefusals = 1;
   await expect(disk.writeFile('identity', Buffer.from('a'))).rejects.toMatchObject({ code: 'STORAGE_DENIED' });
@@ -108,7 +108,7 @@ test('only on Windows, a refused rename is retried, and the directory is not syn
   expect(done).toEqual(['write identity.tmp', 'sync identity.tmp', 'rename identity.tmp identity']);
 });
 
-test('a process that test-opens the log and does not exit is killed, and the log does not count as damaged', async () => {
+test('a child process that hangs while test-opening the database is killed, and the log does not count as damaged', async () => {
   const disk = new LevelDisk(directory);
   await (await disk.openDatabase({ create: true })).close();
   await disk.writeFile('opening', Buffer.from(''));
@@ -118,7 +118,7 @@ test('a process that test-opens the log and does not exit is killed, and the log
   });
 });
 
-test('writing a marker slot syncs it before the write resolves', async () => {
+test('an in-place write to a file on the real disk is synced before its promise resolves', async () => {
   const disk = new LevelDisk(directory);
   await disk.writeFile('marker', Buffer.alloc(100));
   const slots = await disk.openSlots('marker');

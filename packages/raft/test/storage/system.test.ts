@@ -20,7 +20,7 @@ describe('withoutPreloads', () => {
     ['--title=--require --experimental-import-meta-resolve', '--title=--require --experimental-import-meta-resolve'],
   ];
 
-  it.each(cases)('turns NODE_OPTIONS %j into %j', (given, expected) => {
+  it.each(cases)('withoutPreloads() turns NODE_OPTIONS %j into %j', (given, expected) => {
     expect(withoutPreloads({ NODE_OPTIONS: given })).toEqual({ NODE_OPTIONS: expected });
   });
 

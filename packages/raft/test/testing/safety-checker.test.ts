@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { logIndex } from '../../src/core/ids.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 
-/** Three members with a few committed entries, led by a. */
+/** Returns a cluster of three with a few committed entries, whose leader is a. */
 function working(): CoreCluster {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
@@ -51,7 +51,7 @@ test('the safety checker detects a leader that lacks a committed entry', () => {
   expect(() => cluster.elect('b')).toThrow('leader completeness');
 });
 
-// Covers known bug 20.
+// Covers known bug 20 of the list in test/faults.test.ts.
 test('the safety checker detects a commit of an entry that is not durable on a quorum', () => {
   const cluster = working();
   cluster.slowDisks.add('b').add('c');

@@ -33,7 +33,7 @@ describe('virtual time', () => {
 });
 
 describe('a simulated process', () => {
-  test('after a stall, a simulated process runs timers, then messages, then end-of-turn callbacks', async () => {
+  test('after a stall, a simulated process runs timers, then I/O events, then setImmediate callbacks', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const seen: string[] = [];
@@ -47,7 +47,7 @@ describe('a simulated process', () => {
     expect(seen).toEqual(['timer at 50', 'message', 'turn end']);
   });
 
-  test('timers of a process with a fast clock fire proportionally early', async () => {
+  test('timers of a simulated process with a fast clock fire proportionally early', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, { originMs: 700, ratePpm: 200_000 });
     let firedUs = 0;
@@ -59,13 +59,13 @@ describe('a simulated process', () => {
     expect(firedUs).toBe(100_000);
   });
 
-  test('timers follow the process’s own clock when its rate changes', async () => {
+  test('timers of a simulated process follow its own clock when the clock’s rate changes', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const firedMs: number[] = [];
     process.clock.after(100, () => firedMs.push(world.nowUs / 1000));
     process.clock.after(300, () => firedMs.push(world.nowUs / 1000));
-    // Fast by a quarter, then slow by a quarter.
+    // Make the clock run 25% fast, and then 25% slow.
     world.at(20_000, () => process.setRate(250_000));
     world.at(100_000, () => process.setRate(-250_000));
     await world.run(1_000_000);
@@ -73,7 +73,7 @@ describe('a simulated process', () => {
     expect(process.nowMs()).toBe(795);
   });
 
-  test('a suspended process’s clock and timers stop, and do not catch up after it resumes', async () => {
+  test('the clock and timers of a simulated process stop while it is suspended, and do not catch up afterwards', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const seen: string[] = [];
@@ -93,7 +93,7 @@ describe('a simulated process', () => {
     expect(process.sleptMs).toBe(100);
   });
 
-  test('timers of a process that resumes early are delayed only by the time it was suspended', async () => {
+  test('timers of a simulated process that resumes early are delayed only by the time it was suspended', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const firedMs: number[] = [];
@@ -105,7 +105,7 @@ describe('a simulated process', () => {
     expect(firedMs).toEqual([70]);
   });
 
-  test('a dead process runs no timers and receives no messages', async () => {
+  test('a dead simulated process runs no timers and receives no messages', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const seen: string[] = [];
