@@ -43,8 +43,8 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'releasing another session’s lock, an already released lock or a waiting request fails with LOCKD_NOT_HELD',
     ],
     'packages/lockd/test/gateway/attachments.test.ts': [
-      'cannot release its locks with an operation that is pipelined behind a refused attach',
-      'cannot release its locks through a node that has not applied the session’s open yet',
+      'a client without a session’s secret nonce cannot release its locks by pipelining the release behind a refused attach',
+      'a client without a session’s secret nonce cannot release its locks through a follower that does not know the session yet',
     ],
   },
   '4. Operations take effect at most once': {
@@ -126,7 +126,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '8. Consistency comes before availability': {
     'packages/lockd/test/testing/test-cluster.test.ts': [
-      'loses its locks when the quorum is lost, and can acquire again when it is restored',
+      'a client of a test cluster loses its lock when the quorum is lost, and can acquire again after restartNodes()',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
       'without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied',

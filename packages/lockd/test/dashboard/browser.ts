@@ -92,7 +92,7 @@ export function useBrowser(): { open(node: { readonly clientUrl: string }, optio
   };
 }
 
-/** Forwards a port to the node, and removes the path prefix from each request. */
+/** Starts a TCP proxy to the node, which removes the path prefix from each request and can simulate an outage. */
 async function startProxy(nodePort: number) {
   const sockets = new Set<Socket>();
   let isReachable = true;

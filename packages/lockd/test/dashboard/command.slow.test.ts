@@ -45,7 +45,7 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     return { ...tab, command, key, signIn };
   }
 
-  test('shows every view of this-machine, and recovers after a restart of the application', async () => {
+  test('lockd dashboard shows the sessions and locks of a single-machine embedded cluster, and reconnects after the application restarts', async () => {
     const options = { peers: 'this-machine', port, dataDir: directory };
     const first = await embed(options);
     await first.acquire('invoice:7');
@@ -75,7 +75,7 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     await page.getByRole('alert').getByText('the lockd dashboard command cannot be reached').waitFor();
   });
 
-  test('shows all instances of a cluster with a secret, before lockd init and after its leader has left', async () => {
+  test('lockd dashboard lists the embedded instances of a cluster with a shared secret, before lockd init and after the leader has left', async () => {
     const secret = 's'.repeat(32);
     const ports = [0, 1, 2, 3].map((offset) => port + offset);
     const peers = ports.map((each) => `127.0.0.1:${each}`).join(',');

@@ -10,7 +10,7 @@ import { TestNodes } from '../support/nodes.ts';
 import { LACKS_CHROMIUM, SCREENSHOTS, type Tab, useBrowser } from './browser.ts';
 
 const TOKEN = 'planted-secret';
-/** This name sorts last, so it is first in a list only if that is sorted by something else. */
+/** The most contended lock. Its name sorts last, so it heads a list only if the list is not sorted by name. */
 const HOT = 'stock:warehouse-7';
 
 describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks', { timeout: 120_000 }, () => {
@@ -20,7 +20,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
   let cluster: TestNodes;
   let follower: LockNode;
 
-  /** Connects as if from this script and host. */
+  /** Connects a client that reports `program` and `host` as its identity. */
   async function connectAs(program: string, host: string): Promise<LockClient> {
     const { argv } = process;
     const hostname = vi.spyOn(os, 'hostname').mockReturnValue(host);
@@ -70,8 +70,8 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
       await connectAs('server.js', 'web-2'),
       await connectAs('worker.js', 'jobs-1'),
     ];
-    // Gives the hot lock a history: a long hold, a stolen one, and the current one, whose holder waits for another
-    // lock.
+    // Give the most contended lock three history entries: a long hold, a stolen one, and the current holder, which
+    // itself waits for another lock.
     await web1.withLock(HOT, () => sleep(2500));
     await web2.acquire(HOT);
     await sleep(1500);
@@ -92,7 +92,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await cluster.stop();
   });
 
-  test('shows the health and the most contended lock on its first view, over one connection', async () => {
+  test('the dashboard’s overview shows the cluster’s health and the most contended lock, using one WebSocket', async () => {
     const { page, sockets, screenshot } = await signIn('');
     await page.getByRole('heading', { name: 'Healthy' }).waitFor();
     expect(await page.locator('.members .badge').allTextContents()).toEqual(
@@ -113,7 +113,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await screenshot('dashboard');
   });
 
-  test('shows the blocker, the queue and the history of a lock', async () => {
+  test('the dashboard’s lock page shows the holder, the wait queue and the history of a lock', async () => {
     const { page, screenshot, overflow } = await signIn('', 390);
     await page.getByRole('link', { name: HOT }).click();
     const why = await page.getByLabel('Why').textContent();
@@ -132,7 +132,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByText('No holds are recorded.').waitFor();
   });
 
-  test('searches by substring, with pagination', async () => {
+  test('the dashboard searches lock names by substring, and paginates the results', async () => {
     const { page, screenshot, overflow } = await signIn('', 390);
     await page.getByRole('searchbox').pressSequentially('DER:199');
     await page.getByRole('link', { name: 'order:19900' }).waitFor();
@@ -145,7 +145,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await screenshot('locks');
   });
 
-  test('sorts all locks and sessions, also on a phone', async () => {
+  test('the dashboard sorts locks and sessions by the selected column, also at phone width', async () => {
     const { page, overflow } = await signIn('locks', 390);
     const first = page.locator('tbody tr').first();
     await page.getByRole('button', { name: 'Waiting' }).click();
@@ -159,7 +159,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await first.getByText('server.js').waitFor();
   });
 
-  test('searches by prefix on a node that ignores a search, and shows a note', async () => {
+  test('the dashboard falls back to a prefix search, with a note, if the node is too old for a substring search', async () => {
     // Like a node of version 0.3, which ignores the fields that it does not know.
     // oxlint-disable-next-line typescript/unbound-method -- it is called with its instance
     const list = Queries.prototype.list;
@@ -173,7 +173,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     expect(await page.getByRole('button', { name: 'Waiting' }).count()).toBe(0);
   });
 
-  test('lists the session with the most locks first', async () => {
+  test('the dashboard lists the session with the most locks first', async () => {
     const { page, screenshot, overflow } = await signIn('sessions', 390);
     const first = page.locator('tbody tr').first();
     expect(await first.textContent()).toMatch(/^import\.js on batch-1.*order:10000/);
@@ -181,7 +181,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await screenshot('sessions');
   });
 
-  test('marks its data as stale while its connection is cut, and recovers', async () => {
+  test('the dashboard marks its data as stale while it is disconnected, and clears the notice after it reconnects', async () => {
     const { page, setReachable, screenshot } = await signIn(`lock/${HOT}`);
     await page.getByLabel('Why').waitFor();
     setReachable(false);
@@ -195,7 +195,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByRole('alert').waitFor({ state: 'detached' });
   });
 
-  test('shows a node that is down, and without a leader marks the rows as stale at the top', async () => {
+  test('the dashboard shows a stopped node as unreachable, and marks its data as stale while the cluster has no leader', async () => {
     stopped.abort();
     const { page, screenshot } = await signIn('');
     const leader = await cluster.leader();

@@ -11,11 +11,11 @@ const VIEW = { name: 'n3', isConnected: true, version: null, lag: null, roundTri
 const FULL = { name: 'n3', role: 'follower', reason: 'the disk is full' } as const;
 
 test.each<[string, Partial<DashboardStatus>, string, string]>([
-  ['all voters', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
-  ['one voter', { leader: 'n1', members: voters(1), peers: [] }, 'Healthy', 'the only voter'],
+  ['all voters are reachable', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
+  ['a single voter', { leader: 'n1', members: voters(1), peers: [] }, 'Healthy', 'the only voter'],
   ['two voters', { members: voters(2) }, 'Healthy', 'Any failure of a voter may stop'],
-  ['two of three', { peers: ['n2'] }, 'Degraded', 'n1 cannot reach n3. n2 is the leader. Any further failure'],
-  ['four of five', { members: voters(5), peers: ['n2', 'n3', 'n4'] }, 'Degraded', '1 of its 4 reachable voters'],
+  ['two of three voters are reachable', { peers: ['n2'] }, 'Degraded', 'n1 cannot reach n3. n2 is the leader. Any further failure'],
+  ['four of five voters are reachable', { members: voters(5), peers: ['n2', 'n3', 'n4'] }, 'Degraded', '1 of its 4 reachable voters'],
   ['a stalled disk', { reason: 'the disk is stalled' }, 'Needs attention', 'n1: the disk is stalled.'],
   ['a warning', { warnings: ['another cluster'] }, 'Needs attention', 'Warning: another cluster.'],
   [
@@ -25,8 +25,8 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     'Any further failure',
   ],
   ['a member without a list of conditions', { conditions: [], memberViews: [VIEW] }, 'Healthy', 'tolerates'],
-  ['an election', { leader: null }, 'No leader', 'until an election succeeds'],
-  ['a minority', { leader: null, peers: [] }, 'No leader', 'reaches 1 of 3 voters, and a quorum needs 2'],
+  ['an election in progress', { leader: null }, 'No leader', 'until an election succeeds'],
+  ['only a minority is reachable', { leader: null, peers: [] }, 'No leader', 'reaches 1 of 3 voters, and a quorum needs 2'],
   ['a damaged node', { role: 'damaged', reason: 'bad block' }, 'n1 is not serving (damaged)', 'bad block'],
   [
     'a problem of another node',
@@ -40,12 +40,12 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     'No reachable node is serving',
     'n1: no cluster.',
   ],
-])('the dashboard shows the right health verdict for %s', (_, change, headline, text) => {
+])('the dashboard’s health summary is correct for this cluster state: %s', (_, change, headline, text) => {
   const verdict = verdictOf({ ...HEALTHY, ...change } as NodeStatus);
   expect([verdict.headline, verdict.sentences.join(' ')]).toEqual([headline, expect.stringContaining(text)]);
 });
 
-test('the chart counts the new refusals of all members, and ignores counter resets after a restart', () => {
+test('the dashboard’s chart sums the newly refused requests of all members, and ignores counter resets after a restart', () => {
   const sample = (pid: number, lostCount: number, ...counts: (number | undefined)[]) => ({
     atMs: 0,
     status: {

@@ -20,7 +20,7 @@ async function get(clientUrl: string, accept: string): Promise<Response> {
 describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }, () => {
   const browser = useBrowser();
 
-  test('asks for an auth token without an error, and keeps it until the user signs out', async () => {
+  test('the dashboard shows a login form if an auth token is required, and remembers the token until the user signs out', async () => {
     cluster = await TestNodes.start(1, { clientToken: 'planted-secret\n' });
     const { page, sockets, screenshot } = await browser.open(await cluster.leader());
     const signIn = async (token: string): Promise<void> => {
@@ -44,7 +44,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     await page.getByLabel('Auth token').waitFor();
   });
 
-  test('shows overlapping permits in separate timeline rows', async () => {
+  test('the dashboard’s history timeline draws concurrent holders of a semaphore in separate rows', async () => {
     cluster = await TestNodes.start(1);
     const node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl] });
@@ -60,7 +60,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     ]);
   });
 
-  test('escapes markup and invisible characters in names and metadata, and links to each lock', async () => {
+  test('the dashboard escapes HTML and invisible characters in lock names and metadata, and links to each lock', async () => {
     cluster = await TestNodes.start(1);
     const node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl], identity: false });
@@ -88,7 +88,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
 });
 
 describe('the page at the client port', () => {
-  test('is served only for text/html, with a content security policy that allows only its own script', async () => {
+  test('a node serves the dashboard only to requests that accept text/html, with a content security policy that allows only its own script', async () => {
     cluster = await TestNodes.start(1);
     const { clientUrl } = await cluster.leader();
     const response = await get(clientUrl, 'text/html,*/*;q=0.8');
@@ -105,7 +105,7 @@ describe('the page at the client port', () => {
   });
 
   test.each(['/', '/livez', '/metrics', '/nothing'])(
-    'sends headers for %s that keep other sites from loading or framing it',
+    'a node responds to GET %s with headers that keep other sites from loading or framing the response',
     async (path) => {
       cluster = await TestNodes.start(1);
       const { headers } = await get(`${(await cluster.leader()).clientUrl}${path}`, '*/*');

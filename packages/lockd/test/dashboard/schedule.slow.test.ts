@@ -31,7 +31,7 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
     await new Promise<void>((resolve) => {
       const job = client.schedule(NAME, '* * * * * *', { onError: () => {} }, () => {
         if (++runs === 1) throw new Error('no database');
-        // The failure is then older than the completions that `inspect` lists.
+        // After twelve runs, the failed first run is older than the latest runs that `inspect` lists.
         if (runs === 12) setImmediate(() => resolve(job.stop()));
       });
     });
@@ -50,7 +50,7 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
     return lines.join('');
   }
 
-  test('lockd why prints the latest run and the failure', async () => {
+  test('lockd why prints the latest run of a scheduled job, and an earlier failed run', async () => {
     const text = await printed('viewer', 'text');
     expect(text).toContain(`ago), succeeded on ${PLACE}.\n`);
     expect(text).toContain(`ago), threw an error on ${PLACE}.`);
@@ -64,7 +64,7 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
   describe.skipIf(LACKS_CHROMIUM)('the dashboard', () => {
     const browser = useBrowser();
 
-    test('finds it by its name, and lists the runs and the failure', async () => {
+    test('the dashboard finds a scheduled job by its name, and lists its successful and failed runs', async () => {
       const { page, screenshot, overflow } = await browser.open(node, { width: 390 });
       await page.getByLabel('Auth token').fill(tokenOf('viewer'));
       await page.getByRole('button', { name: 'Sign in' }).click();

@@ -11,7 +11,7 @@ import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see one prefix', () => {
   const browser = useBrowser();
 
-  test('shows only those locks in every view, and asks for another auth token once it is removed', async () => {
+  test('the dashboard shows only the locks that its credential may see, and returns to the login form when the credential is removed', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-access-'));
     const accessFile = join(directory, 'access.json');
     writeFileSync(accessFile, accessText({ viewer: { see: 'billing/' } }));

@@ -21,7 +21,7 @@ export function directory(): string {
   return path;
 }
 
-/** A live node with one session, in virtual time. */
+/** Creates a lock table with its history recorder and one session, on a fake clock. */
 export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
   let nowMs = startMs;
   const clock: Clock = {
@@ -59,7 +59,7 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
     history,
     table,
     apply,
-    /** Opens another session. `send` and `acquire` return the operation's sequence number. */
+    /** Opens another session. Its `send` and `acquire` return the operation's sequence number. */
     open: (credential?: string, flags = 0) => {
       const head = [OP.open, `nonce ${table.index}`, 15_000, table.index, flags, []] as const;
       const id = apply(credential === undefined ? head : [...head, ['credential', credential]]);

@@ -7,7 +7,7 @@ import { prefixOf } from '../../src/diagnostics/hot-names.ts';
 import { EntryTimes } from '../../src/support/entry-times.ts';
 import { directory, START_MS, setUp } from './activity-fixture.ts';
 
-test('the estimated age of a log entry stays within its error bound', () => {
+test('the estimated age of a log entry is never too low, and at most 2 % too high', () => {
   const times = new EntryTimes();
   const applied: number[] = [];
   let nowMs = 0;
@@ -24,12 +24,12 @@ test('the estimated age of a log entry stays within its error bound', () => {
   expect(wrong).toEqual([]);
 });
 
-test('prefixOf cuts a name before its variable part', () => {
+test('prefixOf() returns the part of a lock name before its variable segment, such as order: for order:17', () => {
   const names = ['order:17', 'app:order:17:line', 's3/bucket/key', 'job-17', 'nightly'];
   expect(names.map(prefixOf)).toEqual(['order:', 'app:order:', 's3/bucket/', 'job-', undefined]);
 });
 
-test('top finds one hot name among many distinct ones, and drops it after a minute', async () => {
+test('lockd top finds one busy lock among many that are used once, and forgets it after a minute', async () => {
   const { activity, acquire, release, pass } = setUp();
   for (let count = 0; count < 64_000; count++) release(acquire(count % 8 === 0 ? 'hot' : `order:${count}`));
   const { names, prefixes } = activity.hotNames.report('', 'grants', Number.POSITIVE_INFINITY);
@@ -42,7 +42,7 @@ test('top finds one hot name among many distinct ones, and drops it after a minu
   expect(activity.hotNames.report('', 'grants', 10).names).toEqual([]);
 });
 
-test('top lists standbys separately, and does not count them as waiters', async () => {
+test('lockd top lists requests that wait without a timeout, such as election candidates, separately from ordinary waiters', async () => {
   const { activity, acquire, release, pass } = setUp();
   const leaders = Array.from({ length: 30 }, (_, at) => acquire(`election:${at}`));
   for (let at = 0; at < 30; at++) acquire(`election:${at}`, LIMITS.maxDurationMs);
@@ -61,7 +61,7 @@ test('top lists standbys separately, and does not count them as waiters', async 
   expect(activity.hotNames.report('', 'wait', 2, (name) => name === 'inventory').standbys).toHaveLength(1);
 });
 
-test('top keeps a name that recurs rarely among names that occur once, and marks its figures as estimates', async () => {
+test('lockd top keeps a lock that is used every few seconds among many used once, and marks its figures as estimates', async () => {
   const { activity, acquire, release, pass } = setUp();
   for (let second = 0; second < 51; second++) {
     for (let count = 0; count < 350; count++)
@@ -74,7 +74,7 @@ test('top keeps a name that recurs rarely among names that occur once, and marks
   expect(first?.grants).toBeGreaterThanOrEqual(14);
 });
 
-test('top finds a long queue and a prefix among 12,000 older queues', async () => {
+test('lockd top finds the longest wait queue, and estimates the waiters under a prefix, among 12,000 older queues', async () => {
   const { activity, acquire, pass } = setUp();
   for (let count = 0; count < 24_000; count++) acquire(`order:${count >> 1}`);
   for (let count = 0; count <= 200; count++) acquire('stuck');
@@ -85,7 +85,7 @@ test('top finds a long queue and a prefix among 12,000 older queues', async () =
   expect(activity.hotNames.report('la', 'wait', 1).names).toMatchObject([{ name: 'late', waiting: 1 }]);
 });
 
-test('history records long holds, and short ones only if a waiter has waited long', async () => {
+test('the lock history records a lock that was held for long, and a briefly held one only if a waiter has waited long', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   release(acquire('a'));
   const handles = [acquire('a'), acquire('a'), acquire('a')];
@@ -103,7 +103,7 @@ test('history records long holds, and short ones only if a waiter has waited lon
   expect(await history('a', 1)).toMatchObject({ holds: [{ waiters: 1 }], isMore: true, gaps: [] });
 });
 
-test('holds that the rate limit drops cause a history gap only for their own name', async () => {
+test('if the rate limit drops history records of one lock, only that lock’s history reports a gap', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   const handles = Array.from({ length: 2500 }, () => acquire('hot'));
   await pass(2000);
@@ -114,9 +114,9 @@ test('holds that the rate limit drops cause a history gap only for their own nam
   expect((await history('hot'))?.gaps).toEqual([{ since: START_MS + 2000, until: START_MS + 4000 }]);
 });
 
-test('if the rate limit drops holds of many names, only names with their prefix have a gap', async () => {
+test('if the rate limit drops history records of many locks, only locks with the same prefix report a gap', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
-  // The first 2,000 holds use up the burst.
+  // The rate limit allows a burst of 2,000 records, so the last 100 are dropped.
   const handles = Array.from({ length: 2100 }, (_, at) => acquire(`${at}`));
   await pass(2000);
   for (const handle of handles) release(handle);
@@ -126,7 +126,7 @@ test('if the rate limit drops holds of many names, only names with their prefix 
   expect([await gapsOf('other'), await gapsOf('2001x')]).toMatchObject([{ length: 0 }, { length: 1 }]);
 });
 
-test('history reports gaps for a failed write, and for holds that end while the node catches up', async () => {
+test('the lock history reports a gap after a failed write, and for locks released while the node was catching up', async () => {
   const files = new HistoryFiles(directory());
   let isBroken = false;
   const { activity, acquire, release, pass, history } = setUp({
@@ -157,7 +157,7 @@ test('history reports gaps for a failed write, and for holds that end while the 
   expect((await history('b'))?.holds).toMatchObject([{ handle: late, isApproximate: true }]);
 });
 
-test('history files stay within their size limit and survive a torn line, and deleted holds are reported as a gap', async () => {
+test('lock history files stay within their size limit and survive a torn line, and deleted records are reported as a gap', async () => {
   const path = directory();
   const limits = { fileBytes: 1000, totalBytes: 5000 };
   const before = setUp(new HistoryFiles(path, limits));

@@ -15,7 +15,10 @@ import { directory, START_MS, setUp } from './activity-fixture.ts';
 
 const SHARED = { mode: 'shared' } as const;
 
-/** A node with a history, and `periods`, which returns mode, start, end and cause of each hold of `a`, earliest first. */
+/**
+ * Creates a node fixture that records history. `periods` returns the mode, start, end and cause of each record of the
+ * lock `a`, earliest first.
+ */
 function node(level?: number, store = new HistoryFiles(directory())) {
   const fixture = setUp(store, 0, level);
   const holds = async (name = 'a') => (await fixture.history(name))?.holds.toReversed() ?? [];
@@ -25,7 +28,7 @@ function node(level?: number, store = new HistoryFiles(directory())) {
 }
 
 describe('a change of mode', () => {
-  test('an upgrade ends the shared hold, and the exclusive one overlaps no other', async () => {
+  test('the lock history records an upgrade as the end of the shared hold, followed by an exclusive hold that overlaps no other', async () => {
     const { open, pass, periods, history } = node();
     const [one, other] = [open(), open()];
     const [upgraded, read] = [one.acquire('a', SHARED), other.acquire('a', SHARED)];
@@ -43,7 +46,7 @@ describe('a change of mode', () => {
     ]);
   });
 
-  test.each(['downgrade', 're-entry'])('a hold that becomes shared by a %s has two records', async (way) => {
+  test.each(['downgrade', 're-entry'])('the lock history has two records for an exclusive lock that becomes shared through a %s', async (way) => {
     const { open, pass, periods } = node();
     const client = open();
     const outer = client.acquire('a');
@@ -58,7 +61,7 @@ describe('a change of mode', () => {
     ]);
   });
 
-  test('at level 1, a reader starts at its own grant, not at that of the first reader', async () => {
+  test('at cluster feature level 1, the lock history dates a shared holder from its own grant, not from the first holder’s', async () => {
     const { open, pass, periods } = node(1);
     const late = open();
     open().acquire('a', SHARED);
@@ -70,7 +73,7 @@ describe('a change of mode', () => {
   });
 });
 
-test('a hold that arrives in a snapshot does not start at the last entry before it', async () => {
+test('the lock history dates a holder that arrived in a snapshot from the snapshot’s installation, and marks the time as approximate', async () => {
   const { open, pass, activity, table, history } = node();
   const { session } = open();
   await pass(50_000);
@@ -82,7 +85,7 @@ test('a hold that arrives in a snapshot does not start at the last entry before 
 });
 
 describe('the recorded cause of a hold’s end', () => {
-  test('a DEL is a release by the owner, and a loss if another credential sends it', async () => {
+  test('the lock history records a Redis DEL as a release if the lock’s owner sends it, and as a deletion otherwise', async () => {
     const { open, pass, holds } = node();
     const [owner, oncall] = [open('billing'), open('oncall')];
     for (const deleter of [owner, oncall]) {
@@ -96,7 +99,7 @@ describe('the recorded cause of a hold’s end', () => {
     ]);
   });
 
-  test('a revoked permit is recorded with its count, and with who revoked it and why', async () => {
+  test('the lock history records a revoked semaphore permit with its count, and with who revoked it and why', async () => {
     const { open, holds } = node();
     const holder = open();
     const handle = holder.acquire('a', { permits: 5, count: 3 });
@@ -105,7 +108,7 @@ describe('the recorded cause of a hold’s end', () => {
     expect(await holds()).toMatchObject([{ cause: 'forced', permits: 3, forcedBy }]);
   });
 
-  test('a steal of one name of an acquire-all is not recorded as a steal of the other names', async () => {
+  test('if one lock of an acquireAll is stolen, the history of the other locks names neither the new holder nor the reason', async () => {
     const { open, holds } = node();
     open().send(OP.acquireAll, ['a', 'b'], 0, 0, options({}));
     open('oncall').acquire('b', { steal: true, metadata: ['reason', 'b hangs'] });
@@ -118,7 +121,7 @@ describe('the recorded cause of a hold’s end', () => {
     ]);
   });
 
-  test('a session with releaseOnDisconnect is recorded as expired or as disconnected, whichever happened', async () => {
+  test('the lock history distinguishes an expired session from a disconnected one, also with releaseOnDisconnect', async () => {
     const { open, apply, holds } = node();
     const [silent, gone] = [open('x', OPEN_FLAG.releaseOnDisconnect), open('x', OPEN_FLAG.releaseOnDisconnect)];
     silent.acquire('a');
@@ -128,7 +131,7 @@ describe('the recorded cause of a hold’s end', () => {
     expect(await holds()).toMatchObject([{ cause: 'session-expired' }, { cause: 'disconnected' }]);
   });
 
-  test('a short hold of a session that an operator ends is recorded, even if the client then closes', async () => {
+  test('the lock history records a briefly held lock whose session an operator ends, even if the client then closes', async () => {
     const { open, apply, holds } = node();
     const client = open();
     client.acquire('a');
@@ -137,7 +140,7 @@ describe('the recorded cause of a hold’s end', () => {
     expect(await holds()).toMatchObject([{ cause: 'session-ended', ending: { by: 'ann' } }]);
   });
 
-  test('a job is recorded with its key and whether it completed, and a cancel is not recorded as a release', async () => {
+  test('the lock history records a job’s key and whether the job completed, and distinguishes a cancelled acquire from a release', async () => {
     const { open, pass, holds } = node();
     const client = open();
     for (const end of ['cancel', 'fail', 'complete']) {
@@ -154,7 +157,7 @@ describe('the recorded cause of a hold’s end', () => {
   });
 });
 
-test('`currentCount` is the total for a truncated list of holders, and null if the holders are unknown', async () => {
+test('a history query reports the total number of current holders if it truncates their list, and null while the node catches up', async () => {
   const { open, history, activity } = node();
   const client = open();
   for (let count = 0; count < 30; count++) client.acquire('a', { permits: 30 });
@@ -186,23 +189,23 @@ describe('the merged history of two nodes', () => {
     return histories.collect(['n2'], { name: 'a', since: 0, until: 9999, limit: 9, ...more });
   };
 
-  test('omits a holder that only a lagging node lists', async () => {
+  test('the history merged from two nodes omits a current holder that only the lagging node lists', async () => {
     const found = await merge({ index: 5, current: current(5) }, { index: 9, current: current(9) });
     expect(found).toMatchObject({ current: [{ token: 9 }], currentCount: 1 });
   });
 
-  test('has no overlapping exclusive holds although the clocks differ', async () => {
+  test('the history merged from two nodes shows no overlapping exclusive holders although their clocks differ', async () => {
     const found = await merge({ holds: [hold(5, 0, 2000)] }, { holds: [hold(9, 1900, 4000)] });
     expect(found?.holds).toMatchObject([{ since: 2000 }, { until: 2000 }]);
   });
 
-  test('lists a node of version 0.3 as missing in a search', async () => {
+  test('a history search reports a node of version 0.3, which cannot search, as missing', async () => {
     const found = await merge({ index: 5 }, { holds: [hold(9, 0, 1)] }, { search: { isLostOnly: true } });
     expect(found).toMatchObject({ holds: [], missingNodes: ['n2'] });
   });
 });
 
-test('a search finds the lost holds of its prefixes, with their names', async () => {
+test('a history search by prefix returns the lost locks under those prefixes, with their names', async () => {
   const { open, pass, history } = node();
   const [client, thief] = [open(), open()];
   const names = ['a/"1\u009b', 'b/😀', 'c/1', 'ab'];
@@ -224,7 +227,7 @@ describe('a busy credential', () => {
   const gapsOf = async ({ history }: ReturnType<typeof node>, name: string) =>
     (await history(name))?.gaps.filter(({ until }) => until > START_MS);
 
-  test('exceeding the rate limit causes no dropped holds and no gap for another credential', async () => {
+  test('a credential that exceeds the lock history’s rate limit causes no dropped records for another credential', async () => {
     const path = directory();
     const fixture = node(undefined, new HistoryFiles(path));
     const [search, billing] = [fixture.open('search'), fixture.open('billing')];
@@ -237,11 +240,12 @@ describe('a busy credential', () => {
     expect(await fixture.holds('billing/payout')).toHaveLength(1);
     expect(await gapsOf(fixture, 'billing/payout')).toEqual([]);
     expect(await gapsOf(fixture, 'search/2050')).toHaveLength(1);
-    // Version 0.3 would treat such a span as complete.
+    // Version 0.3 ignores `exceptPrefixes`, so it would read a `span` line with that field as a period without missing
+    // records.
     expect(readFileSync(join(path, 'history', '0000000001.jsonl'), 'utf8')).not.toMatch(/^{"span".*exceptPrefixes/m);
   });
 
-  test('evicts only its own holds from the history files, also after a restart', async () => {
+  test('a credential that fills the lock history files evicts only its own records, also after a restart', async () => {
     const path = directory();
     const open = () => new HistoryFiles(path, { fileBytes: 4000, totalBytes: 24_000 });
     let store = open();
@@ -272,7 +276,7 @@ describe('a busy credential', () => {
   });
 });
 
-test('a history file of version 0.3 can be queried by name and by prefix', async () => {
+test('a lock history file written by version 0.3 can be queried by name and by prefix', async () => {
   const path = directory();
   mkdirSync(join(path, 'history'));
   writeFileSync(
@@ -290,7 +294,7 @@ test('a history file of version 0.3 can be queried by name and by prefix', async
   });
 });
 
-test('the compacted history files of version 0.4 can be queried, with a gap only for the removed holds', async () => {
+test('compacted lock history files written by version 0.4 can be queried, and report a gap only for the removed records', async () => {
   const path = directory();
   cpSync(new URL('fixtures/history-0.4', import.meta.url), join(path, 'history'), { recursive: true });
   const { history } = node(undefined, new HistoryFiles(path));

@@ -28,11 +28,11 @@ function isDetached(fixture: GatewayFixture, nonce: string): boolean {
 }
 
 describe('attaching and detaching sessions', () => {
-  test('a connection that reopened a session is asked to reattach when the first connection is detached', () => {
+  test('a client that has reopened its session on a second connection is asked to reattach when its first connection closes', () => {
     const fixture = new GatewayFixture();
     const first = fixture.connect('n1');
     const session = open(fixture, first, 'secret');
-    // The response is lost. The client repeats the open at another node, and waits for a lock there.
+    // As if the response were lost, the client repeats the open request at another node, and waits for a lock there.
     const other = fixture.connect('n2');
     const blocker = fixture.connect('n2');
     expect(open(fixture, other, 'secret')).toBe(session);
@@ -53,7 +53,7 @@ describe('attaching and detaching sessions', () => {
     expect(other.all('granted')).toHaveLength(1);
   });
 
-  test('an open that is repeated while there is no leader is answered, although the first attempt timed out', () => {
+  test('a request to open a session that is repeated during an election succeeds, although the first attempt timed out', () => {
     const fixture = new GatewayFixture();
     const [first, second] = [fixture.connect('n2'), fixture.connect('n2')];
     const { clock } = fixture.node('n2');
@@ -71,11 +71,11 @@ describe('attaching and detaching sessions', () => {
     expect(second.all('opened')).toEqual([['opened', 7, expect.any(Number), TTL_MS]]);
   });
 
-  test('a connection that closes after its attach timed out is detached under its earlier epoch', () => {
+  test('a session is marked as disconnected if its connection closes after an attempt to reattach has timed out', () => {
     const fixture = new GatewayFixture();
     const connection = fixture.connect('n2');
     const session = open(fixture, connection, 'secret');
-    // The leader is unreachable for longer than the attach waits for it.
+    // The leader stays unreachable until the attach request has timed out.
     fixture.isCut = true;
     connection.send(['attach', 2, session, 'secret', 2]);
     fixture.turn();
@@ -87,7 +87,7 @@ describe('attaching and detaching sessions', () => {
     expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
-  test('a connection that closes during a failed attach is detached under its earlier epoch, also by the next leader', () => {
+  test('a session is marked as disconnected if its connection closes during a reattach while the leader is unreachable', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');
     const session = open(fixture, client, 'secret');
@@ -103,7 +103,7 @@ describe('attaching and detaching sessions', () => {
     expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
-  test('a connection that closes after it was asked to reattach is detached under the epoch that was applied', () => {
+  test('a session is marked as disconnected if its connection closes after one reattach was committed and a second one was lost', () => {
     const fixture = new GatewayFixture();
     const session = open(fixture, fixture.connect('n1'), 'secret');
     const client = fixture.connect('n2');
@@ -124,7 +124,7 @@ describe('attaching and detaching sessions', () => {
     expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
-  test('an unsent open is dropped when its connection closes, so that it cannot reattach the session later', () => {
+  test('a queued request to open a session is dropped when its connection closes, so that it cannot reattach the session later', () => {
     const fixture = new GatewayFixture();
     const follower = fixture.node('n2');
     const first = fixture.connect('n2');
@@ -151,7 +151,7 @@ describe('attaching and detaching sessions', () => {
     return { fixture, client, leader: fixture.node('n1'), follower: fixture.node('n2'), session };
   }
 
-  test('a detach is sent again if the link to the leader closes meanwhile', () => {
+  test('a follower resends a client’s disconnect to the leader if the peer connection closes meanwhile', () => {
     const { fixture, client, leader, follower, session } = bound();
     const lost = vi.spyOn(leader.gateway, 'onPayload').mockImplementation(() => {});
     client.break();
@@ -163,7 +163,7 @@ describe('attaching and detaching sessions', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('a detach is sent again if the leader refuses it during a transfer that is then aborted', () => {
+  test('a follower resends a client’s disconnect that the leader refused during a leadership transfer that was then aborted', () => {
     const { fixture, client, leader, follower, session } = bound();
     const propose = fixture.propose.bind(fixture);
     fixture.propose = () => ({ type: 'refused', reason: 'transferring', leader: undefined });
@@ -175,7 +175,7 @@ describe('attaching and detaching sessions', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('a session is asked to reattach if an operation that it resent after a refusal may be lost', () => {
+  test('a client is asked to reattach its session if the leader changes after it has retried a refused acquire', () => {
     const fixture = new GatewayFixture();
     const connection = fixture.connect('n2');
     const session = open(fixture, connection, 'secret');
@@ -195,7 +195,7 @@ describe('attaching and detaching sessions', () => {
     expect(connection.all('reattach')).toEqual([['reattach', session]]);
   });
 
-  test('reattach requests are rate-limited while a follower still forwards to a leader that has stepped down', () => {
+  test('a follower rate-limits its requests that clients reattach while it still forwards to a leader that has stepped down', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');
     const session = open(fixture, client, 'secret');
@@ -213,13 +213,13 @@ describe('attaching and detaching sessions', () => {
     expect(epoch).toBeLessThan(12);
   });
 
-  test('an open whose nonce contains a lone surrogate is answered', () => {
+  test('a session can be opened with a nonce that contains a lone surrogate', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');
     expect(open(fixture, client, 'half a pair: \ud800')).toBeGreaterThan(0);
   });
 
-  test('a TTL that is too short is raised, and one that is too long is refused', () => {
+  test('a node raises a session TTL that is too short, and refuses one that is too long', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n1');
     client.send(['open', 1, 'short', 1, 0, null], ['open', 2, 'long', 24 * 3600 * 1000 + 1, 0, null]);
@@ -228,7 +228,7 @@ describe('attaching and detaching sessions', () => {
     expect(client.all('error').map((error) => error.slice(1, 4))).toEqual([[0, 2, 'LOCKD_INVALID']]);
   });
 
-  test('the number of unanswered attaches per connection is bounded', () => {
+  test('a node refuses session attach requests beyond the limit of unanswered requests per connection', () => {
     const fixture = new GatewayFixture();
     const connection = fixture.connect('n1');
     const { maxRequestsPerConnection } = GATEWAY_LIMITS;
@@ -277,7 +277,7 @@ test('a node with a full disk repeats the response to an applied acquire, and re
   expect(after.all('error').map((message) => message.slice(2, 4))).toEqual([[2, 'LOCKD_OVERLOADED']]);
 });
 
-test('a leader that has stopped writing for lack of space reports that to a client that opens a session', () => {
+test('a leader whose disk is full refuses a new session with an error that names the lack of space', () => {
   const fixture = new GatewayFixture();
   const client = fixture.connect('n1');
   fixture.condition = 'disk-full';
@@ -296,7 +296,7 @@ test('a leader that has stopped writing for lack of space reports that to a clie
 });
 
 describe('a refused connection', () => {
-  test('does not crash the node if it emits an error while it is closing', () => {
+  test('a refused WebSocket that emits an error while it is closing does not crash the node', () => {
     const { gateway } = new GatewayFixture().node('n1');
     gateway.stop('stopping');
     const closed: (number | undefined)[] = [];
@@ -308,7 +308,7 @@ describe('a refused connection', () => {
   });
 });
 
-test('a large frame is processed over several turns, and later frames wait for it', () => {
+test('a node processes a large client frame over several event loop iterations, and later frames wait for it', () => {
   const fixture = new GatewayFixture();
   const client = fixture.connect('n1');
   const { clock } = fixture.node('n1');
@@ -324,7 +324,7 @@ test('a large frame is processed over several turns, and later frames wait for i
   expect(client.all('result').map(([, id]) => id)).toEqual([...ids, 1001]);
 });
 
-test('a session is detached if its connection closes during an attach at a node that has not applied its open yet', () => {
+test('a session is marked as disconnected if its connection closes while it attaches to a follower that does not know the session yet', () => {
   const fixture = new GatewayFixture();
   const [first, second] = [fixture.connect('n1'), fixture.connect('n2')];
   first.send(['open', 1, 'secret', TTL_MS, 0, null]);
@@ -341,7 +341,7 @@ test('a session is detached if its connection closes during an attach at a node 
 });
 
 test.each(['before', 'after'])(
-  'a session is detached if the leader changes %s its connection closes with an attach pending',
+  'a session is marked as disconnected if the leader changes %s its connection closes with an attach request pending',
   (when) => {
     const fixture = new GatewayFixture();
     const [first, second] = [fixture.connect('n1'), fixture.connect('n2')];
@@ -362,7 +362,7 @@ test.each(['before', 'after'])(
   },
 );
 
-test('a detach that a leader accepted and lost is proposed to the next, and the locks are released', () => {
+test('if the log entry for a client’s disconnect is lost in a leader change, it is proposed again and releaseOnDisconnect frees the locks', () => {
   const fixture = new GatewayFixture();
   const client = fixture.connect('n1');
   const session = open(fixture, client, 'secret', { releaseOnDisconnect: true });
@@ -381,7 +381,9 @@ test('a detach that a leader accepted and lost is proposed to the next, and the 
 });
 
 describe('a client without the nonce of a session', () => {
-  /** The owner holds 'x' by its first operation. */
+  /**
+   * Opens a session that holds the lock `x` with handle 1, and connects a second client without the session's nonce.
+   */
   function held(options: object | null = null) {
     const fixture = new GatewayFixture();
     const owner = fixture.connect('n1');
@@ -398,7 +400,7 @@ describe('a client without the nonce of a session', () => {
     };
   }
 
-  test('cannot release its locks with an operation that is pipelined behind a refused attach', () => {
+  test('a client without a session’s secret nonce cannot release its locks by pipelining the release behind a refused attach', () => {
     const { fixture, session, thief, holders } = held();
     thief.send(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
     fixture.turn();
@@ -406,7 +408,7 @@ describe('a client without the nonce of a session', () => {
     expect(holders()).toBe(1);
   });
 
-  test('cannot end a releaseOnDisconnect session by disconnecting', () => {
+  test('a client without a session’s secret nonce cannot end a releaseOnDisconnect session by attaching and disconnecting', () => {
     const { fixture, session, thief, holders } = held({ releaseOnDisconnect: true });
     thief.send(['attach', 2, session, 'guessed', 1]);
     thief.break();
@@ -414,7 +416,7 @@ describe('a client without the nonce of a session', () => {
     expect(holders()).toBe(1);
   });
 
-  test('cannot release its locks through a node that has not applied the session’s open yet', () => {
+  test('a client without a session’s secret nonce cannot release its locks through a follower that does not know the session yet', () => {
     const fixture = new GatewayFixture();
     const [owner, thief] = [fixture.connect('n1'), fixture.connect('n2')];
     owner.send(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);
@@ -430,7 +432,7 @@ describe('a client without the nonce of a session', () => {
     expect(table.inspect('x')?.holders).toHaveLength(1);
   });
 
-  test('cannot renew the session', () => {
+  test('a client without a session’s secret nonce cannot renew the session', () => {
     const { fixture, session, thief } = held();
     const { table, clock } = fixture.node('n1');
     clock.advance(withGrace(TTL_MS) - 1);
@@ -443,7 +445,7 @@ describe('a client without the nonce of a session', () => {
   });
 });
 
-test('a connection that closes after its session leaves no pending state, although its attach was never answered', () => {
+test('a node keeps no pending requests after a connection closes that tried to attach an already closed session', () => {
   const fixture = new GatewayFixture();
   const { gateway } = fixture.node('n2');
   const first = fixture.connect('n2');

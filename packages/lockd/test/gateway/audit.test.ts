@@ -13,7 +13,7 @@ function opened(fixture: GatewayFixture, connection: FixtureConnection, nonce: s
   return connection.all('opened')[0]?.[2] as number;
 }
 
-test('resets and revoked permits are logged with their author and reason', () => {
+test('the audit log records resets of jobs and latches, and revoked semaphore permits, with their author and reason', () => {
   const fixture = new GatewayFixture();
   const operator = fixture.connect('n1', OPERATOR, { client: 'lockd-cli' });
   const session = opened(fixture, operator, 'operator');
@@ -32,7 +32,7 @@ test('resets and revoked permits are logged with their author and reason', () =>
   ]);
 });
 
-test('a reset is logged once, with a second line if the node stops before its result is known', () => {
+test('the audit log records a latch reset once, and adds a second line if the node stops before the result is known', () => {
   const fixture = new GatewayFixture();
   const { lines, gateway } = fixture.node('n1');
   const operator = fixture.connect('n1', OPERATOR);
@@ -48,13 +48,13 @@ test('a reset is logged once, with a second line if the node stops before its re
   expect(lines).toEqual([expect.stringContaining('resets a latch'), expect.stringContaining('a reset is not known')]);
 });
 
-test.each(['the end of the minute', 'the stop'])('the number of dropped audit lines is logged once, at %s', (event) => {
+test.each(['the end of the minute', 'shutdown'])('the number of audit lines that the rate limit has dropped is logged once, at %s', (event) => {
   const fixture = new GatewayFixture();
   const { lines, gateway, clock } = fixture.node('n1');
   for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});
   for (let count = 0; count < 13; count++) gateway.audit.denied({ client: 'test' }, 'no right');
   lines.length = 0;
-  if (event === 'the stop') gateway.audit.stop();
+  if (event === 'shutdown') gateway.audit.stop();
   else clock.advance(60_000);
   const counts = [expect.stringContaining('notLogged=50'), expect.stringContaining('notLogged=3 kind=denied')];
   expect(lines.splice(0)).toEqual(counts);
@@ -65,7 +65,7 @@ test.each(['the end of the minute', 'the stop'])('the number of dropped audit li
 test.each([
   ["the command's logger writes audit lines at any level", createCommandLogger, 2],
   ["an application's logger keeps its level", createLogger, 0],
-])('%s', (_, create, count) => {
+])('audit lines and the log level: %s', (_, create, count) => {
   const lines: string[] = [];
   const log = create({ level: 'error', format: 'json', write: (line) => lines.push(line) });
   const audit = new Audit(log, new FakeClock());
@@ -76,7 +76,7 @@ test.each([
 });
 
 describe('a steal', () => {
-  test('is logged once with its reason, unless the lock was free', () => {
+  test('the audit log records a stolen lock once with the reason, and ignores a steal of a free lock', () => {
     const fixture = new GatewayFixture();
     const { lines } = fixture.node('n1');
     const holder = fixture.connect('n1');
@@ -104,7 +104,7 @@ describe('a steal', () => {
       expect(lines[0]).toContain(part);
   });
 
-  test('is logged if another session shares the lock, but not if the stealing session is the only holder', () => {
+  test('the audit log records a steal if another session shares the lock, but not if the stealing session is the only holder', () => {
     const fixture = new GatewayFixture();
     const { lines } = fixture.node('n1');
     const [thief, reader] = [fixture.connect('n1'), fixture.connect('n1')];
@@ -121,7 +121,7 @@ describe('a steal', () => {
     expect(lines).toEqual([expect.stringMatching(`steals a lock from its holder lock=shared .*fromSession=${victim}`)]);
   });
 
-  test('is logged with the full, escaped lock name, and a long reason is truncated at a character boundary', () => {
+  test('the audit line for a stolen lock has the full, escaped lock name, and truncates a long reason at a character boundary', () => {
     const fixture = new GatewayFixture();
     const { lines } = fixture.node('n1');
     const [holder, rival] = [fixture.connect('n1'), fixture.connect('n1')];
@@ -147,7 +147,7 @@ describe('a steal', () => {
     expect(lines[1]).toMatch(/ reason=(?:😀){99}… fromSession=/u);
   });
 
-  test('is logged subject to a rate limit, which does not affect operators', () => {
+  test('audit lines for locks that applications steal are rate-limited, but those for operators’ commands are still written', () => {
     const fixture = new GatewayFixture();
     const { lines, clock } = fixture.node('n1');
     const rivals = [1, 2].map((number) => {
@@ -190,7 +190,7 @@ describe('the audit log of admin operations', () => {
     ['transfer-leader', { ok: true, leader: 'n3' }, /transferred leadership member=n3/],
     ['member-promote', { ok: false, reason: 'not-caught-up', message: '' }, undefined],
     ['member-list', { ok: true }, undefined],
-  ] as const)('records %s only if the response %o means a possible change', (op, answer, line) => {
+  ] as const)('the audit log records the admin operation %s with the response %o only if it may have changed the cluster', (op, answer, line) => {
     const fixture = new GatewayFixture();
     fixture.answer = answer;
     const operator = fixture.connect('n1', OPERATOR);

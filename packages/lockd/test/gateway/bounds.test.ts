@@ -24,21 +24,21 @@ describe('a refusal at a limit for connections or their requests', () => {
   const open = (id: number) => ['open', id, `nonce ${id}`, 15_000, 0, null];
 
   test.each<[string, string, Stage]>([
-    ['reads', 'pending-requests', ({ client }) => client.send(...tooMany.map((id) => ['inspect', id, 'x']))],
+    ['pending reads', 'pending-requests', ({ client }) => client.send(...tooMany.map((id) => ['inspect', id, 'x']))],
     [
-      'attaches',
+      'pending session attaches',
       'pending-requests',
       ({ client }) => client.send(...tooMany.map((id) => ['attach', id, 77, 'guess', id + 1])),
     ],
     ['history requests', 'pending-requests', ({ client }) => client.send(['history', 2, 'x', null, null, 1])],
-    ['sessions', 'connection-limit', ({ client }) => client.send(...upTo(LIMITS.maxSessionsPerConnection).map(open))],
+    ['sessions per connection', 'connection-limit', ({ client }) => client.send(...upTo(LIMITS.maxSessionsPerConnection).map(open))],
     [
-      'overflow connections',
+      'connections, when an SDK client connects',
       'connection-limit',
       ({ fixture }) => fixture.connect('n1', { isVisitor: true }, { onlyLeader: true }),
     ],
     [
-      'requests of overflow connections',
+      'connections, when an excess connection opens a session',
       'connection-limit',
       ({ fixture }) => fixture.connect('n1', { isVisitor: true }).send(open(1)),
     ],
@@ -51,7 +51,7 @@ describe('a refusal at a limit for connections or their requests', () => {
         expect(new FixtureConnection(fixture.node('n1')).isCut).toBe(true);
       },
     ],
-  ])('is a condition of the node: %s', async (_what, code, stage) => {
+  ])('a node reports a health problem after it has hit its limit for %s', async (_what, code, stage) => {
     const setting = connected();
     const { refusals } = setting.fixture.node('n1').gateway;
     expect(refusals.conditions()).toEqual([]);
@@ -62,7 +62,7 @@ describe('a refusal at a limit for connections or their requests', () => {
   });
 });
 
-test('sessions of connections that close together are detached over several turns', () => {
+test('if many connections close at once, a node detaches their sessions over several event loop iterations', () => {
   const fixture = new GatewayFixture(['n1']);
   const perConnection = LIMITS.maxSessionsPerConnection;
   const clients = upTo(10).map(() => fixture.connect('n1'));
@@ -93,7 +93,7 @@ describe('limits per client', () => {
     ]);
   });
 
-  test('a session can have at most 4,096 unanswered operations', () => {
+  test('a node refuses an operation of a session that already has 4,096 unanswered ones', () => {
     const { fixture, client, session, refusals } = connected();
     const { maxUnansweredPerSession } = GATEWAY_LIMITS;
     client.send(...upTo(maxUnansweredPerSession + 1).map((seq) => ['acquire', session, seq, 0, `x${seq}`, 0]));
@@ -102,7 +102,7 @@ describe('limits per client', () => {
     expect(refusals()).toEqual([[maxUnansweredPerSession + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
-  test('the limit of unanswered operations accounts for those answered before the session moved from another node', () => {
+  test('a session that moves to another node does not count its already answered operations toward the limit of unanswered ones', () => {
     const { fixture, client, session } = connected();
     const last = GATEWAY_LIMITS.maxUnansweredPerSession + 100;
     for (let seq = 1; seq <= last; seq += 500) {
@@ -129,7 +129,7 @@ describe('limits per client', () => {
     expect(refusals()).toEqual([[maxRequestsPerConnection + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
-  test('an `ask` with more than 1,000 handles is a protocol error', () => {
+  test('a node answers a query for the state of more than 1,000 lock requests with a protocol error', () => {
     const { fixture, client, session, refusals } = connected();
     client.send(['ask', session, upTo(LIMITS.maxHandlesPerAsk)]);
     fixture.turn();
@@ -139,7 +139,7 @@ describe('limits per client', () => {
   });
 });
 
-test('at 100,000 shared grants on a name, only shared requests without minHold and lockDelay are accepted', () => {
+test('a lock with 100,000 shared holders refuses further shared requests that have minHold or lockDelay, and accepts plain ones', () => {
   const { fixture, client, session, refusals } = connected();
   vi.spyOn(fixture.node('n1').table, 'holderCount').mockReturnValue(GATEWAY_LIMITS.maxReservedShares);
   const acquire = (seq: number, options: object) => ['acquire', session, seq, 0, 'x', 0, null, options];
@@ -174,7 +174,7 @@ test('a node with too many uncommitted entries refuses acquires, and accepts ren
 test.each([
   ['a full disk', { condition: 'disk-full' }, /^n1 has too little space on its disk/],
   ['too many requests', { uncommitted: GATEWAY_LIMITS.maxUncommittedEntries + 1 }, /^n1 has too many requests/],
-] as const)('every kind of acquire that is refused for %s gets an error with that cause', (_what, state, message) => {
+] as const)('a node with %s refuses every kind of acquire with an error that names this cause', (_what, state, message) => {
   const { fixture, client, session } = connected();
   Object.assign(fixture, state);
   fixture.turn();

@@ -29,7 +29,7 @@ describe('the origin check of a node without auth tokens', () => {
     ['the page of a node whose name ends in a dot', 'http://n3.internal:7101'],
     ['a page of this machine', 'http://localhost:3000'],
     ['a page that the operator allows', 'https://admin.example'],
-  ])('admits %s', (_, origin) => {
+  ])('a node without auth tokens accepts a browser connection from %s', (_, origin) => {
     expect(mayUse(origin)).toBe(true);
   });
 
@@ -42,17 +42,17 @@ describe('the origin check of a node without auth tokens', () => {
     ['an origin with an invalid host', 'http://node.1:7101'],
     ['an origin that is not a URL', 'no url at all'],
     ['a file', 'file://'],
-  ])('refuses %s', (_, origin) => {
+  ])('a node without auth tokens refuses a browser connection from %s', (_, origin) => {
     expect(mayUse(origin)).toBe(false);
   });
 
-  test('admits a same-origin page at an IP address, but not at an unknown host name, which may be DNS rebinding', () => {
+  test('a node without auth tokens accepts a same-origin page at an IP address, but not at an unknown host name, to prevent DNS rebinding', () => {
     expect(mayUse('http://10.0.0.5:7101', '10.0.0.5:7101')).toBe(true);
     expect(mayUse('http://10.0.0.6:7101', '10.0.0.5:7101')).toBe(false);
     expect(mayUse('http://rebound.example:7101', 'rebound.example:7101')).toBe(false);
   });
 
-  test('suggests the IP address only to a same-origin page', () => {
+  test('the error for a refused browser origin suggests using the node’s IP address only if the page came from that node', () => {
     const problem = (origin: string): string | undefined =>
       originProblem(origin, { host: 'lockd.example:7101', members, allowed: [] });
     expect(problem('http://lockd.example:7101')).toContain("open the page by the node's IP address");
@@ -75,17 +75,17 @@ describe('a node', () => {
     return await until('an answer', () => page.received[0]);
   }
 
-  test('refuses a page of another origin, with the reason and the remedy', async () => {
+  test('a node refuses a WebSocket from a page of another origin, with an error that suggests --allow-origin', async () => {
     const [kind, , , code, message] = await answerTo('https://evil.example', {});
     expect([kind, code]).toEqual(['error', 'LOCKD_UNAUTHORIZED']);
     expect(message).toContain('--allow-origin https://evil.example');
   });
 
-  test('serves a page of any origin that sends the auth token', async () => {
+  test('a node accepts a WebSocket from a page of any origin that sends the auth token', async () => {
     expect((await answerTo('https://any.example', { clientToken: 'secret' }))[0]).toBe('welcome');
   });
 
-  test('refuses a browser page on its peer port', async () => {
+  test('a node refuses a WebSocket from a browser on its peer port', async () => {
     cluster = await TestNodes.start(1);
     const { peerAddress } = await cluster.leader();
     const page = new WebSocket(`ws://${peerAddress}`, { origin: 'http://localhost:3000' });
@@ -93,7 +93,7 @@ describe('a node', () => {
     expect(code).toBe(1002);
   });
 
-  test('serves a page of an origin in `allowOrigins`', async () => {
+  test('a node accepts a WebSocket from a page whose origin is in `allowOrigins`', async () => {
     expect((await answerTo('https://admin.example', { allowOrigins: ['https://Admin.Example/'] }))[0]).toBe('welcome');
   });
 });
@@ -109,10 +109,10 @@ describe('a read without an origin', () => {
     'n3.internal',
     'admin.example',
     undefined,
-  ])('may use the host %s', (host) => expect(problem(host)).toBeUndefined());
+  ])('the DNS rebinding check accepts an HTTP read with the Host header %s', (host) => expect(problem(host)).toBeUndefined());
 
   test.each(['rebound.example:7101', 'n1.internal.rebound.example', '127.0.0.1.rebound.example', 'a b', ''])(
-    'may not use the host %j',
+    'the DNS rebinding check refuses an HTTP read with the Host header %j',
     (host) => expect(problem(host)).toContain('--allow-origin'),
   );
 });

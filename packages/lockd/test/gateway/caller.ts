@@ -30,7 +30,7 @@ export class Caller {
     return answer?.[0] === 'error' ? answer[3] : answer?.[0];
   }
 
-  /** Acquires until not even a plain lock fits. */
+  /** Acquires locks until the node's memory budget has no room even for one without metadata. */
   fill(): void {
     for (const options of [OPTIONS, null])
       while (this.seq < 1000 && this.call('acquire', `greedy ${this.seq + 1}`, 0, null, options) === 'granted');

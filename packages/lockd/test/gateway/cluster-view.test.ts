@@ -8,7 +8,7 @@ function statusOf(...voters: string[]): RaftStatus {
   return { role: 'follower', configuration } as unknown as RaftStatus;
 }
 
-test('clients are notified that leases have grace only while every member is known to support it', () => {
+test('a node tells clients that leases have a grace period only while every member is known to support it', () => {
   const giving = new Set(['n1', 'n2']);
   const broadcasts: boolean[] = [];
   const view = new ClusterView(statusOf(), {

@@ -12,7 +12,7 @@ import { takeTurns } from '../support/turns.ts';
 const SELF = 'n1' as NodeId;
 const OTHER = 'n2' as NodeId;
 
-/** A CommandRoute with a fake driver, peers and clock. */
+/** A `CommandRoute`, which proposes or forwards clients' commands, with a fake Raft driver, peers and clock. */
 class RouteFixture {
   readonly clock = new FakeClock();
   readonly proposed: number[] = [];
@@ -79,7 +79,7 @@ function command(value: number, bytes = 0): Command {
   return bytes === 0 ? [OP.detach, value, 1] : [OP.open, 'n'.repeat(bytes), value, 0, 0, []];
 }
 
-/** Returns the values that the commands of a run carry. */
+/** Decodes a batch of commands, and returns the values that `command` put into them. */
 function commands(bytes: Uint8Array, start: number, ends: Uint32Array): number[] {
   let from = start;
   return [...ends].map((end) => {
@@ -96,7 +96,7 @@ function forwardOf(value: number): Extract<AppPayload, { type: 'forward' }> {
 }
 
 describe('CommandRoute', () => {
-  test.each(['leader', 'follower'] as const)('splits a large batch of commands into ordered parts on a %s', (role) => {
+  test.each(['leader', 'follower'] as const)('a %s splits a large batch of client commands into parts of at most 2 MiB, and keeps their order', (role) => {
     const fixture = new RouteFixture();
     fixture.status(role, role === 'leader' ? SELF : OTHER);
     for (let value = 0; value < 300; value++) fixture.route.add(command(value, 64 * 1024), fixture.owner(), value);
@@ -108,7 +108,7 @@ describe('CommandRoute', () => {
     expect(fixture.refused).toEqual([]);
   });
 
-  test('proposes the commands of a turn in order, at its end', () => {
+  test('a leader proposes the client commands of one event loop iteration in order, at the end of that iteration', () => {
     const fixture = new RouteFixture();
     fixture.status('leader', SELF);
     for (const value of [1, 2, 3]) fixture.route.add(command(value), undefined, value);
@@ -117,7 +117,7 @@ describe('CommandRoute', () => {
     expect(fixture.proposed).toEqual([1, 2, 3]);
   });
 
-  test('proposes a forwarded command on behalf of its sender, which is then notified of the commit immediately', () => {
+  test('a leader tells Raft which follower has forwarded a command, so that this follower is notified of the commit immediately', () => {
     const fixture = new RouteFixture();
     fixture.status('leader', SELF);
     fixture.route.onForward(OTHER, forwardOf(1));
@@ -127,7 +127,7 @@ describe('CommandRoute', () => {
     expect(fixture.awaitedBy).toEqual([OTHER, undefined]);
   });
 
-  test('forwards the commands of a turn to the leader in one frame', () => {
+  test('a follower forwards the client commands of one event loop iteration to the leader in one frame', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', OTHER);
     for (const value of [1, 2, 3]) fixture.route.add(command(value), undefined, value);
@@ -136,7 +136,7 @@ describe('CommandRoute', () => {
     expect(fixture.forwarded()).toEqual([1, 2, 3]);
   });
 
-  test('queues commands while there is no leader, and proposes them before later ones', () => {
+  test('a node queues client commands while there is no leader, and proposes them before later ones', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', undefined);
     fixture.route.add(command(1), fixture.owner(), 1);
@@ -150,7 +150,7 @@ describe('CommandRoute', () => {
     expect(fixture.refused).toEqual([]);
   });
 
-  test('refuses each command that has waited an election timeout for a leader', () => {
+  test('a node refuses each client command that has waited for a leader longer than the election timeout', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', undefined);
     fixture.route.add(command(1), fixture.owner(), 1);
@@ -167,7 +167,7 @@ describe('CommandRoute', () => {
     expect(fixture.proposed).toEqual([]);
   });
 
-  test('reports a possible loss if the queued commands exceed their byte limit', () => {
+  test('a node without a leader reports that commands may be lost if its queue of client commands exceeds the byte limit', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', undefined);
     const bytes = 1024 * 1024;
@@ -179,7 +179,7 @@ describe('CommandRoute', () => {
     expect(fixture.refused).toEqual([]);
   });
 
-  test('reports a possible loss after a leader change, and does not resend to the new leader', () => {
+  test('after a leader change, a follower reports that forwarded commands may be lost, and does not resend them', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', OTHER);
     fixture.route.add(command(1), fixture.owner(), 1);
@@ -193,14 +193,14 @@ describe('CommandRoute', () => {
     expect(fixture.forwarded()).toEqual([1]);
   });
 
-  test('reports a possible loss when this node stops being the leader', () => {
+  test('a leader that steps down reports that its clients’ commands may be lost', () => {
     const fixture = new RouteFixture();
     fixture.status('leader', SELF);
     fixture.status('follower', OTHER, 2);
     expect(fixture.lossesTold).toBe(1);
   });
 
-  test('reports a possible loss when the link to the leader closes, but not for another link', () => {
+  test('a follower reports that commands may be lost when its connection to the leader closes, but not for another peer', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', OTHER);
     fixture.route.onPeerDown('n3' as NodeId);
@@ -209,7 +209,7 @@ describe('CommandRoute', () => {
     expect(fixture.lossesTold).toBe(1);
   });
 
-  test('drops the queued commands of a session that was asked to reattach', () => {
+  test('a node drops the queued commands of a session whose client was asked to reattach and resend them', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', undefined);
     const [told, other] = [fixture.owner(), fixture.owner()];
@@ -222,7 +222,7 @@ describe('CommandRoute', () => {
     expect(fixture.proposed).toEqual([2]);
   });
 
-  test('keeps commands without a timeout while the leader’s log is overloaded', () => {
+  test('a leader keeps client commands queued, without a timeout, while Raft refuses proposals as overloaded', () => {
     const fixture = new RouteFixture();
     fixture.status('leader', SELF);
     fixture.answer = 'overloaded';
@@ -235,7 +235,7 @@ describe('CommandRoute', () => {
     expect(fixture.proposed).toEqual([1]);
   });
 
-  test('keeps commands during a leadership transfer, and forwards them to the new leader', () => {
+  test('a leader queues client commands during a leadership transfer, and forwards them to the new leader', () => {
     const fixture = new RouteFixture();
     fixture.status('leader', SELF);
     fixture.answer = 'transferring';
@@ -245,7 +245,7 @@ describe('CommandRoute', () => {
     expect(fixture.forwarded()).toEqual([1]);
   });
 
-  test('pauses forwarding after a refusal, unless a new leader is elected first', () => {
+  test('a follower pauses forwarding after the leader has refused a batch, and resumes at once if a new leader is elected', () => {
     const fixture = new RouteFixture();
     const add = (value: number): void => {
       fixture.route.add(command(value), fixture.owner(), value);
@@ -270,7 +270,7 @@ describe('CommandRoute', () => {
     expect(fixture.lossesTold).toBe(lossesTold);
   });
 
-  test('refuses commands that were forwarded to a follower, and does not forward them further', () => {
+  test('a follower refuses commands that another node has forwarded to it, and does not forward them further', () => {
     const fixture = new RouteFixture();
     fixture.status('follower', 'n3' as NodeId);
     fixture.route.onForward(OTHER, { ...forwardOf(9), batch: 7 });
@@ -295,7 +295,7 @@ describe('commands that a leader holds back for a group commit', () => {
     return fixture;
   }
 
-  test('are proposed together and in order once enough have arrived, without earlier turns', () => {
+  test('a leader proposes the commands held for a group commit as one ordered batch as soon as enough have arrived', () => {
     const fixture = groupCommit();
     fixture.uncommitted = 0;
     const turns = fixture.turns;
@@ -310,14 +310,14 @@ describe('commands that a leader holds back for a group commit', () => {
     expect(fixture.awaitedBy).toHaveLength(2);
   });
 
-  test('are proposed at the deadline if no more arrive', () => {
+  test('a leader proposes the commands held for a group commit at the deadline if no more arrive', () => {
     const fixture = groupCommit();
     fixture.clock.advance(GATEWAY_LIMITS.gatherMs);
     fixture.clock.endTurn();
     expect(fixture.proposed).toEqual(numbers(0, 40));
   });
 
-  test('are forwarded in order to the next leader if this one is deposed', () => {
+  test('a deposed leader forwards the commands that it held for a group commit to the new leader, in order', () => {
     const fixture = groupCommit();
     fixture.status('follower', OTHER, 2);
     fixture.route.add(command(40), fixture.owner(), 40);
@@ -327,7 +327,7 @@ describe('commands that a leader holds back for a group commit', () => {
     expect(fixture.proposed).toEqual(numbers(0, 20));
   });
 
-  test('do not delay later commands after the leader is re-elected', () => {
+  test('a group commit that was pending when a leader was deposed does not delay commands after its re-election', () => {
     const fixture = groupCommit();
     fixture.status('follower', OTHER, 2);
     fixture.clock.advance(GATEWAY_LIMITS.gatherMs);

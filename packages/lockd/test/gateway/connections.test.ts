@@ -35,7 +35,7 @@ async function connections(): Promise<number> {
 }
 
 describe.each([SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK])('a client with the subprotocol %s', (subprotocol) => {
-  test('opens a session, acquires, waits, is granted and releases', async () => {
+  test('a WebSocket client can open a session, wait for a held lock, and get it when the holder releases', async () => {
     const holder = await RawClient.connect(url, {}, subprotocol);
     const other = await RawClient.connect(url, {}, subprotocol);
     const name = `shared by two ${subprotocol}`;
@@ -62,9 +62,9 @@ describe('invalid messages of a client', () => {
     ['a message before hello', [['open', 1, 'nonce', 15_000, 0, null]]],
     ['a second hello', [hello, hello]],
     ['an unknown message', [hello, ['frobnicate', 1]]],
-    ['another version', [['hello', { version: 99, client: 'test' }]]],
-    ['another cluster', [['hello', { version: 1, client: 'test', clusterId: 'somebody else’s' }]]],
-    ['wrong types', [hello, ['acquire', 'one', 1, 0, 'name', 0, null, null]]],
+    ['another protocol version', [['hello', { version: 99, client: 'test' }]]],
+    ['the ID of another cluster', [['hello', { version: 1, client: 'test', clusterId: 'somebody else’s' }]]],
+    ['fields of the wrong type', [hello, ['acquire', 'one', 1, 0, 'name', 0, null, null]]],
     ['a negative number', [hello, ['acquire', -1, 1, 0, 'name', 0, null, null]]],
     ['a name that is not a string', [hello, ['acquire', 1, 1, 0, { name: 'x' }, 0, null, null]]],
     ['an operation without its fields', [hello, ['release']]],
@@ -72,7 +72,7 @@ describe('invalid messages of a client', () => {
     ['a message that is not an array', '[1]'],
     ['invalid JSON', '}{'],
     ['a binary frame in the JSON subprotocol', Uint8Array.of(0xc1, 0xff, 0x00)],
-  ])('%s gets LOCKD_PROTOCOL, and closes the connection', async (_what, frame) => {
+  ])('a node responds with LOCKD_PROTOCOL and closes the connection if a client sends %s', async (_what, frame) => {
     const client = await RawClient.dial(url);
     client.sendFrame(typeof frame === 'string' || frame instanceof Uint8Array ? frame : JSON.stringify(frame));
     const error = await client.next('error');
@@ -82,7 +82,7 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('a name of 10 MiB gets a LOCKD_PROTOCOL error that states the size limit', async () => {
+  test('an acquire with a lock name of 10 MiB gets a LOCKD_PROTOCOL error that states the frame size limit', async () => {
     const client = await RawClient.connect(url);
     client.send(['acquire', 1, 1, 0, 'x'.repeat(10 * 1024 * 1024), 0, null, null]);
     const error = await client.next('error');
@@ -92,14 +92,14 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('a frame of 20 MiB closes the connection', async () => {
+  test('a node closes a client connection that sends a frame of 20 MiB, and keeps serving others', async () => {
     const client = await RawClient.connect(url);
     client.sendFrame('x'.repeat(20 * 1024 * 1024));
     await client.closed();
     await expectServing();
   });
 
-  test('a name of 600 bytes gets LOCKD_INVALID, and the connection stays open', async () => {
+  test('an acquire with a lock name of 600 bytes gets LOCKD_INVALID, and the connection stays open', async () => {
     const client = await RawClient.connect(url);
     const session = await client.open('long names');
     client.send(
@@ -111,7 +111,7 @@ describe('invalid messages of a client', () => {
     client.close();
   });
 
-  test('a connection with a missing or unknown subprotocol is refused', async () => {
+  test('a node refuses a WebSocket with a missing or unknown subprotocol', async () => {
     for (const offered of [[], ['graphql-ws']]) {
       const socket = new WebSocket(url, offered);
       const code = await new Promise((resolve) => {
@@ -123,7 +123,7 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('arbitrary frames affect only their own connection', async () => {
+  test('a node keeps serving other clients after it has received randomly generated frames', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.oneof(
@@ -152,7 +152,7 @@ describe('invalid messages of a client', () => {
 });
 
 describe('sessions and their connections', () => {
-  test('an operation for a session that this connection does not have is refused, without effect', async () => {
+  test('a node refuses an operation for a session that belongs to another connection', async () => {
     const owner = await RawClient.connect(url);
     const session = await owner.open('owned');
     const stranger = await RawClient.connect(url);
@@ -166,7 +166,7 @@ describe('sessions and their connections', () => {
     stranger.close();
   });
 
-  test('a session resumed by hello continues, and the old connection can no longer use it', async () => {
+  test('a session that is resumed on a new connection keeps its lock, and the old connection can no longer use it', async () => {
     const old = await RawClient.connect(url);
     const session = await old.open('resumed');
     old.send(['acquire', session, 1, 0, 'kept', 0, null, null]);
@@ -175,20 +175,20 @@ describe('sessions and their connections', () => {
     expect((await next.next('attached')).slice(1, 4)).toEqual([0, session, 2]);
     old.send(['release', session, 2, 1, 1]);
     expect((await old.next('error')).slice(1, 4)).toEqual([session, 2, 'LOCKD_SESSION_EXPIRED']);
-    // As after a lost response: the same sequence number gets the same grant.
+    // The client resends the acquire, as after a lost response. The same sequence number gets the same grant.
     next.send(['acquire', session, 1, 0, 'kept', 0, null, null]);
     expect((await next.next('granted')).slice(1, 4)).toEqual([session, 1, token]);
     old.close();
     next.close();
   });
 
-  test('a refused session in a hello gets an error with that session’s ID', async () => {
+  test('a handshake that tries to resume an unknown session gets LOCKD_SESSION_EXPIRED with that session’s ID', async () => {
     const client = await RawClient.connect(url, { sessions: [[999_999_999, 'never', 2]] });
     expect((await client.next('error')).slice(1, 4)).toEqual([999_999_999, 0, 'LOCKD_SESSION_EXPIRED']);
     client.close();
   });
 
-  test('a waiter whose connection has closed is skipped', async () => {
+  test('a released lock skips a waiter whose connection has closed, and goes to the next one', async () => {
     const [holder, gone, patient] = [
       await RawClient.connect(url),
       await RawClient.connect(url),
@@ -245,7 +245,7 @@ describe('sessions and their connections', () => {
 });
 
 describe('authentication', () => {
-  test('a node with an auth token accepts only a hello that contains it', async () => {
+  test('a node with an auth token refuses a client whose handshake has a missing or wrong token', async () => {
     const guarded = await TestNodes.start(1, { clientToken: 'correct horse' });
     try {
       const { clientUrl } = await guarded.leader();
@@ -281,7 +281,7 @@ describe('HTTP on the client port', () => {
     return { status: response.status, body: await response.text() };
   };
 
-  test('serves the probes, the metrics and a hint, and 404 for other paths', async () => {
+  test('the client port serves /livez, /readyz, /metrics and a help text, and returns 404 for other paths', async () => {
     expect(await get('/livez')).toEqual({ status: 200, body: 'ok\n' });
     expect(await get('/readyz')).toEqual({ status: 200, body: 'ok\n' });
     expect((await get('/metrics')).body).toMatch(/^lockd_raft_is_leader 1$/m);

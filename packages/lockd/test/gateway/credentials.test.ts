@@ -39,7 +39,7 @@ function accepts(tokens: ClientTokens, given: string): boolean {
 }
 
 describe('the auth tokens of a node', () => {
-  test('have names that are safe to log', () => {
+  test('a node identifies each auth token by its setting or its position in a file, which is safe to log', () => {
     const file = write('tokens', 'fourth\n\nfifth\n');
     const { tokens } = tokensOf({
       clientToken: 'first',
@@ -56,7 +56,7 @@ describe('the auth tokens of a node', () => {
     ]);
   });
 
-  test('are accepted from every setting and file, and may contain a comma', () => {
+  test('a node accepts the auth tokens of all settings and files, including tokens that contain a comma', () => {
     const clientTokenFiles = [write('a', 'from a file\n'), write('b', '\uFEFFold\r\n\r\nnew, with a comma\r\n')];
     const { tokens } = tokensOf({ clientToken: 'one,two', clientTokens: ['three'], clientTokenFiles });
     for (const right of ['one,two', 'three', 'from a file', 'old', 'new, with a comma'])
@@ -65,7 +65,7 @@ describe('the auth tokens of a node', () => {
       expect([wrong, accepts(tokens, wrong)]).toEqual([wrong, false]);
   });
 
-  test('may have spaces, line ends and quotes around them, in settings as well as from clients', () => {
+  test('a node ignores whitespace and quotes around an auth token, both in its settings and from clients', () => {
     const clientTokenFiles = [write('padded', '# of the team\r\n#\nthree \r\n\tfour\n#five\n"#six"\n')];
     const { tokens } = tokensOf({ clientToken: 'one\n', clientTokens: ['two\r\n'], clientTokenFiles });
     for (const right of [
@@ -107,7 +107,7 @@ describe('the auth tokens of a node', () => {
     '#***PAYMENTS***[eu]***',
     '#支付团队生产环境令牌请勿删除',
     '# 9f86d081884c7d659a2feaa0c55ad015',
-  ])('do not include the comment line %s', (comment) => {
+  ])('a node does not accept the comment line %s of a token file as an auth token', (comment) => {
     const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${comment}\nright\n`)] });
     const shown = [comment, comment.slice(1), 'right'];
     expect(shown.map((token) => accepts(tokens, token))).toEqual([false, false, true]);
@@ -122,7 +122,7 @@ describe('the auth tokens of a node', () => {
     '#9f86d081884c7d65',
     '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6',
     '#0b9c1f52-7d1e-4c8a-9a55-3e2f6b7c8d90',
-  ])('include the random-looking line %s despite its #, with a warning that gives the line number', (secret) => {
+  ])('a node accepts the random-looking line %s of a token file despite its #, and warns with the line number', (secret) => {
     const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
     expect([accepts(tokens, secret), accepts(tokens, secret.slice(1))]).toEqual([true, false]);
     expect(lines).toEqual([expect.stringMatching(/WARN .*line 3: begins with # and is accepted/)]);
@@ -130,7 +130,7 @@ describe('the auth tokens of a node', () => {
     expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
   });
 
-  test('exclude a trailing comment, unless the remaining token would be too short', () => {
+  test('a trailing # comment in a token file is not part of the auth token, unless the remaining token would be too short', () => {
     const file = write('tokens', '# bare CR\rlong-enough # until March\rmy # passphrase\r');
     const { tokens, lines } = tokensOf({ clientTokenFiles: [file] });
     const shown = ['long-enough', 'long-enough # until March', 'my # passphrase', 'my', '# until March'];
@@ -138,7 +138,7 @@ describe('the auth tokens of a node', () => {
     expect(lines).toEqual([expect.stringMatching(/line 3: the # and the text after it are part of the auth token/)]);
   });
 
-  test('are kept if their file is emptied, while other files are still reloaded', () => {
+  test('a node keeps the auth tokens of a file that becomes empty, and still reloads its other token files', () => {
     const clientTokenFiles = [write('a', 'kept'), write('b', 'revoked'), write('c', 'commented')];
     const { tokens, clock, lines } = tokensOf({ clientTokenFiles });
     tokens.keepFresh();
@@ -151,13 +151,13 @@ describe('the auth tokens of a node', () => {
     expect(lines.filter((line) => line.includes('ERROR'))).toHaveLength(1);
   });
 
-  test('an auth token that is the path of a file causes a warning', () => {
+  test('a node warns if an auth token is the path of an existing file', () => {
     const clientToken = write('secret', 'hunter2');
     expect(tokensOf({ clientToken }).lines).toEqual([expect.stringMatching(/WARN .*use --client-token-file/)]);
     expect(tokensOf({ clientToken: `${clientToken}x` }).lines).toEqual([]);
   });
 
-  test('are reloaded from a changed file within a minute, or immediately if a client sends an unknown token', () => {
+  test('a node reloads a changed token file within a minute, or immediately if a client sends an unknown token', () => {
     const file = write('token', 'old\n');
     const { tokens, clock, lines } = tokensOf({ clientTokenFiles: [file] });
     const end = tokens.keepFresh();
@@ -183,8 +183,8 @@ describe('the auth tokens of a node', () => {
     ['is empty', '', /is empty/],
     ['holds nothing but line ends', '\n \r\n', /is empty/],
     ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /binary data/],
-    ['holds more than a token', 'x'.repeat(8193), /8192 characters/],
-    ['holds too many', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],
+    ['holds an overlong line', 'x'.repeat(8193), /8192 characters/],
+    ['holds too many tokens', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],
   ])('a token file that %s is refused at startup, and ignored at a reload', (_what, content, problem) => {
     const file = join(directory, 'token');
     const spoil = (): void => (content === undefined ? rmSync(file, { force: true }) : writeFileSync(file, content));
@@ -203,7 +203,7 @@ describe('the auth tokens of a node', () => {
 });
 
 describe('the auth token of a cluster', () => {
-  test('can be rotated without a restart and without losing a lock', async () => {
+  test('the auth token of a cluster can be rotated without a restart and without losing a lock', async () => {
     const nodes = write('nodes', 'old\n');
     const clients = write('clients', 'old\n');
     const cluster = await TestNodes.start(3, { clientTokenFiles: [nodes] });
@@ -234,7 +234,7 @@ describe('the auth token of a cluster', () => {
     }
   });
 
-  test('is read from the token file by localTransport too', async () => {
+  test('a client on node.localTransport() authenticates with the node’s token file', async () => {
     const { members, remove } = await configurations(1, { clientTokenFiles: [write('token', 'in a file\n')] });
     const node = await createNode(members[0] as NodeConfiguration, { thread: 'caller' });
     try {
@@ -247,7 +247,7 @@ describe('the auth token of a cluster', () => {
   });
 });
 
-test('the error distinguishes a missing auth token from a wrong one', async () => {
+test('connect() rejects with different messages for a missing and a wrong auth token', async () => {
   const cluster = await TestNodes.start(1, { clientToken: 'right' });
   try {
     const endpoints = [(await cluster.leader()).clientUrl];

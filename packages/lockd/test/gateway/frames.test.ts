@@ -36,7 +36,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
     expect(sent.flat().map((message) => message[1])).toEqual(ids);
   });
 
-  test('a response that exceeds a frame is replaced by an error, and the others are delivered', () => {
+  test('a response that exceeds the frame limit is replaced by LOCKD_LIMIT, and the other responses are delivered', () => {
     const { connection, sent } = connected();
     for (const [id, length] of [
       [1, 10],
@@ -63,7 +63,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
     expect([slow.wasCut(), stuck.wasCut()]).toEqual([false, true]);
   });
 
-  test('an oversized message that is not a response closes its connection without crashing the node', () => {
+  test('a node closes the connection, and does not crash, if a notification to a client exceeds the frame limit', () => {
     const { connection, wasCut } = connected();
     connection.send(['goodbye', 'x'.repeat(LIMITS.maxFrameBytes)]);
     connection.flush();

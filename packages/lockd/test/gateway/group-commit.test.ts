@@ -13,7 +13,7 @@ function waitedMs(groupCommit: GroupCommit, count: number, uncommitted: number, 
 }
 
 describe('GroupCommit', () => {
-  test('flushes a single command immediately, and a few commands if few are uncommitted', () => {
+  test('group commit does not delay a single command, or a few commands while few entries are uncommitted', () => {
     const groupCommit = new GroupCommit();
     for (let nowMs = 0; nowMs < 1000; nowMs++) {
       expect(groupCommit.shouldFlush(1, 0, nowMs)).toBe(true);
@@ -21,7 +21,7 @@ describe('GroupCommit', () => {
     }
   });
 
-  test('holds half of the clients’ commands for the other half, and then flushes them all together', () => {
+  test('group commit holds the commands of half the clients until the other half have sent theirs, and flushes them as one batch', () => {
     const groupCommit = new GroupCommit();
     expect(groupCommit.shouldFlush(50, 0, 0)).toBe(true);
     // The other fifty commands arrive while the first fifty are being written.
@@ -36,7 +36,7 @@ describe('GroupCommit', () => {
     expect(groupCommit.fullCount).toBe(0);
   });
 
-  test('flushes a batch at its deadline, whatever its size', () => {
+  test('group commit flushes a batch at its deadline, whatever its size', () => {
     const groupCommit = new GroupCommit();
     expect(groupCommit.shouldFlush(20, 80, 10)).toBe(false);
     expect(groupCommit.deadlineMs).toBe(10 + gatherMs);
@@ -45,14 +45,14 @@ describe('GroupCommit', () => {
     expect(groupCommit.deadlineMs).toBeUndefined();
   });
 
-  test('backs off exponentially while waiting gathers no further commands', () => {
+  test('group commit waits exponentially less often while waiting collects no further commands', () => {
     const groupCommit = new GroupCommit();
     const held: number[] = [];
     for (let batch = 0; batch < 250; batch++) if (waitedMs(groupCommit, 20, 80, batch * 10) > 0) held.push(batch);
     expect(held).toEqual([0, 2, 6, 14, 30, 62, 126, 190]);
   });
 
-  test('resets the backoff after one wait that gathers enough commands', () => {
+  test('group commit resets its backoff after one wait that collects enough commands', () => {
     const groupCommit = new GroupCommit();
     for (let batch = 0; batch < 3; batch++) waitedMs(groupCommit, 20, 80, batch * 10);
     let nowMs = 100;
@@ -64,13 +64,13 @@ describe('GroupCommit', () => {
     expect(waitedMs(groupCommit, 20, 80, nowMs + 30)).toBe(gatherMs);
   });
 
-  test('does not wait to match the size of a large batch from long ago', () => {
+  test('group commit does not wait to match the size of a large batch from long ago', () => {
     const groupCommit = new GroupCommit();
     expect(groupCommit.shouldFlush(200, 0, 0)).toBe(true);
     expect(groupCommit.shouldFlush(10, 0, 100)).toBe(true);
   });
 
-  test('never holds a command beyond `gatherMs`, for any arrival pattern', () => {
+  test('group commit never delays a command beyond its deadline, for any arrival pattern', () => {
     const steps = fc.array(fc.record({ come: fc.nat(300), uncommitted: fc.nat(300), afterMs: fc.nat(3) }), {
       maxLength: 200,
     });

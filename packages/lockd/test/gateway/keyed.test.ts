@@ -57,7 +57,7 @@ function setUp() {
 }
 
 describe('keyed requests', () => {
-  test('each request costs one log entry, works at any node, and can be repeated', () => {
+  test('a sessionless (keyed) lock can be acquired, extended and released at any node, with one log entry for each request', () => {
     const { fixture, leader, follower, info } = setUp();
     const grant = follower.acquire('k', 0, 6000, { metadata: { job: '7' } })();
     expect(grant).toEqual({ token: 1, validMs: 5780 });
@@ -75,7 +75,7 @@ describe('keyed requests', () => {
     expect(leader.acquire('other')()).toMatchObject({ token: 7 });
   });
 
-  test('a lock outlives its connection, and expires after its lease and the grace', () => {
+  test('a sessionless (keyed) lock outlives its connection, and expires after its lease plus the grace period', () => {
     const { leader, pass, info } = setUp();
     leader.acquire('k');
     leader.connection.break();
@@ -85,7 +85,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test.each(['early', 'expired'])('a key whose lock has ended cannot acquire or extend: %s', (key) => {
+  test.each(['early', 'expired'])('the key of a sessionless lock cannot acquire or extend again after the lock has ended (%s)', (key) => {
     const { leader, pass } = setUp();
     leader.release('early');
     leader.acquire('expired');
@@ -94,7 +94,7 @@ describe('keyed requests', () => {
     expect(leader.extend(key, 1000)()).toMatchObject({ code: 'LOCKD_NOT_HELD' });
   });
 
-  test('short extends neither shorten nor prolong a long lease', () => {
+  test('extending a sessionless (keyed) lock by a short time neither shortens nor prolongs its longer lease', () => {
     const { leader, pass, info } = setUp();
     leader.acquire('k', 0, 60_000);
     for (let second = 0; second < 68; second++) {
@@ -107,7 +107,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('a new leader keeps the longer lease, minus its age', () => {
+  test('a new leader keeps a sessionless (keyed) lock for the rest of its long lease, despite later short extends', () => {
     const { fixture, leader, pass, info } = setUp();
     leader.acquire('k', 0, 60_000);
     for (let second = 0; second < 30; second++) {
@@ -122,7 +122,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('after a wait, validMs counts from the request, and the lease covers it', () => {
+  test('after a sessionless (keyed) acquire has waited, its validMs counts from the time of the request, and the lock lasts that long', () => {
     const { leader, follower, pass, info } = setUp();
     leader.acquire('first', 0, 600_000);
     const waiter = follower.acquire('second', 100_000, 5000);
@@ -136,7 +136,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('a wait that times out reports the holder, and its key can be used again', () => {
+  test('a sessionless (keyed) acquire that times out reports the holder, and can be retried with the same key', () => {
     const { leader, follower, pass } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('second', 1000);
@@ -146,7 +146,7 @@ describe('keyed requests', () => {
     expect(follower.acquire('second')()).toHaveProperty('token');
   });
 
-  test('a release ends the wait of its key', () => {
+  test('a sessionless (keyed) release cancels the waiting acquire that has the same key', () => {
     const { leader, follower, info } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('second', 1000);
@@ -155,7 +155,7 @@ describe('keyed requests', () => {
     expect(info()?.waiterCount).toBe(0);
   });
 
-  test('a disconnected waiter is skipped, and keeps its position in the queue', () => {
+  test('a sessionless (keyed) waiter is skipped while it is disconnected, and keeps its position in the queue', () => {
     const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     follower.acquire('away', 5000);
@@ -172,7 +172,7 @@ describe('keyed requests', () => {
     expect(third()).toBeUndefined();
   });
 
-  test.each(['older', 'newer'])('the disconnect of the %s of two duplicates does not affect the other', (which) => {
+  test.each(['older', 'newer'])('of two waiting acquires with the same key, the disconnect of the %s does not keep the other from getting the lock', (which) => {
     const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     const other = new Caller(fixture, 'n1');
@@ -184,7 +184,7 @@ describe('keyed requests', () => {
     expect(answers[which === 'older' ? 1 : 0]?.()).toHaveProperty('token');
   });
 
-  test('a repeat restarts the wait, and both duplicates get the same grant or their own timeout', () => {
+  test('waiting acquires with the same key each keep their own timeout, and get the same fencing token', () => {
     const { leader, follower, pass } = setUp();
     leader.acquire('first', 0, 60_000);
     const short = follower.acquire('k', 1000);
@@ -198,7 +198,7 @@ describe('keyed requests', () => {
     expect(last()?.['token']).toBe(long()?.['token']);
   });
 
-  test('requests survive a failover, and a wait keeps its deadline', () => {
+  test('sessionless (keyed) requests survive a failover, and a waiting acquire keeps its deadline', () => {
     const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first', 0, 60_000);
     const waiter = follower.acquire('k', 4000);
@@ -214,7 +214,7 @@ describe('keyed requests', () => {
     expect(fixture.node('n2').gateway.keyed.underWay).toBe(0);
   });
 
-  test('without a leader, requests and waits fail as retryable', () => {
+  test('without a leader, new and waiting sessionless (keyed) acquires fail with a retryable LOCKD_NO_QUORUM', () => {
     const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('k', 300_000);
@@ -225,7 +225,7 @@ describe('keyed requests', () => {
     expect(fresh()).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
   });
 
-  test('shared locks, permits and several names are supported', () => {
+  test('sessionless (keyed) requests support shared mode, semaphore permits and acquiring several names at once', () => {
     const { leader } = setUp();
     const shared = ['1', '2'].map((key) => leader.acquire(key, 0, 6000, { mode: 'shared' }, ['s'])());
     expect(shared).toMatchObject([{ token: 1 }, { token: 1 }]);
@@ -248,7 +248,7 @@ describe('keyed requests', () => {
     ['distinct', [['a', 'a'], keyOf('k'), 0, 1000]],
     ['minHoldMs', [['a'], keyOf('k'), 0, 1000, { minHoldMs: 5 }]],
     ['exclusive', [['a', 'b'], keyOf('k'), 0, 1000, { mode: 'shared' }]],
-  ])('an invalid request names its problem: %s', (word, fields) => {
+  ])('an invalid sessionless (keyed) acquire gets LOCKD_INVALID with a message that contains "%s"', (word, fields) => {
     const { fixture, leader } = setUp();
     expect(leader.send('keyed-acquire', ...fields)()).toMatchObject({
       code: 'LOCKD_INVALID',
@@ -257,7 +257,7 @@ describe('keyed requests', () => {
     expect(fixture.log).toEqual([]);
   });
 
-  test('a full table refuses new locks, but not a repeat, extend or release', () => {
+  test('a node at its memory limit refuses new sessionless (keyed) locks, but serves a repeated acquire, an extend and a release', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k');
     fixture.budgets.set('n1', 1);
@@ -267,7 +267,7 @@ describe('keyed requests', () => {
     expect(leader.release('k')()).toEqual({ released: true });
   });
 
-  test('the waits of a connection are bounded, and do not block its releases', () => {
+  test('a connection at its limit of waiting sessionless (keyed) acquires is refused another, but can still release', () => {
     const { fixture, leader } = setUp();
     leader.acquire('first');
     const limit = vi.spyOn(GATEWAY_LIMITS, 'maxKeyedPerConnection', 'get').mockReturnValue(2 as never);

@@ -41,7 +41,7 @@ async function dial(): Promise<Socket> {
   return socket.resume();
 }
 
-test('workers of node:cluster do not share a port', async () => {
+test('a second node:cluster worker gets a port-in-use error instead of sharing the first worker’s listening port', async () => {
   const [port] = await freePorts(1);
   const program = fileURLToPath(new URL('cluster-workers.mjs', import.meta.url));
   const { stdout } = await promisify(execFile)(process.execPath, [program, `${port}`]);
@@ -49,13 +49,13 @@ test('workers of node:cluster do not share a port', async () => {
 });
 
 describe('TCP connections that send no request', () => {
-  test('are closed after the request timeout', async () => {
+  test('a node closes a TCP connection that sends no request within the request timeout', async () => {
     await listen({ requestTimeoutMs: 100 });
     const socket = await dial();
     await until('the connection to end', () => socket.closed);
   });
 
-  test('are closed immediately beyond the connection limit, with one log line, and earlier ones stay open', async () => {
+  test('a node closes connections beyond its limit immediately, logs that once, and keeps the earlier ones open', async () => {
     const lines: string[] = [];
     const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
     await listen({ maxConnections: 2, onTurnedAway: rejectionLog(log, realClock, 2) });
@@ -75,7 +75,7 @@ describe('at the connection limit', () => {
     return [response.status, response.headers.get('connection')];
   };
 
-  test('a probe is answered on an overflow connection, which is then closed', async () => {
+  test('a node at its connection limit still answers a liveness probe, and then closes that connection', async () => {
     await listen({ maxConnections: 1, maxOverflow: 2 });
     const client = await dial();
     for (let probe = 0; probe < 5; probe++) expect(await ask()).toEqual([200, 'close']);
@@ -84,7 +84,7 @@ describe('at the connection limit', () => {
     await until('the place of the client', async () => ((await ask()) as unknown[])[1] !== 'close');
   });
 
-  test('the oldest overflow connection is closed to make room for a probe', async () => {
+  test('a node at its connection limit closes the oldest excess connection to make room for a liveness probe', async () => {
     await listen({ maxConnections: 1, maxOverflow: 2 });
     const [client, first, second] = [await dial(), await dial(), await dial()];
     expect(await ask()).toEqual([200, 'close']);
@@ -92,7 +92,7 @@ describe('at the connection limit', () => {
     expect([client.closed, second.closed]).toEqual([false, false]);
   });
 
-  test('WebSockets can be overflow connections too, which is reported to the gateway', async () => {
+  test('a WebSocket beyond the connection limit is accepted, and marked as an excess connection', async () => {
     const visits: boolean[] = [];
     await listen({ maxConnections: 1, maxOverflow: 2, onSocket: (_socket, { isOverflow }) => visits.push(isOverflow) });
     const { port } = (listener as Listener).address;
@@ -106,7 +106,7 @@ describe('at the connection limit', () => {
   });
 
   test.skipIf(process.platform === 'win32')(
-    'a probe is also treated as overflow if the process has few file descriptors left',
+    'a node with few file descriptors left answers a liveness probe, and then closes that connection',
     async () => {
       await listen({ maxOverflow: 2, scarceFromHandle: 0 });
       expect(await ask()).toEqual([200, 'close']);
@@ -131,7 +131,7 @@ test.skipIf(process.platform !== 'linux')('TCP keepalive is enabled on client co
 });
 
 test.each([120, 1024, 20_000])(
-  'with a limit of %d open files, connections leave some for the Raft log',
+  'with a limit of %d open files, the connection limits leave file descriptors for the Raft log',
   (openFiles) => {
     const { clients, peers, overflow, scarceFromHandle } = connectionShares(openFiles);
     expect(clients).toBeGreaterThanOrEqual(openFiles / 2);

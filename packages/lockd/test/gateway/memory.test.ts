@@ -25,7 +25,7 @@ describe('when the table is at the budget of the smallest member', () => {
     return { fixture, bystander, greedy };
   }
 
-  test('new state is refused with a retryable error that names the member, and logged once', () => {
+  test('when the smallest member’s memory budget is used up, new locks and sessions get a retryable error that names that member', () => {
     const { fixture, greedy } = full();
     const { table, lines } = fixture.node('n1');
     expect(table.estimatedBytes).toBeGreaterThan(0.95 * BUDGET);
@@ -42,7 +42,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(lines.filter((line) => line.includes('refusing new locks'))).toHaveLength(1);
   });
 
-  test('holders can still extend, complete and release, and releases make room again', () => {
+  test('when the memory budget is used up, holders can still extend, complete and release, and releases make room again', () => {
     const { fixture, bystander, greedy } = full();
     expect(bystander.call('extend', 1, 60_000)).toBe('ok');
     expect(bystander.call('confirm', 1)).toBe('ok');
@@ -53,7 +53,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(greedy.call('acquire', 'more', 0)).toBe('granted');
   });
 
-  test('a repeated acquire gets its grant again', () => {
+  test('when the memory budget is used up, a resent acquire still gets its original grant', () => {
     const { fixture, bystander } = full();
     const connection = fixture.connect('n2');
     connection.send(['attach', 1, bystander.session, 'bystander', 2]);
@@ -63,7 +63,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(connection.all('granted')).toHaveLength(1);
   });
 
-  test('operators and forced releases use a reserve, which is bounded too', () => {
+  test('when the memory budget is used up, operators and steals of held locks can use a small, bounded reserve', () => {
     const { fixture, bystander } = full();
     expect(bystander.call('acquire', 'free name', 0, null, { steal: true })).toBe('LOCKD_OVERLOADED');
     expect(bystander.call('acquire', 'greedy 2', 0, null, { steal: true })).toBe('granted');
@@ -75,7 +75,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('the budget of the smallest member applies while that member is down, until it is removed', () => {
+  test('the smallest member’s memory budget still limits the cluster while that member is down, until it is removed', () => {
     const { fixture, greedy } = full();
     fixture.budgets.delete('n2');
     fixture.node('n1').follow();
@@ -101,7 +101,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     ['confirm', 1],
     ['extend', 1, 1000],
     ['set-limit', 'x'.repeat(500), 1],
-  ])('the table stays near the budget if responses to %s are never acknowledged', (type, ...args) => {
+  ])('the lock table stays near its memory budget if clients never acknowledge the responses to %s', (type, ...args) => {
     const { fixture, bystander, others, table } = full();
     table.raiseLevel(2, fixture.lastIndex, fixture.term);
     for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
@@ -110,7 +110,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     expect(bystander.call('release', 1)).toBe('ok');
   });
 
-  test('the table stays near the budget if acquires arrive in descending order of sequence number', () => {
+  test('the lock table stays near its memory budget if a client sends acquires in descending order of sequence number', () => {
     const { fixture, greedy, table } = full();
     greedy.seq = 999;
     greedy.call('confirm', 1);
@@ -124,7 +124,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     expect(greedy.connection.all('error').at(-1)).toMatchObject({ 3: 'LOCKD_OVERLOADED', 5: 'unknown' });
   });
 
-  test('the table stays near the budget if a job completes keys that its acquire did not name', () => {
+  test('the lock table stays near its memory budget if a client marks many job keys as completed under one lock', () => {
     const { fixture, greedy, table } = full();
     for (let count = 0; count < 500; count++) {
       greedy.connection.send([
@@ -142,7 +142,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('a resent acquire gets a final refusal once it blocks the sequence window', () => {
+  test('a resent acquire that is refused for lack of memory stops being retryable once its session is 1,023 operations further', () => {
     const { fixture, bystander } = full();
     const isRetryable = (seq: number): unknown => {
       bystander.connection.send(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);
@@ -154,7 +154,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
 });
 
 describe('requests in flight', () => {
-  test('count toward the memory budget before they are applied, so bursts at all nodes stay within it', () => {
+  test('acquires count toward the memory budget before they are applied, so simultaneous bursts at all nodes stay within it', () => {
     const fixture = fixtureWith({ n1: BUDGET, n2: BUDGET });
     const callers = [new Caller(fixture, 'a', 'n1'), new Caller(fixture, 'b', 'n2')];
     for (const caller of callers)
@@ -164,7 +164,7 @@ describe('requests in flight', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
-  test('include opens', () => {
+  test('a burst of new sessions stays within the memory budget', () => {
     const fixture = fixtureWith({ n1: BUDGET });
     fixture
       .connect('n1')
@@ -174,7 +174,7 @@ describe('requests in flight', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
-  test('include keyed acquires', () => {
+  test('a burst of sessionless (keyed) acquires stays within the memory budget', () => {
     const fixture = fixtureWith({ n1: BUDGET });
     const acquire = (id: number) => ['keyed-acquire', id, [`${id}`], 'k'.repeat(16), 0, 60_000, OPTIONS];
     fixture.connect('n1').send(...Array.from({ length: 250 }, (_, id) => acquire(id + 1)));
@@ -183,7 +183,7 @@ describe('requests in flight', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
-  test("include the session's metadata that a lock of the Redis adapter keeps", () => {
+  test('a burst of Redis adapter locks stays within the memory budget, although each copies its session’s metadata', () => {
     const fixture = fixtureWith({ n1: BUDGET });
     const connection = fixture.connect('n1');
     connection.send(['open', 1, 'nonce', 15_000, 0, { metadata: { note: 'x'.repeat(4000) } }]);
@@ -195,7 +195,7 @@ describe('requests in flight', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
-  test('stop counting when they are answered, even if their session is never idle', () => {
+  test('an answered request no longer counts as in flight toward the memory budget, even if its session is never idle', () => {
     const fixture = fixtureWith({ n1: BUDGET });
     const caller = new Caller(fixture, 'busy');
     for (let round = 0; round < 200; round++) {
@@ -208,7 +208,7 @@ describe('requests in flight', () => {
     expect(caller.connection.all('error')).toEqual([]);
   });
 
-  test('stop counting when their connection closes', () => {
+  test('requests in flight no longer count toward the memory budget after their connection has closed', () => {
     const fixture = fixtureWith({ n1: BUDGET });
     const [lost, next] = [new Caller(fixture, 'lost', 'n2'), new Caller(fixture, 'next', 'n2')];
     fixture.isCut = true;
@@ -223,15 +223,15 @@ describe('requests in flight', () => {
 
 test.each([
   ['the default heap', 4144, '', undefined, 1354],
-  ['a flag, with a large young generation', 320, '--max-old-space-size=128', undefined, 32],
-  ['the last of two flags', 560, '--max-old-space-size=128 --max_old_space_size=512', undefined, 160],
-  ['the limit of a worker', 4144, '', 128, 32],
+  ['--max-old-space-size and a large young generation', 320, '--max-old-space-size=128', undefined, 32],
+  ['two heap size flags, of which the last counts', 560, '--max-old-space-size=128 --max_old_space_size=512', undefined, 160],
+  ['the heap limit of a worker thread', 4144, '', 128, 32],
   ['a tiny heap', 80, '--max-old-space-size=32', undefined, 4],
-])('the memory budget is derived from %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
+])('the lock table’s memory budget is derived from the heap size, given %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
   expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
 });
 
-test('without arguments, the memory budget is derived from NODE_OPTIONS', () => {
+test('the lock table’s memory budget follows --max-old-space-size in NODE_OPTIONS', () => {
   vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=128');
   expect(tableBudgetBytes()).toBe(32 * MIB);
 });

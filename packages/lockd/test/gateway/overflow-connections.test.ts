@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 
-/** The hello of the SDK, which needs a node for its sessions. */
+/** The `hello` fields that the SDK sends when it intends to open sessions. */
 const SDK = { client: 'lockd-client-js/0.2.0', onlyLeader: true };
 const OVERFLOW = { isVisitor: true };
 const open = ['open', 1, 'secret', 15_000, 0, null] as const;
@@ -14,7 +14,7 @@ test('a node at its connection limit refuses SDK clients with a retryable error'
   expect(client.isCut).toBe(true);
 });
 
-test('a node at its connection limit answers status queries on overflow connections, but opens no session', () => {
+test('a node at its connection limit answers a status query on a further connection, but opens no session there', () => {
   const fixture = new GatewayFixture();
   const page = fixture.connect('n1', OVERFLOW);
   page.send(['status', 1]);
@@ -24,7 +24,7 @@ test('a node at its connection limit answers status queries on overflow connecti
   expect(page.isCut).toBe(true);
 });
 
-test('a node at its connection limit serves the CLI on an overflow connection', () => {
+test('a node at its connection limit still opens a session and serves admin requests for the CLI', () => {
   const fixture = new GatewayFixture();
   const operator = fixture.connect('n1', OVERFLOW, { ...SDK, client: 'lockd-cli' });
   operator.send(open, ['admin', 2, 'member-list', {}]);

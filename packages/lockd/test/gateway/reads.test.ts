@@ -22,7 +22,7 @@ function readsOf(given: Partial<ReadDependencies>): Reads {
 }
 
 describe('reads', () => {
-  test("a refusal at the node's limit is counted", () => {
+  test('a read that is refused at the node’s limit of pending reads increments lockd_refused_overloaded_total', () => {
     const fixture = new GatewayFixture();
     const limit = vi.spyOn(GATEWAY_LIMITS, 'maxWaitingReads', 'get').mockReturnValue(1 as never);
     fixture.connect('n1').send(['inspect', 1, 'a'], ['inspect', 2, 'a']);
@@ -64,7 +64,7 @@ describe('reads', () => {
     expect(answeredAt).toEqual([7]);
   });
 
-  test('a follower keeps waiting to apply the read index, and fails the read once it has no leader', () => {
+  test('a follower that has not reached the read index keeps the read pending, and fails it only after losing its leader', () => {
     const clock = new FakeClock();
     const reads = readsOf({ clock });
     reads.onStatus({ role: 'follower', term: 1, leader: 'n1' } as RaftStatus);
@@ -80,7 +80,7 @@ describe('reads', () => {
     expect(reads.underWay).toBe(0);
   });
 
-  test('a read beyond `maxWaitingReads` is refused immediately', () => {
+  test('a node refuses a read immediately if it has reached its limit of pending reads', () => {
     const reads = readsOf({ peers: { sendApp: () => false } });
     const failed: string[] = [];
     const read = { answer: () => {}, fail: (reason: string) => void failed.push(reason) };
@@ -90,7 +90,7 @@ describe('reads', () => {
     expect(failed).toEqual(['overloaded']);
   });
 
-  test('inspect returns a complete row for an unused name', () => {
+  test('an inspect request for an unused lock returns all fields, with no holders and no waiters', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n1');
     client.send(['inspect', 1, 'free']);
@@ -99,7 +99,7 @@ describe('reads', () => {
     expect(client.all('result')).toEqual([['result', 1, { ...row, index: 0 }]]);
   });
 
-  test('list requests are answered one per turn and in order, except those of closed connections', () => {
+  test('a node answers list requests in order, one per event loop iteration, and skips those of closed connections', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n1');
     const gone = fixture.connect('n1');
@@ -122,7 +122,7 @@ describe('reads', () => {
     expect(gone.all('result')).toEqual([]);
   });
 
-  test('a list request takes one turn per step, also if another client disconnects meanwhile', () => {
+  test('a long list request advances one step per event loop iteration, also if another listing client disconnects meanwhile', () => {
     const fixture = new GatewayFixture();
     const [client, gone] = [fixture.connect('n1'), fixture.connect('n1')];
     const { clock, gateway, table } = fixture.node('n1');

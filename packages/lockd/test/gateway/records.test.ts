@@ -13,7 +13,7 @@ const RUN_KEYS = [
   tickKey(TICK, { type: 'finished' }),
   tickKey(TICK + 60_000, { type: 'skipped' }),
 ];
-/** The acquire of a later tick, which resumes that run. */
+/** The acquire options of the schedule's next run, which resumes the run that `RUN_KEYS` record. */
 const RUN = { onceKey: tickKey(TICK + 60_000, { type: 'finished' }) };
 
 const start = (caller: Caller, name: string): unknown => caller.call('acquire', name, 0, null, { onceKey: 'key' });
@@ -41,7 +41,7 @@ describe('when completions have filled the memory budget', () => {
     return { fixture, early, webhooks, node: fixture.node('n1') };
   }
 
-  test('a tenth stays free for the sessions and locks of others', () => {
+  test('job completion records leave a tenth of the memory budget free for sessions and locks', () => {
     const { fixture, node } = full();
     expect(node.table.estimatedBytes).toBeGreaterThan(0.88 * BUDGET);
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.9 * BUDGET);
@@ -49,7 +49,7 @@ describe('when completions have filled the memory budget', () => {
     for (let lock = 0; lock < 50; lock++) expect(other.call('acquire', `order ${lock}`, 0)).toBe('granted');
   });
 
-  test('the refusal of a job and the status give completions as the cause, and both remedies', () => {
+  test('when job completion records fill the memory, the error and the status name them as the cause, and suggest two remedies', () => {
     const { webhooks, node } = full();
     const cause = expect.stringMatching(/last tenth .* Completions .* take 0.2 MiB .* shorter `keep`.* of n2$/);
     expect(lastError(webhooks)).toEqual(['LOCKD_OVERLOADED', cause, 'not-applied', true]);
@@ -61,7 +61,7 @@ describe('when completions have filled the memory budget', () => {
     expect(node.lines.filter((line) => line.includes('refusing new jobs'))).toHaveLength(1);
   });
 
-  test('a new latch gets a final refusal, and an existing one counts down', () => {
+  test('when job completion records fill the memory, a new countdown latch is refused, but an existing one still counts down', () => {
     const { fixture, early } = full();
     new Caller(fixture, 'other').call('acquire', 'order', 0);
     expect(early.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_OVERLOADED');
@@ -69,14 +69,14 @@ describe('when completions have filled the memory budget', () => {
     expect(early.call('count-down', 'shards', 'b', KEEP_MS)).toBe('ok');
   });
 
-  test('an existing latch leaves 5 % of the budget for sessions and locks', () => {
+  test('a growing countdown latch leaves 5 % of the memory budget free for sessions and locks', () => {
     const { early, node } = full();
     for (let key = 0; key < 100; key++) early.call('count-down', 'shards', `${key}`.padEnd(500), KEEP_MS);
     expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.95 * BUDGET);
   });
 
-  test('a refused job that is sent again after later operations is refused again', () => {
+  test('a job that was refused for lack of memory is refused again if it is resent after later operations', () => {
     const { fixture, webhooks } = full();
     const refused = webhooks.seq;
     webhooks.call('acquire', 'order', 0);
@@ -85,14 +85,14 @@ describe('when completions have filled the memory budget', () => {
     expect(fixture.node('n1').table.isTaken('again')).toBe(false);
   });
 
-  test('a completed job gets `done`, even after locks have used the rest of the budget', () => {
+  test('an already completed job is reported as done even if the memory budget is used up', () => {
     const { fixture, webhooks } = full();
     new Caller(fixture, 'greedy').fill();
     expect(start(webhooks, 'job 0')).toBe('ok');
     expect(webhooks.connection.all('ok').at(-1)?.[3]).toEqual({ done: true });
   });
 
-  test('a running tick of a schedule can store its four records beyond the budget, but not a fifth', () => {
+  test('a scheduled run that has started can store its four progress records beyond the memory budget, but not a fifth', () => {
     const { fixture, early } = full();
     fixture.budgets.set('n2', BUDGET / 10);
     fixture.node('n1').follow();
@@ -100,7 +100,7 @@ describe('when completions have filled the memory budget', () => {
     expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
   });
 
-  test('jobs are admitted again when records are gone', () => {
+  test('a node admits new jobs again after completion records have been deleted to free memory', () => {
     const { webhooks, node } = full();
     for (let job = 0; job < 40; job++) webhooks.call('reset-completion', `job ${job}`, 'key', null);
     expect(node.gateway.records.conditions()).toEqual([]);
@@ -108,7 +108,7 @@ describe('when completions have filled the memory budget', () => {
   });
 });
 
-test('when locks have filled the memory, the refusal of a job does not give completions as the cause', () => {
+test('when locks have filled the memory, the error for a refused job advises releasing locks, and does not blame completion records', () => {
   const fixture = new GatewayFixture();
   fixture.budgets.set('n1', BUDGET);
   fixture.elect('n1');
@@ -140,7 +140,7 @@ describe('near the limit of completions', () => {
   }
 
   test.each([0, 1, 2, 3, 10])(
-    'with room for %i completions, exactly that many jobs of a burst at all nodes run and are recorded',
+    'with room for %i completion records, exactly that many jobs of a burst at all nodes run and are recorded',
     (room) => {
       const { fixture, callers } = withRoomFor(room);
       for (const caller of callers) burst(caller, 50);
@@ -150,7 +150,7 @@ describe('near the limit of completions', () => {
     },
   );
 
-  test('jobs that a follower admits while it is behind the log are recorded', () => {
+  test('near the limit of completion records, every job that a lagging follower admits can still record its completion', () => {
     const { fixture, callers } = withRoomFor(11, 400);
     fixture.node('n2').stop();
     for (let job = 0; job < 20; job++) start(callers[0], `leader ${job}`);
@@ -160,7 +160,7 @@ describe('near the limit of completions', () => {
     expect(completeAll(callers)).toEqual(Array(11).fill('ok'));
   });
 
-  test('running and waiting jobs reserve completions until they end, also on a restarted leader', () => {
+  test('running and waiting jobs reserve room for their completion records until they end, also after a restart and a leader change', () => {
     const { fixture, callers } = withRoomFor(2);
     start(callers[0], 'shared');
     expect(callers[0].call('acquire', 'shared', 60_000, null, { onceKey: 'other' })).toBe('waiting');
@@ -173,7 +173,7 @@ describe('near the limit of completions', () => {
     expect(start(next, 'third')).toBe('granted');
   });
 
-  test('a job that has re-entered its lock reserves a completion', () => {
+  test('a job that re-enters a lock of its session reserves room for its completion record', () => {
     const [caller] = withRoomFor(1).callers;
     caller.call('acquire', 'outer', 0);
     expect(caller.call('acquire', 'outer', 0, null, { onceKey: 'key', reenter: [1] })).toBe('granted');
@@ -181,14 +181,14 @@ describe('near the limit of completions', () => {
     expect(caller.call('complete', 2, 'key', KEEP_MS)).toBe('ok');
   });
 
-  test('a new latch cannot use the completion that a running job has reserved', () => {
+  test('a new countdown latch cannot take the room that a running job has reserved for its completion record', () => {
     const [caller] = withRoomFor(1).callers;
     start(caller, 'last');
     expect(caller.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_LIMIT');
     expect(caller.call('complete', 1, 'key', KEEP_MS)).toBe('ok');
   });
 
-  test('a run of a schedule starts only if all its records fit', () => {
+  test('a scheduled run starts only if all its progress records fit within the limit of completion records', () => {
     expect(withRoomFor(3).callers[0].call('acquire', 'nightly', 0, null, RUN)).toBe('LOCKD_OVERLOADED');
     const [caller] = withRoomFor(12).callers;
     expect(caller.call('acquire', 'nightly', 0, null, RUN)).toBe('granted');

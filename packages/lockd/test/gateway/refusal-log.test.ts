@@ -18,7 +18,7 @@ test('a wrong auth token is counted and logged with the client’s address, but 
     client.send(['hello', { version: 1, client: 'test', credentials }]);
     await client.next('error', ([, , , code]) => code === 'LOCKD_UNAUTHORIZED');
   }
-  // The page's first connection is refused, but not counted.
+  // The dashboard's first connection, which has no auth token, is refused but not counted.
   const page = await RawClient.dial(clientUrl);
   page.send(['hello', { version: 1, client: 'lockd-page', credentials: null }]);
   await page.next('error', ([, , , code]) => code === 'LOCKD_UNAUTHORIZED');
@@ -31,7 +31,7 @@ test('a wrong auth token is counted and logged with the client’s address, but 
   expect(lines.join('') + metrics).not.toContain('planted');
 });
 
-test('a page of an unknown origin is logged and counted as refused', async () => {
+test('a WebSocket from a web page of an unknown origin is logged and counted as refused', async () => {
   const lines: string[] = [];
   const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
   cluster = await TestNodes.start(1, {}, { log });
@@ -43,7 +43,7 @@ test('a page of an unknown origin is logged and counted as refused', async () =>
   expect(metrics).toContain('\nlockd_refused_unauthorized_total 1\n');
 });
 
-test('refusals are logged at most ten times a minute, however many clients are refused', () => {
+test('a node logs at most ten unauthorized clients a minute, however many it refuses', () => {
   const lines: string[] = [];
   const clock = new FakeClock();
   const log = new RefusalLog(

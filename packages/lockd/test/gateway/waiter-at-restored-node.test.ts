@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 
-test('a waiter is asked to reattach when its node installs a snapshot, so that it does not miss its grant', () => {
+test('a waiting client is asked to reattach its session when its node installs a snapshot, so that it does not miss its grant', () => {
   const fixture = new GatewayFixture();
   const [holder, waiter] = [fixture.connect('n1'), fixture.connect('n2')];
   const sessions = [holder, waiter].map((connection, place) => {

@@ -8,7 +8,7 @@ import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixtu
 const results = (connection: FixtureConnection): WatchResult[] =>
   connection.all('result').map((message) => message[REPLY.result.value] as WatchResult);
 
-/** Returns a connection to the leader, and the version of a free name. */
+/** Returns a connection to the leader, and the current watch version of the lock `job`. */
 function connect(fixture: GatewayFixture): [FixtureConnection, string] {
   const connection = fixture.connect('n1');
   connection.send(['watch', 0, 'job']);
@@ -28,7 +28,7 @@ function installSnapshot(fixture: GatewayFixture): void {
   writer.finish();
 }
 
-test('an installed snapshot triggers only the watches of the names that it changes', () => {
+test('an installed snapshot triggers only the watches of the locks that it changes', () => {
   const fixture = new GatewayFixture();
   const [connection, free] = connect(fixture);
   connection.send(['watch', 1, 'job', free], ['watch', 2, 'other', free]);
@@ -39,7 +39,7 @@ test('an installed snapshot triggers only the watches of the names that it chang
   expect(results(connection)).toMatchObject([{ state: { name: 'job', holderCount: 1 } }]);
 });
 
-test('a table that is reset to replay its log does not trigger a watch with an older state', () => {
+test('a node that resets its lock table to replay the log does not report an older state to a watcher', () => {
   const fixture = new GatewayFixture();
   installSnapshot(fixture);
   const [connection, held] = connect(fixture);
@@ -50,7 +50,7 @@ test('a table that is reset to replay its log does not trigger a watch with an o
   expect(results(connection)).toEqual([]);
 });
 
-test('watches are bounded, and the table reports no changes once they are cancelled or disconnected', () => {
+test('a connection’s number of watches is limited, and cancelled or disconnected watches are removed', () => {
   const fixture = new GatewayFixture();
   const { table, gateway } = fixture.node('n1');
   const [connection, free] = connect(fixture);
@@ -67,7 +67,7 @@ test('watches are bounded, and the table reports no changes once they are cancel
   expect(table.changeListener).toBeUndefined();
 });
 
-test('the watches of all connections of a node are bounded', () => {
+test('a node refuses a watch beyond its limit for all connections together', () => {
   vi.spyOn(GATEWAY_LIMITS, 'maxWatchesPerNode', 'get').mockReturnValue(2 as never);
   const fixture = new GatewayFixture();
   const watchers = [connect(fixture), connect(fixture), connect(fixture)];
@@ -81,7 +81,7 @@ test('the watches of all connections of a node are bounded', () => {
   expect(fixture.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
 });
 
-test('a downgrade triggers a watch', () => {
+test('downgrading an exclusive lock to shared notifies a watcher of that lock', () => {
   const fixture = new GatewayFixture();
   const holder = fixture.connect('n1');
   holder.send(['open', 1, 'nonce', 15_000, 0, null]);
@@ -97,7 +97,7 @@ test('a downgrade triggers a watch', () => {
   expect(results(connection)).toMatchObject([{ state: { holders: [{ mode: 'shared' }] } }]);
 });
 
-test('many watchers of one name are answered over several turns', () => {
+test('a node notifies many watchers of one lock over several event loop iterations', () => {
   const fixture = new GatewayFixture();
   const [connection, free] = connect(fixture);
   connection.send(...Array.from({ length: LIMITS.maxWatches }, (_, id) => ['watch', id + 1, 'job', free]));

@@ -18,12 +18,12 @@ const NAMES = ['n1', 'n2', 'n3'];
 
 interface Proxy {
   readonly program: string;
-  /** Completes the documented text to a whole configuration file. */
+  /** Wraps the snippet from the documentation into a complete configuration file. */
   readonly file: (documented: string, folder: string) => string;
   readonly args: (file: string, folder: string) => readonly string[];
-  /** Changes the documented text so that upgrades are not passed. */
+  /** Changes the documented configuration so that the proxy does not forward WebSocket upgrades. */
   readonly withoutUpgrade: (documented: string) => string;
-  /** Changes the documented text so that requests need the header `X-Key: open`. */
+  /** Changes the documented configuration so that requests need the header `X-Key: open`. */
   readonly withKey: (documented: string) => string;
 }
 
@@ -132,7 +132,7 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       rmSync(folder, { recursive: true, force: true });
     });
 
-    test('lockd status reaches every node at its own path', async () => {
+    test('behind a reverse proxy, lockd status reaches every node at that node’s own URL path', async () => {
       const { code, stdout } = await command(urlAt(port), 'status', '-o', 'json');
       expect(JSON.parse(stdout).nodes).toMatchObject(NAMES.map((name) => ({ name, reachable: true })));
       expect(code).toBe(0);
@@ -147,7 +147,7 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       ['member list'],
       ['finish-upgrade'],
       ['backup', 'FILE'],
-    ])('lockd %s works under the path', async ([name = '', ...args]) => {
+    ])('lockd %s works through a reverse proxy with a path prefix', async ([name = '', ...args]) => {
       const { code, stderr } = await command(
         urlAt(port),
         name,
@@ -156,19 +156,19 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       expect({ code, stderr }).toMatchObject({ code: 0 });
     });
 
-    test('the status page is served under the path', async () => {
+    test('the dashboard is served through a reverse proxy with a path prefix', async () => {
       for (const path of ['/locks/', '/locks/n2/'])
         expect(await fetchText(port, path)).toEqual({ status: 200, body: expect.stringContaining('<script>') });
     });
 
-    test('without Upgrade, the errors of the SDK and of commands name that header', async () => {
+    test('if a reverse proxy drops the Upgrade header, the errors of the SDK and the CLI name that header', async () => {
       const url = urlAt(await startVariant(proxy.withoutUpgrade));
       const cause = /HTTP 200 instead of a WebSocket upgrade.*Upgrade/;
       await expect(connectTo(url, { connectTimeout: '4s' })).rejects.toThrow(cause);
       expect(await command(url, 'member list')).toMatchObject({ code: 69, stderr: expect.stringMatching(cause) });
     });
 
-    test('a proxy that requires a header admits the SDK and commands that send it', async () => {
+    test('the SDK and the CLI can send a custom header that a reverse proxy requires', async () => {
       const url = urlAt(await startVariant(proxy.withKey));
       await expect(connectTo(url, { connectTimeout: '4s' })).rejects.toThrow(/HTTP 403.*`headers`/);
       await connectTo(url, { headers: { 'X-Key': 'open' } });
@@ -176,14 +176,14 @@ describe.for(PROXIES)('behind $program', (proxy) => {
         expect(await command(url, name, '--header', 'X-Key: open')).toMatchObject({ code: 0 });
     });
 
-    test('without the final slash, the error names the redirect or the wrong path', async () => {
+    test('if the URL of a reverse proxy lacks its trailing slash, the connection error names the redirect or the wrong path', async () => {
       const connecting = connectTo(urlAt(port, '/locks'), { connectTimeout: '4s' });
       await expect(connecting).rejects.toThrow(
         proxy.program === 'nginx' ? `a redirect to https://localhost:${port}/locks/` : 'the path is wrong',
       );
     });
 
-    test("a lock survives a restart of the proxy and the leader's failure", async () => {
+    test('a lock held through a reverse proxy survives a restart of the proxy and the leader’s failure', async () => {
       const client = await connectTo(urlAt(port), { sessionTtl: '60s' });
       const lock = await client.acquire('kept');
       await stopProxy();
@@ -194,7 +194,7 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       expect(await rival.tryLock('kept', { wait: '1s', timeout: '20s' })).toBeUndefined();
       await lock.release();
       expect((await rival.acquire('kept')).token).toBeGreaterThan(lock.token);
-      // No other node may respond at the stopped node's address.
+      // The proxy must not route the stopped node's path to another node.
       expect((await fetchText(port, `/locks/${name}/livez`)).status).toBeGreaterThanOrEqual(502);
     }, 60_000);
   });

@@ -1,5 +1,6 @@
 /**
- * Tests what the adapter refuses, and behavior that Redis does not have. differential.slow.test.ts compares replies.
+ * Tests what the Redis adapter refuses, and behavior that Redis does not have. differential.slow.test.ts compares its
+ * replies with those of Redis.
  */
 import type { LockClient, LockdError } from '@lockd/client';
 import { redisForLocks } from 'lockd/redis';
@@ -25,7 +26,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a script that is not a plain release or extend is refused with the cause and the remedy, and changes nothing', async () => {
+test('the Redis adapter refuses a Lua script that is not a plain release or extend, explains why, and changes nothing', async () => {
   await redis.setnx('job', 'v');
   for (const [lua, cause] of [
     [`return ${DELETE}`, `calls "DEL" although the key lacks the caller's value`],
@@ -52,7 +53,7 @@ test('a script that is not a plain release or extend is refused with the cause a
   expect([await redis.get('job'), await redis.ttl('job')]).toEqual(['v', -1]);
 });
 
-test('options that would change the meaning of a command are refused', async () => {
+test('the Redis adapter refuses unsupported commands, and options such as XX or GT that it cannot honor', async () => {
   const refused = [
     redis.set('job', 'v', { PX: 5000 }),
     redis.set('job', 'v', { NX: true, PX: 5000, GET: true }),
@@ -73,7 +74,7 @@ test('options that would change the meaning of a command are refused', async () 
   expect(await client.list()).toEqual([]);
 });
 
-test('only real Redis commands are properties of the adapter, so a program can detect and define its own', async () => {
+test('the Redis adapter has methods only for real Redis commands, so a library can add its own with defineCommand()', async () => {
   expect([redis.unlock, redis.then, redis.options, typeof redis.zadd]).toEqual([
     undefined,
     undefined,
@@ -84,7 +85,7 @@ test('only real Redis commands are properties of the adapter, so a program can d
   expect([await redis.setnx('job', 'v'), await redis.unlock('job', 'v')]).toEqual([1, 1]);
 });
 
-test('each script cache keeps 256 scripts, and EVAL does not evict those from SCRIPT LOAD', async () => {
+test('the Redis adapter caches 256 scripts each for EVAL and SCRIPT LOAD, and EVAL does not evict loaded scripts', async () => {
   const [loaded, first] = [await redis.scriptLoad(RELEASE), await adapterOf(client).scriptLoad(releaseThatReturns(1))];
   const others = Array.from({ length: 256 }, (_, at) => releaseThatReturns(at + 2));
   await redis.eval(releaseThatReturns(1), 1, 'job', 'v');
@@ -100,20 +101,20 @@ test.each<[string, () => Promise<unknown>]>([
   ['SCRIPT LOAD', () => redis.scriptLoad(RELEASE)],
   ['an unsupported command', () => redis.incr('job')],
   ['a closed client', () => client.close().then(() => redis.setnx('job', 'v'))],
-])('a loop that repeats %s lets the event loop run', async (_, command) => {
+])('a tight loop of Redis adapter calls does not starve the event loop, with %s', async (_, command) => {
   let hasRun = false;
   setImmediate(() => (hasRun = true));
   for (let count = 0; count < 5000 && !hasRun; count++) await command().catch(() => {});
   expect(hasRun).toBe(true);
 });
 
-test('close() lets a release finish that must load its script first', async () => {
+test('close() waits for a Redis adapter release that must load its Lua script first', async () => {
   await redis.setnx('job', 'v');
   const released = redis.scriptLoad(RELEASE).then((sha: string) => redis.evalsha(sha, 1, 'job', 'v'));
   expect(await Promise.all([released, client.close()])).toEqual([1, undefined]);
 });
 
-test('in an outage, an extend does not wait to distinguish a missing key from a taken one', async () => {
+test('without a quorum, the Redis adapter’s extend script returns by the end of the lease, and reports the key as missing', async () => {
   const extend = `if not redis.call('get', KEYS[1]) then return -1 end
     return ${IS_MINE} and redis.call('pexpire', KEYS[1], ARGV[2]) or 0`;
   await redis.set('job', 'v', 'PX', 3000, 'NX');
@@ -124,7 +125,7 @@ test('in an outage, an extend does not wait to distinguish a missing key from a 
   expect(reply).toBe(-1);
 });
 
-test('PING fails if no node responds', async () => {
+test('PING on the Redis adapter rejects with LOCKD_CLOSED after its client is closed', async () => {
   await client.close();
   await expect(redis.ping()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
 });

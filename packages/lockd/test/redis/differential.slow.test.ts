@@ -26,7 +26,10 @@ const newAdapter = () => redisForLocks<Redis>(client, { onError: () => {} });
  * and the test shortens them whenever virtual time passes.
  */
 const SCALE = 10_000;
-/** No duration is near a multiple of this. */
+/**
+ * The step by which virtual time advances. No generated duration is near a multiple of it, so no expiry is a close
+ * call.
+ */
 const STEP_MS = 2500;
 const PASS_TIME = `for _, key in ipairs(redis.call('keys', '*')) do
   local rest = redis.call('pttl', key)
@@ -39,7 +42,7 @@ const EXTEND = `local value = redis.call('get', KEYS[1])
   return redis.call('pexpire', KEYS[1], ARGV[2])`;
 const shaOf = (lua: string): string => createHash('sha1').update(lua).digest('hex');
 
-/** A duration, in the unit of its command. */
+/** A duration that `withScale` multiplies for the real Redis, in the unit of its command. */
 class Scaled {
   readonly amount: number;
 
@@ -62,7 +65,7 @@ function calls(): fc.Arbitrary<Call> {
   const { scripts: redlock } = new Redlock5([newAdapter()]) as unknown as {
     readonly scripts: Record<`${'acquire' | 'extend' | 'release'}Script`, { readonly value: string }>;
   };
-  // A lock with several names is changed only as a whole, so only Redlock writes these.
+  // The adapter changes a lock with several names only as a whole, so only Redlock's scripts write these two keys.
   const pair = ['x', 'y'];
   const key = fc.constantFrom('a', 'b', 'ü 1');
   return fc
@@ -113,7 +116,10 @@ function calls(): fc.Arbitrary<Call> {
     });
 }
 
-/** Tolerance: errors have other messages, except that both report an unknown hash as NOSCRIPT. */
+/**
+ * Returns the reply to a call, with errors normalized: their messages differ between Redis and the adapter, except for
+ * NOSCRIPT.
+ */
 function replyTo([, method, ...args]: Call, target: unknown, scale: number): Promise<unknown> {
   return (target as Client)[method]!(...args.map((argument) => withScale(argument, scale))).catch((error: Error) =>
     error.message.startsWith('NOSCRIPT') ? 'NOSCRIPT' : 'an error',
@@ -121,8 +127,8 @@ function replyTo([, method, ...args]: Call, target: unknown, scale: number): Pro
 }
 
 /**
- * Tolerances: `TTL` rounds down. The time of a lock that this adapter took may be up to 100 ms too low, and never too
- * high. For any other lock it may be too high.
+ * Checks the adapter's reply to `TTL` or `PTTL`. `TTL` rounds down, and the time may be up to 100 ms too low. It may be
+ * too high only for a lock that another adapter acquired.
  */
 function expectTime(reply: number, unitMs: number, exactMs: number, isOwn: boolean): void {
   if (exactMs < 0) {
@@ -133,20 +139,26 @@ function expectTime(reply: number, unitMs: number, exactMs: number, isOwn: boole
   if (isOwn) expect(reply * unitMs).toBeLessThanOrEqual(exactMs);
 }
 
-/** Tolerance: remaining times agree in their order of magnitude, and one below ten seconds counts as over. */
+/**
+ * Returns a key's state in a comparable form. Remaining times are reduced to their order of magnitude, and a key with
+ * less than ten seconds counts as expired.
+ */
 function stateOf(value: unknown, restMs: number): unknown {
   if (restMs === -1) return [value, 'no expiry'];
   return restMs < 10_000 ? 'free' : [value, Math.round(Math.log10(restMs))];
 }
 
-/** Runs the script on a key that has the caller's value, another value and none. Returns false if it is refused. */
+/**
+ * Runs the script in Redis and in the adapter and compares them: with the caller's value in the key, with another
+ * value, and without the key. Returns false if the adapter refuses the script.
+ */
 async function compareScript(lua: string): Promise<boolean> {
   const args = [lua, KEYS.length, ...KEYS, ...ARGV] as const;
   const adapter = newAdapter();
   if ((await adapter.script('LOAD', lua).catch((error: LockdError) => error.code)) === 'LOCKD_UNSUPPORTED')
     return false;
   for (const stored of ['mine', 'theirs', undefined]) {
-    // A mutant may use any of its inputs as the key.
+    // A mutated script may use any of its inputs as the key.
     const names = [...new Set([...KEYS, ...ARGV])];
     const transaction = redis.multi().flushall();
     if (stored !== undefined) for (const name of names) transaction.set(name, stored);
@@ -160,7 +172,7 @@ async function compareScript(lua: string): Promise<boolean> {
       names.map(async (name) => stateOf(await adapter.get(name), await adapter.pttl(name))),
     );
     await adapter.del(names);
-    // Tolerance: an invalid duration is refused even if the key has another value, and so is a missing argument.
+    // Unlike Redis, the adapter refuses an invalid duration or a missing argument even if the key has another value.
     if (reply === 'LOCKD_INVALID') {
       expect(states).toEqual(names.map(() => stateOf(stored, stored === undefined ? -2 : -1)));
       return false;
@@ -184,7 +196,7 @@ describe.skipIf(LACKS_REDIS)('compared with a real Redis', { timeout: 600_000 },
   });
   afterAll(() => Promise.all([server.stop(), cluster.close()]));
 
-  test('a random sequence of commands gets the same replies', async () => {
+  test('the Redis adapter and a real Redis give the same replies to a random sequence of commands', async () => {
     const nodeRedis = await createClient({ url: `redis://127.0.0.1:${redis.options.port}` }).connect();
     onTestFinished(() => nodeRedis.destroy());
     const step = fc.oneof(
@@ -222,18 +234,18 @@ describe.skipIf(LACKS_REDIS)('compared with a real Redis', { timeout: 600_000 },
     await fc.assert(property, { numRuns: RUNS });
   });
 
-  test('every spelling of a release or an extend is recognized, and has the same reply and effect', async () => {
+  test('generated variants of the Lua release and extend scripts have the same reply and effect in the adapter as in Redis', async () => {
     await fc.assert(
       fc.asyncProperty(scripts, (lua) => compareScript(lua)),
       { numRuns: 2 * RUNS },
     );
   });
 
-  test('a mutant of such a script is refused, or has the same reply and effect', async () => {
+  test('a randomly mutated Lua lock script is either refused by the Redis adapter, or behaves as in Redis', async () => {
     const outcomes = new Set<boolean>();
     await fc.assert(
       fc.asyncProperty(mutants, async (lua) => void outcomes.add(await compareScript(lua))),
-      // The scripts are short, and shrinking one takes minutes.
+      // Do not shrink a failing script: it is already short, and shrinking takes minutes.
       { numRuns: 15 * RUNS, endOnFailure: true },
     );
     expect(outcomes.size).toBe(2);

@@ -18,7 +18,9 @@ afterAll(() => lockd.stop());
 
 let prefixCount = 0;
 
-/** Returns a function that connects adapters with a namespace of their own. Their failures fail the test. */
+/**
+ * Returns a function that connects Redis adapters under a new name prefix. Any error that they report fails the test.
+ */
 function adapters(): (also?: Redis) => Promise<Redis> {
   const prefix = `${++prefixCount}:`;
   const errors: unknown[] = [];
@@ -39,7 +41,7 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
 
   const undisturbed = async (): Promise<void> => {};
 
-  test.each(Object.entries(SCENARIOS))('%s', { timeout: 180_000 }, async (_, scenario) => {
+  test.each(Object.entries(SCENARIOS))('the Redis adapter behaves like Redis, also through a failover, for %s', { timeout: 180_000 }, async (_, scenario) => {
     await server.connect().flushall();
     const run = async (connect: () => Redis | Promise<Redis>, disturb = undisturbed): Promise<unknown> =>
       await scenario({ one: await connect(), two: await connect(), disturb });
@@ -54,7 +56,10 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
     await lockd.restartNodes();
   });
 
-  /** Replaces four instances one by one in each deploy, while all compete for two names. Returns how often two held one. */
+  /**
+   * Simulates rolling deploys through `versions`, with four application instances that compete for two locks. Returns
+   * how often a lock had two holders.
+   */
   async function deploy(versions: readonly (() => Redis | Promise<Redis>)[]): Promise<number> {
     const holders = new Set<string>();
     let overlaps = 0;
@@ -91,17 +96,17 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
     return overlaps;
   }
 
-  test('a rolling migration and its rollback never have two holders', { timeout: 600_000 }, async () => {
+  test('a rolling migration from Redis to lockd, and its rollback, never give a lock two holders', { timeout: 600_000 }, async () => {
     const connect = adapters();
     const [redis, both] = [() => server.connect(), () => connect(server.connect())];
     expect(await deploy([redis, both, connect, both, redis])).toBe(0);
   });
 
-  test('a migration in a single deploy, without `also`, can have two holders', { timeout: 600_000 }, async () => {
+  test('switching from Redis to lockd in a single deploy, without locking in both, can give a lock two holders', { timeout: 600_000 }, async () => {
     expect(await deploy([() => server.connect(), adapters()])).toBeGreaterThan(0);
   });
 
-  test('with `also`, a lock that lockd refuses is undone in Redis', async () => {
+  test('a Redis adapter that locks in both stores removes its key from Redis if lockd refuses the lock', async () => {
     const [connect, redis] = [adapters(), server.connect()];
     await (await connect()).setnx('taken', 'theirs');
     const both = await connect(redis);
@@ -114,9 +119,9 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
 });
 
 describe('the conformance suite of Verrou', () => {
-  /** These cases sleep until just before or after an expiry, so they run in virtual time. */
+  /** Matches the Verrou test cases that sleep until just before or after an expiry. They run in virtual time. */
   const TIMED = /expire|ttl/;
-  /** A real sleep also ends late, and one case relies on that. */
+  /** Added to each virtual sleep. A real sleep also ends late, and one Verrou test case relies on that. */
   const OVERSLEEP_MS = 5;
 
   async function inVirtualTime(): Promise<Redis> {
@@ -141,7 +146,7 @@ describe('the conformance suite of Verrou', () => {
   /** The part of Japa's `test` that the suite uses. */
   const japaTest = (title: string, body: (context: object) => Promise<void>) => {
     let expectedError: string | undefined;
-    test(`Verrou: ${title}`, async () => {
+    test(`the Redis adapter passes Verrou’s store test: ${title}`, async () => {
       connection = await (TIMED.test(title) ? inVirtualTime() : adapters()());
       const error = await body({ assert: japaAssert }).catch((thrown: Error) => thrown);
       expect(error?.message).toBe(expectedError);

@@ -4,7 +4,7 @@ import { Redlock as SesameRedlock } from '@sesamecare-oss/redlock';
 
 const require = createRequire(import.meta.url);
 
-/** Version 5 exports no types to Node's module resolution, and its fork has the same API. */
+/** Redlock 5 exports no types under Node's module resolution, so use those of its fork, which has the same API. */
 export const Redlock5 = (require('redlock-5') as { readonly default: typeof SesameRedlock }).default;
 export const RedlockTempFix = (require('redlock-temp-fix') as { readonly default: typeof SesameRedlock }).default;
 

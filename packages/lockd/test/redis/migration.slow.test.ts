@@ -14,14 +14,13 @@ const EXTEND =
 /** All holders use the same value, so a delayed command would match the next holder's lock. */
 const VALUE = '1';
 const LEASE_MS = 3000;
-/** Outlasts the locks, and a session of 3 s. */
+/** Duration of a fault. It is longer than the locks' leases and the short session's TTL of 3 s. */
 const FAULT_MS = 5000;
 const SHORT_MS = 300;
 const LONG_MS = 300_000;
 
 /**
- * Commands that a holder sends just as the fault begins. Each would end the next holder's lock if it were applied to
- * it.
+ * Commands that a holder sends just as the fault begins. If one were applied late, it could end the next holder's lock.
  */
 const LAST_COMMANDS: Readonly<Record<string, (redis: Redis, name: string) => Promise<unknown>>> = {
   del: (redis, name) => redis.del(name),
@@ -46,7 +45,10 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
     release?.remove();
   });
 
-  /** Connects an instance that locks in both stores through proxies. `setFault` begins or ends a fault of one store. */
+  /**
+   * Connects an application that locks in both Redis and lockd, through proxies. `setFault` begins or ends a fault of
+   * one store.
+   */
   async function connectHolder(prefix: string) {
     const network = new Network(new Random(1));
     const proxyOf = (store: Store, port: number) => network.listen('holder', store, { host: '127.0.0.1', port });
@@ -61,7 +63,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
           ...rest,
         ),
     };
-    // A session that outlasts the fault delivers its commands late. The other one is lost.
+    // The first client's session outlasts the fault, so its commands arrive late. The second client's session expires.
     const client = await lockd.connect(prefix, { transport, sessionTtl: '60s' });
     const shortLived = await lockd.connect(prefix, { transport, sessionTtl: '3s' });
     const also = server.connect(await proxyOf('Redis', server.port));
@@ -92,7 +94,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
   ];
 
   test.each(version === '0.3.0' ? faults.slice(0, 1) : faults)(
-    'never has two holders while %s %s for longer than the locks last',
+    'during a migration from Redis, a lock never has two holders while %s %s for longer than the lease',
     { timeout: 120_000 },
     async (store, fault) => {
       const prefix = `${store} ${fault}:`;
@@ -100,7 +102,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
       const { shortLived, also, holder, setFault } = await connectHolder(prefix);
       const adapter = async (old?: Redis) =>
         redisForLocks<Redis>(await lockd.connect(prefix), { also: old, onError: () => {} });
-      // The versions that run beside the holder in one of the two deploys.
+      // The application versions that coexist during a migration: Redis only, both stores, and lockd only.
       const versions = async () => ({
         old: server.connect(),
         both: await adapter(server.connect()),
@@ -144,7 +146,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
   );
 
   describe('without a fault', () => {
-    test('EXPIRE after SETNX sets the expiry in both stores, even if SETNX is not awaited', async () => {
+    test('during a migration from Redis, EXPIRE after SETNX sets the expiry in both stores, even if SETNX is not awaited', async () => {
       const { holder, also } = await connectHolder('expire:');
       expect(await Promise.all([holder.setnx('job', VALUE), holder.expire('job', 60)])).toEqual([1, 1]);
       const inLockd = redisForLocks<Redis>(await lockd.connect('expire:'));
@@ -152,14 +154,14 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
       expect([await holder.expire('job', 0), await also.exists('job'), await inLockd.exists('job')]).toEqual([1, 0, 0]);
     });
 
-    test('EXPIRE and TTL also work for the lock of an instance that uses only Redis', async () => {
+    test('during a migration from Redis, EXPIRE and PTTL also work for a lock that exists only in Redis', async () => {
       const { holder, also } = await connectHolder('old:');
       await also.setnx('theirs', VALUE);
       expect([await holder.pttl('theirs'), await holder.expire('theirs', 60)]).toEqual([-1, 1]);
       expect(await holder.pttl('theirs')).toBeGreaterThan(0);
     });
 
-    test('the client in `also` keeps its `keyPrefix`, and so excludes old instances', async () => {
+    test('during a migration from Redis, the adapter uses the old client’s `keyPrefix`, and so contends with instances that still use Redis', async () => {
       const [old, also] = [0, 1].map(() => server.connect().duplicate({ keyPrefix: 'shop:' })) as [Redis, Redis];
       onTestFinished(() => {
         for (const each of [old, also]) each.disconnect();

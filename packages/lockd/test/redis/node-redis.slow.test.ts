@@ -1,4 +1,4 @@
-/** The clients of node-redis, and the libraries that need them, beside a real Redis. */
+/** Tests the adapter with node-redis clients and the lock libraries that need them, against a real Redis. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -49,7 +49,7 @@ describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redi
     ['node-redis 4 in legacy mode', () => version4(true)],
     ['the latest node-redis', latest],
     ['the legacy client of the latest node-redis', async () => (await latest()).legacy()],
-  ])('`also` accepts %s', async (key, open) => {
+  ])('the Redis adapter can lock in both lockd and Redis through %s', async (key, open) => {
     const [redis, both] = [server.connect(), redisForLocks(client, { also: await open() })];
     await redis.set(key, 'old');
     expect([await both.setNX(key, 'new'), await both.get(key)]).toEqual([0, 'old']);
@@ -59,7 +59,7 @@ describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redi
     expect([await both.eval(RELEASE, { keys: [key], arguments: ['new'] }), await redis.get(key)]).toEqual([1, null]);
   });
 
-  test('redis-lock: the second caller waits for the first', async () => {
+  test('with the redis-lock library on the Redis adapter, the second caller waits until the first has released', async () => {
     for (const redis of [await version4(), redisForLocks(client), redisForLocks(client, { also: await version4() })]) {
       const lock = redisLock(redis);
       const release = await lock('a', 60_000);
@@ -70,7 +70,7 @@ describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redi
     }
   });
 
-  test('redislock: a lock is extended and released', async () => {
+  test('the redislock library can acquire, extend and release a lock through the Redis adapter', async () => {
     for (const redis of [redisForLocks(client), redisForLocks(client, { also: await version4(true) })]) {
       const lockOf = () => redislock.createLock(redis as never, { timeout: 60_000, retries: 0 });
       const lock = lockOf();
@@ -84,7 +84,7 @@ describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redi
   });
 
   test.skipIf(newerNode === undefined && process.env['CI_REQUIRE_ALL'] !== '1')(
-    'redlock-universal behaves as with Redis (needs Node.js 22, or LOCKD_OTHER_NODE)',
+    'redlock-universal behaves the same on the Redis adapter as on Redis (needs Node.js 22, or LOCKD_OTHER_NODE)',
     { timeout: 120_000 },
     async () => {
       const program = fileURLToPath(new URL('redlock-universal.mjs', import.meta.url));

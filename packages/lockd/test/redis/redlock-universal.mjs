@@ -46,7 +46,8 @@ async function observe(adapter, prefix) {
     await sleep(ttl + 200);
     return [signal.aborted, (await adapter.get(a)) !== null];
   };
-  // It extends 1.6 s before the end, and gives up 0.8 s before it. A stalled machine can miss that, even with Redis.
+  // Try up to three times. The library extends 1.6 s before the lock expires and gives up 0.8 s later, which a stalled
+  // machine can miss even with Redis.
   let kept;
   for (let attempt = 0; attempt < 3 && kept?.[0] !== false; attempt++)
     kept = await createLock({ adapter, key: a, ...ONCE, ttl }).using(work);

@@ -16,7 +16,7 @@ import {
   warlock,
 } from './libraries.ts';
 
-/** Two clients of one store. `disturb` may kill the store's leader, and returns before there is a new one. */
+/** Two clients of one store. `disturb` may kill the store's leader, and returns before a new leader is elected. */
 export interface Setting {
   readonly one: Redis;
   readonly two: Redis;
@@ -142,7 +142,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     return [busy, extended, released, await outcomeOf(lock.unlock()), await outcomeOf(theirs.lock('b', LONG_MS))];
   },
 
-  'Mutex: it refreshes itself, and can be handed over by its identifier': async ({ one, two, disturb }) => {
+  'redis-semaphore: a Mutex refreshes itself, and can be handed over by its identifier': async ({ one, two, disturb }) => {
     const lost: unknown[] = [];
     const mutex = new Mutex(one, 'a', {
       lockTimeout: EXTENDED_MS,
@@ -160,7 +160,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     return [isTaken, isInherited, lost, await one.exists('mutex:a')];
   },
 
-  'Mutex: it reports a loss': async ({ one, two }) => {
+  'redis-semaphore: a Mutex reports a lost lock': async ({ one, two }) => {
     const lost: string[] = [];
     const mutex = new Mutex(one, 'a', { refreshInterval: 100, onLockLost: (error) => lost.push(error.message) });
     await mutex.acquire();

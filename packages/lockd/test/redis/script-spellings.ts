@@ -1,13 +1,19 @@
 /** Generates scripts of the shape "if the value is mine, delete or expire", and mutants of them. */
 import fc from 'fast-check';
 
-/** Every script gets these. The value is in `ARGV[1]`, `ARGV[3]` and `KEYS[2]`, and the duration in `ARGV[2]` and `KEYS[3]`. */
+/**
+ * The arguments of every generated script. The lock's value is in `ARGV[1]`, `ARGV[3]` and `KEYS[2]`, and the duration
+ * in `ARGV[2]` and `KEYS[3]`.
+ */
 export const KEYS: readonly string[] = ['lock', 'mine', '500000'];
 export const ARGV: readonly string[] = ['mine', '500000', 'mine', 'theirs'];
 
 const pick = fc.constantFrom;
 
-/** In these templates, spaces separate the tokens. */
+/**
+ * The grammar of the generated scripts. Spaces separate tokens, and a token that begins with `$` expands to one of its
+ * alternatives.
+ */
 const PARTS: Readonly<Record<string, fc.Arbitrary<string>>> = {
   $body: pick(
     'if $isMine then return $write else return $reply end',
@@ -51,7 +57,7 @@ const PARTS: Readonly<Record<string, fc.Arbitrary<string>>> = {
   '$;': pick('', ';'),
 };
 
-/** Returns the tokens. */
+/** Generates the tokens of one script. */
 const spelling: fc.Arbitrary<string[]> = fc.gen().map((generate) => {
   const choose = <Value>(arbitrary: fc.Arbitrary<Value>): Value => generate(() => arbitrary);
   const value = choose(pick('ARGV [ 1 ]', 'ARGV [ 3 ]', 'KEYS [ 2 ]', 'tostring ( ARGV [ 1 ] )', '"mine"'));
@@ -67,7 +73,7 @@ const spelling: fc.Arbitrary<string[]> = fc.gen().map((generate) => {
 
 const GAPS = [' ', ' ', ' ', '\t', '\n', '\r\n  ', ' -- return 7\n', ' --[[ return\n7 ]] ', ' --[=[ ]] ]=] '];
 
-/** Lua refuses a line break before the parenthesis of a call. */
+/** Joins tokens with the given whitespace. Nothing is inserted before `(`, because Lua rejects a line break there. */
 function laidOut(tokens: readonly string[], gaps: readonly string[]): string {
   return tokens.map((token, at) => (token === '(' ? '' : gaps[at % gaps.length]) + token).join('');
 }
@@ -76,7 +82,9 @@ const gaps = fc.array(pick(...GAPS), { minLength: 1, maxLength: 7 });
 
 export const scripts: fc.Arbitrary<string> = fc.tuple(spelling, gaps).map((parts) => laidOut(...parts));
 
-/** A token that is replaced by another of its group often leaves valid Lua with another meaning. */
+/**
+ * Groups of interchangeable tokens, for mutations. Swapping within a group often leaves valid Lua with another meaning.
+ */
 const GROUPS = [
   ['==', '~=', '<', '<=', '>', '>=', '*', '+', '..'],
   ['and', 'or'],

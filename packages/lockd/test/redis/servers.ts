@@ -15,7 +15,7 @@ if (LACKS_REDIS) process.stderr.write('redis-server is not installed: the compar
 
 export interface RedisServer {
   readonly port: number;
-  /** `port` may be that of a proxy. */
+  /** Connects a client to this server, or to a proxy for it at `port`. */
   connect(port?: number): Redis;
   signal(signal: NodeJS.Signals): void;
   stop(): Promise<void>;
@@ -61,7 +61,7 @@ export class LockdProcesses {
     this.#ports = ports;
   }
 
-  /** `command` is the `lockd` of another version. */
+  /** Starts the cluster. `command` is the path of another version's `lockd` executable. */
   static async start(command?: string): Promise<LockdProcesses> {
     const cluster = new LockdProcesses(await freePorts(6), command);
     await cluster.restartNodes();
@@ -83,7 +83,7 @@ export class LockdProcesses {
     return client;
   }
 
-  /** Sends SIGKILL, and does not wait for the next leader. */
+  /** Kills the leader with SIGKILL, and does not wait for the election. */
   async killLeader(): Promise<void> {
     const [client] = this.#clients as [LockClient];
     const leader = await until('a leader', async () => (await client.status()).leader ?? undefined);

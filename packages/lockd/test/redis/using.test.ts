@@ -9,7 +9,10 @@ const DURATION_MS = 10_000;
 
 afterEach(() => void vi.useRealTimers());
 
-/** Resolves with the time from the end of the lease to the abort, or with undefined if there is none for 20 s. */
+/**
+ * Returns the time from the lease's expiry until Redlock aborts its signal in an outage, or undefined if it does not
+ * abort within 20 s.
+ */
 async function abortAfterLease(settings: object): Promise<number | undefined> {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
   const cluster = await testCluster({ advanceTimers: (ms) => vi.advanceTimersByTime(ms) });
@@ -25,26 +28,26 @@ async function abortAfterLease(settings: object): Promise<number | undefined> {
   await cluster.advance(100);
   await cluster.killLeader();
   await cluster.killLeader();
-  // Small steps, because promises run only between them.
+  // Advance in small steps, because promise callbacks run only between them.
   while (abortedMs === undefined && Date.now() < endMs + 20_000) await cluster.advance(50);
   return abortedMs;
 }
 
-test('with the default retries, `using` aborts about 2 s after the lock has expired', async () => {
+test('in a lockd outage, Redlock’s using() with the default retries aborts its signal about 2 s after the lock has expired', async () => {
   const abortedMs = await abortAfterLease({});
   expect(abortedMs).toBeGreaterThan(1500);
   expect(abortedMs).toBeLessThan(2500);
 });
 
-test('with `retryCount: 0`, `using` aborts before the lock expires', async () => {
+test('in a lockd outage, Redlock’s using() with `retryCount: 0` aborts its signal before the lock expires', async () => {
   expect(await abortAfterLease({ retryCount: 0 })).toBeLessThan(0);
 });
 
-test('with `retryCount: -1`, `using` never aborts', async () => {
+test('in a lockd outage, Redlock’s using() with `retryCount: -1` never aborts its signal', async () => {
   expect(await abortAfterLease({ retryCount: -1 })).toBeUndefined();
 });
 
-test('`using` throws for a duration that is less than 100 ms above its threshold', async () => {
+test('Redlock’s using() rejects a duration that is less than 100 ms above its automaticExtensionThreshold', async () => {
   const redlock = new Redlock5([{} as Redis], { automaticExtensionThreshold: 3000 });
   await expect(redlock.using(['job'], 3099, async () => {})).rejects.toThrow('at least 100ms greater');
 });

@@ -45,7 +45,7 @@ test.each([
     'rights that add nothing',
     withField('"see": ["billing/x"], "use": ["billing/", "billing/y"], "force": [], "admin": false'),
   ],
-])('an access file with %s is parsed like the plain one', (_, text) => {
+])('an access file with %s grants the same rights as the plain form of the file', (_, text) => {
   expect(open(text).file.status).toEqual(open(FILE).file.status);
   expect(open(text).file.byToken(TOKEN)?.credential.may('use', 'billing/1', 3)).toBe(true);
 });
@@ -101,7 +101,7 @@ test.each([
   ['// nothing yet\n', 1, /empty: write \{\}/],
   [Buffer.from(FILE, 'utf16le').toString(), 1, /not UTF-8/],
 ] as const)(
-  'invalid access file %# is reported with its line number, and without the auth token',
+  'the error for an invalid access file has the line number and omits the auth token (case %#)',
   (text, line, problem) => {
     const parse = (): unknown => parseAccessFile(text);
     expect(parse).toThrow(expect.objectContaining({ line, problem: expect.stringMatching(problem) }));
@@ -123,12 +123,12 @@ test.each([
   ['😀', '😀1', '😁1'],
   ['\\ufdd0', '\ufdd0x', '\ud83dx'],
   ['https://a/', 'https://a/b', 'https:'],
-])('the prefix "%s" is matched exactly, without patterns or normalization', (prefix, match, other) => {
+])('the access file prefix "%s" matches lock names literally, without patterns or Unicode normalization', (prefix, match, other) => {
   const credential = open(withField(`"use": ["${prefix}"]`)).file.byToken(TOKEN)?.credential;
   expect([match, other].map((name) => credential?.may('see', canonicalName(name), 3))).toEqual([true, false]);
 });
 
-test('a credential has a right if and only if the name starts with one of its prefixes', () => {
+test('a credential has a right for a lock if and only if the lock’s name starts with one of the credential’s prefixes', () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '/'), maxLength: 4 });
   fc.assert(
     fc.property(fc.array(text), text, (use, name) => {
@@ -141,7 +141,7 @@ test('a credential has a right if and only if the name starts with one of its pr
 });
 
 test.each(['CN=Jörg, O=Acme\\, Inc', 'subject=O = "Acme, Inc", CN = J\\C3\\B6rg', 'o=Acme\\, Inc,cn=Jörg'])(
-  'the subject %s matches only its certificate',
+  'the access file entry for the subject %s matches only a certificate with exactly those attributes',
   (certificate) => {
     const { file } = open(JSON.stringify({ ops: { certificate } }));
     const subjects = ['CN=Jörg, O=Acme\\, Inc', 'CN=Jörg', 'CN=Jörg\\, O=Acme\\, Inc', 'CN=Jörg, O=Acme\\, Inc, OU=x'];
@@ -154,17 +154,17 @@ test.each(['CN=Jörg, O=Acme\\, Inc', 'subject=O = "Acme, Inc", CN = J\\C3\\B6rg
   },
 );
 
-test('a certificate subject with an additional Unicode space does not match the listed one', () => {
+test('a certificate subject with an additional Unicode space does not match the subject in the access file', () => {
   const { file } = open(JSON.stringify({ ops: { certificate: 'CN = ops , O=Acme\n' } }));
   const subjects = ['CN=ops, O=Acme', 'CN=ops\u00a0, O=Acme', 'CN=\u2003ops, O=Acme', 'CN=ops, O=Acme\ufeff'];
   expect(subjects.filter((subject) => file.bySubject(subject) !== undefined)).toEqual(['CN=ops, O=Acme']);
 });
 
-test('a hash that includes the trailing newline of echo matches the auth token', () => {
+test('an auth token matches its hash in the access file even if the hash includes the trailing newline of echo', () => {
   expect(open(FILE.replace(HASH, hashOf(`${TOKEN}\n`))).file.byToken(TOKEN)).toBeDefined();
 });
 
-test('an auth token in place of its hash, and a certificate without a CA, are logged once with their line', () => {
+test('a node warns once, with the line number, if the access file has a token instead of its hash, or a certificate but no CA', () => {
   const { file, lines } = open(withField('"certificate": "CN=x"'), false);
   expect([file.byToken(HASH), file.byToken(HASH)]).toEqual([undefined, undefined]);
   expect(lines).toEqual([
@@ -173,7 +173,7 @@ test('an auth token in place of its hash, and a certificate without a CA, are lo
   ]);
 });
 
-test('the last valid version stays in effect if the file is half-written or missing, and the error is logged once', () => {
+test('a node keeps the last valid access file if the file is half-written or missing, and logs the error once', () => {
   const { file, disk, clock, lines } = open(FILE);
   const stop = file.keepFresh();
   let changes = 0;
@@ -203,7 +203,7 @@ test('the last valid version stays in effect if the file is half-written or miss
   expect(after(FILE)).toEqual([false, false, 1]);
 });
 
-test('a reload logs each credential that it adds, changes or removes, without its hash', () => {
+test('reloading the access file logs each added, changed or removed credential, without its hash', () => {
   const { file, disk, lines } = open(
     accessText({ same: { see: '' }, grows: { see: 'a/' }, goes: { see: '' }, rotates: {} }),
   );
@@ -224,12 +224,12 @@ test('a reload logs each credential that it adds, changes or removes, without it
   expect(lines.join()).not.toContain(sha256);
 });
 
-test('entries without outer braces, and a no-break space in a subject, are reported with their cause', () => {
+test('missing outer braces in the access file, and a no-break space in a certificate subject, are reported by name', () => {
   expect(() => open(`  "a": {"sha256":["${'a'.repeat(64)}"]},`)).toThrow('the outer braces are missing');
   expect(open('{"a":{"certificate":"CN=on\u00a0call"}}').lines.join()).toContain('no-break space');
 });
 
-test('after its last quota is removed, the file reports no quotas', () => {
+test('a reloaded access file reports no quotas after its last quota was removed', () => {
   const { file, disk } = open(withField('"quota": 5'));
   expect(file.hasQuotas).toBe(true);
   disk.text = FILE;
@@ -242,14 +242,14 @@ describe('lockd status', () => {
     ({ name, reachable: true, ready: true, reason: null, ...more }) as StatusRow;
   const accessFile = { hash: 'aaa', isStale: false };
 
-  test('prints no warning without access files, or with identical ones', () => {
+  test('lockd status prints no access file warning if no node has such a file, or all have the same one', () => {
     expect(accessWarnings([row('n1'), row('n2', { ready: null })])).toEqual([]);
     expect(
       accessWarnings([row('n1', { accessFile }), row('n2', { accessFile }), row('n3', { reachable: false })]),
     ).toEqual([]);
   });
 
-  test('names each node that does not enforce the same file', () => {
+  test('lockd status names each node whose access file is different, missing, invalid or unsupported', () => {
     const nodes = [
       row('n1', { accessFile }),
       row('n2', { accessFile: { hash: 'bbb', isStale: true } }),

@@ -1,4 +1,7 @@
-/** A client of one team never receives a name, metadata or identity that belongs only to the other. nodes.test.ts covers `top` and `history`. */
+/**
+ * Tests that one team's client never receives a lock name, metadata or identity that belongs only to another team.
+ * nodes.test.ts covers `top` and `history`.
+ */
 import { type NameInfo, REPLY, type SessionList, type WatchResult } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
@@ -33,7 +36,7 @@ function expectNoSecret({ connection }: Client): void {
 }
 
 describe.each([3, 2])('at cluster level %i', (level) => {
-  test('list omits hidden locks before it applies its limit', () => {
+  test('a list request omits the locks that the caller may not see before it applies its limit', () => {
     const { team } = setUp(level);
     const page = (prefix: string, after?: string): string[] =>
       team.result<NameInfo[]>('list', prefix, 1, after).map(({ name }) => name);
@@ -47,7 +50,7 @@ describe.each([3, 2])('at cluster level %i', (level) => {
     expectNoSecret(team);
   });
 
-  test('inspect and watch omit the hidden locks that a holder waits for', () => {
+  test('inspect and watch do not reveal that a holder waits for a lock that the caller may not see', () => {
     const { team, both } = setUp(level);
     const waits = ({ holders }: NameInfo) => holders[0]?.waitsFor?.map(({ name }) => name);
     expect(waits(both.result('inspect', 'm/2'))).toHaveLength(3);
@@ -58,7 +61,7 @@ describe.each([3, 2])('at cluster level %i', (level) => {
     expectNoSecret(team);
   });
 
-  test('sessions lists and counts only the locks that the caller may see', () => {
+  test('the session list shows and counts only the locks that the caller may see', () => {
     const { team, both } = setUp(level);
     expect(team.result<SessionList>('sessions', 10)).toMatchObject({
       total: 2,
@@ -71,7 +74,7 @@ describe.each([3, 2])('at cluster level %i', (level) => {
     expectNoSecret(team);
   });
 
-  test('a deadlock error omits the hidden locks of its cycle', () => {
+  test('a deadlock error omits the locks in the cycle that the caller may not see', () => {
     const fixture = new AccessFixture(ENTRIES, level);
     const clients = [fixture.client(ROOT), fixture.client(ROOT), fixture.client('team', 'n2')] as const;
     const held = ['m/2', 'a-secret/1', 'm/1'];
@@ -86,7 +89,7 @@ describe.each([3, 2])('at cluster level %i', (level) => {
   });
 });
 
-test("below level 3, the queue of a latch needs the right for the latch's name", () => {
+test('below cluster feature level 3, access to a countdown latch’s internal queue requires the right for the latch’s name', () => {
   const [old, current] = [setUp(2).team, setUp(3).team];
   expect(kindOf(old.request('inspect', 'latch:2:a-secret/latch'))).toBe('LOCKD_UNAUTHORIZED');
   expect(kindOf(old.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('LOCKD_UNAUTHORIZED');
@@ -104,7 +107,7 @@ test('watchers with different rights get differently filtered results for the sa
   expectNoSecret(team);
 });
 
-test('the refusal for a forbidden lock does not reveal whether it is in use', () => {
+test('the error for a lock that the caller may not access does not reveal whether the lock is in use', () => {
   const { team } = setUp();
   const refusals = (name: string): string =>
     JSON.stringify(
@@ -129,7 +132,7 @@ test('the admin right allows listing and ending every session, but does not reve
   expect(JSON.stringify(admin.connection.received)).not.toMatch(/secret\/|m\//);
 });
 
-test('a client sees the idle sessions of its own credential only', () => {
+test('a client can list sessions without locks only if they belong to its own credential', () => {
   const fixture = new AccessFixture(ENTRIES);
   const [team, second] = [fixture.client('team'), fixture.client('team', 'n2'), fixture.client('secret')];
   expect(team.result<SessionList>('sessions', 10).sessions.map(({ session }) => session)).toEqual([

@@ -56,7 +56,7 @@ async function setUp(count: number, more: Partial<NodeConfiguration> = {}, entri
   return { cluster, client, query };
 }
 
-test('a schedule needs only the right to use its name, and reports a missing right', async () => {
+test('a scheduled job needs only the "use" right for its name, and reports a missing right to onError', async () => {
   const { client } = await setUp(1);
   const billing = await client('billing', { prefix: 'app:' });
   const errors: unknown[] = [];
@@ -68,7 +68,7 @@ test('a schedule needs only the right to use its name, and reports a missing rig
   expect(errors[0]).toMatchObject({ code: 'LOCKD_UNAUTHORIZED', message: expect.stringContaining('secret:invoices') });
 });
 
-test('a refusal includes the client’s prefix in the lock name, as the access file requires it', async () => {
+test('a permission error shows the lock name with the client’s prefix, as the access file must list it', async () => {
   const billing = await (await setUp(1)).client('billing', { prefix: 'app:' });
   await expect(billing.acquire('secret:1')).rejects.toThrow('"app:secret:1"');
 });
@@ -105,7 +105,7 @@ test('LockLost reports the credential and the reason for a stolen lock, a revoke
   expect(await lossOf(lock)).toMatchObject({ reason: 'session-ended', forcedBy });
 });
 
-test('dashboard requests, /metrics and status reveal nothing about prefixes that a viewer may not see', async () => {
+test('dashboard requests, /metrics and status reveal nothing about locks that the caller may not see', async () => {
   const { cluster, client, query } = await setUp(1);
   const [billing, secret] = [await client('billing'), await client('secret')];
   await billing.acquire('app:billing:1');
@@ -130,7 +130,7 @@ test('dashboard requests, /metrics and status reveal nothing about prefixes that
   expect(metrics).not.toMatch(/app:|billing/);
 });
 
-test('history --prefix lists only the lost locks that a credential may see, and filtered output has a note', async () => {
+test('lockd history --prefix lists only the locks that the credential may see, and commands print a note if their output is filtered', async () => {
   const { cluster, client } = await setUp(1);
   const [billing, secret, oncall] = [await client('billing'), await client('secret'), await client('oncall')];
   const { clientUrl } = await cluster.leader();
@@ -163,7 +163,7 @@ test('history --prefix lists only the lost locks that a credential may see, and 
   expect((await run('viewer', 'history', 'app:billing:')).stderr).toContain('use lockd history --prefix app:billing:');
 });
 
-test('rights and quotas are still enforced after a failover', async () => {
+test('the access file’s rights and quotas are still enforced after a failover', async () => {
   const { cluster, client } = await setUp(3);
   const billing = await client('billing');
   const lock = await billing.acquireAll(['app:billing:1', 'app:billing:2', 'app:billing:3']);
@@ -178,7 +178,7 @@ test('rights and quotas are still enforced after a failover', async () => {
   await second.acquire('app:billing:5');
 });
 
-test('at level 2, rights are enforced, LockLost has the reason, and status warns that quotas are not enforced', async () => {
+test('at cluster feature level 2, access rights are enforced, and the status warns that quotas are not', async () => {
   const { cluster, client } = await setUp(1, { clusterLevel: 2 });
   const billing = await client('billing');
   await expect(billing.acquire('app:secret:1')).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED', retryable: false });
@@ -189,7 +189,7 @@ test('at level 2, rights are enforced, LockLost has the reason, and status warns
 });
 
 test.skipIf(!canSign)(
-  'a listed certificate authenticates a client, except for a request from another web origin',
+  'a certificate listed in the access file authenticates a client, except for a request from another web origin',
   async () => {
     const authority = new TestAuthority();
     onTestFinished(() => authority.remove());
@@ -211,7 +211,7 @@ test.skipIf(!canSign)(
   },
 );
 
-test('a node does not start with a broken or missing file, or with the shared secret', async () => {
+test('a node refuses to start if its access file is invalid or missing, or is combined with a shared secret', async () => {
   await expect(TestNodes.start(1, { accessFile: fileWith('{\n"a": {') })).rejects.toThrow(/access.json: line 2: /);
   await expect(TestNodes.start(1, { accessFile: `${fileWith('{}')}.missing` })).rejects.toThrow(/ENOENT/);
   await expect(
@@ -219,7 +219,7 @@ test('a node does not start with a broken or missing file, or with the shared se
   ).rejects.toThrow(/secret/);
 });
 
-test('a running node reloads a generated credential, survives an invalid file, and disconnects a removed credential', async () => {
+test('a running node applies access file changes: it accepts an added credential, survives an invalid file, and disconnects a removed credential', async () => {
   const generated = await lockd('credential', 'billing', '--use', 'billing/', '--use', 'mail/', '--quota', '10');
   const [credentials = '', entry = ''] = generated.stdout.match(/(?<=^ {2}).+/gm) ?? [];
   const file = fileWith('{}');

@@ -12,7 +12,7 @@ import { AccessFixture, Client, kindOf, messageOf } from './access-fixture.ts';
 
 const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
 
-test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, also after a failover and a restart', () => {
+test('a credential’s lock quota counts held, awaited, sessionless and Redis adapter locks on all nodes, also after a failover and a restart', () => {
   const fixture = new AccessFixture(ENTRIES);
   const [first, second, other] = [fixture.client('a'), fixture.client('a', 'n2'), fixture.client('b')];
   other.operate('acquire', 'taken', 0);
@@ -49,7 +49,7 @@ test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, a
   expect(recoveredState(table, table.index + 1, 1).namesUsedBy('a')).toBe(0);
 });
 
-test.each(['n1', 'n2'])('a burst at %s gets exactly the quota, and refused or busy acquires use none of it', (node) => {
+test.each(['n1', 'n2'])('a burst of acquires at node %s gets exactly the credential’s quota, and failed acquires use none of it', (node) => {
   const fixture = new AccessFixture(ENTRIES);
   const client = fixture.client('a', node);
   fixture.client('b').operate('acquire', 'taken', 0);
@@ -62,7 +62,7 @@ test.each(['n1', 'n2'])('a burst at %s gets exactly the quota, and refused or bu
   expect(kindOf(client.operate('acquire', 'next', 0))).toBe('granted');
 });
 
-test('at the quota, a re-entry and a repeated acquire succeed, and a lock that only a re-entry keeps still counts', () => {
+test('at its lock quota, a client can still re-enter a lock or resend an acquire, and a lock kept only by a re-entry still counts', () => {
   const fixture = new AccessFixture({ a: { use: '', quota: 1 } });
   const client = fixture.client('a');
   const acquire = client.operation('acquire', 'x', 0);
@@ -76,7 +76,7 @@ test('at the quota, a re-entry and a repeated acquire succeed, and a lock that o
   expect(kindOf(client.operate('acquire', 'y', 0))).toBe('granted');
 });
 
-test('at the quota, the CLI can still steal a held lock, but gets no other lock', () => {
+test('at its credential’s lock quota, the CLI can still steal a held lock, but cannot acquire another', () => {
   const fixture = new AccessFixture({ a: { force: '', quota: 1 } });
   const [application, command] = [fixture.client('a'), new Client(fixture, 'a', 'n1', 'nonce', undefined, 'lockd-cli')];
   application.operate('redis-acquire', ['leaked'], 'value', null);
@@ -90,7 +90,7 @@ test('at the quota, the CLI can still steal a held lock, but gets no other lock'
   expect(kindOf(command.operate('acquire', 'leaked', 0, null, { steal: true }))).toBe('granted');
 });
 
-test('re-entries that are pipelined behind the release of their hold exceed the quota only by a bounded amount', () => {
+test('re-entrant acquires that are pipelined behind the release of their lock exceed the quota only by a bounded amount', () => {
   const fixture = new AccessFixture({ a: { use: '', quota: 1 } });
   const client = fixture.client('a');
   client.operate('acquire', 'x', 0, null, { mode: 'shared' });
@@ -104,7 +104,7 @@ test('re-entries that are pipelined behind the release of their hold exceed the 
   expect(counts).toEqual([600, 1199, 1198, 1197]);
 });
 
-test('a reload changes the quota, and a session’s locks count toward the credential that reattaches it', () => {
+test('reloading the access file changes a quota, and a session’s locks count toward the credential that last attached the session', () => {
   const fixture = new AccessFixture(ENTRIES);
   const client = fixture.client('a');
   const { table } = fixture.node('n2');
@@ -117,7 +117,7 @@ test('a reload changes the quota, and a session’s locks count toward the crede
   expect(table.namesUsedBy('b')).toBe(0);
 });
 
-test('at level 2 the log has no credentials, and the quota applies once the level has risen', () => {
+test('lock quotas are not enforced at cluster feature level 2, and count existing locks once the level has risen', () => {
   const fixture = new AccessFixture({ a: { use: '', quota: 1 } }, 2);
   const client = fixture.client('a');
   expect(['1', '2'].map((name) => kindOf(client.operate('acquire', name, 0)))).toEqual(['granted', 'granted']);
@@ -127,7 +127,7 @@ test('at level 2 the log has no credentials, and the quota applies once the leve
   expect(messageOf(client.operate('acquire', '3', 0))).toContain('holds or waits for 2 locks');
 });
 
-test('the credential of a session is proposed again if a leader change has lost it', () => {
+test('a node proposes a session’s credential again if the log entry was lost in a leader change', () => {
   const fixture = new AccessFixture(ENTRIES, 2);
   const client = fixture.client('a', 'n2');
   client.operate('acquire', '1', 0);
@@ -141,7 +141,7 @@ test('the credential of a session is proposed again if a leader change has lost 
   expect(fixture.node('n2').table.namesUsedBy('a')).toBe(1);
 });
 
-test('after each entry, the quota usage equals that of a restored table', () => {
+test('after each log entry, every credential’s quota usage equals its usage in a lock table restored from a snapshot', () => {
   let counted = 0;
   fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), (steps) => {

@@ -35,7 +35,9 @@ function fixtureAt(limit: 'memory' | 'count', entries: Entries = TEAMS, maxCompl
 const operate = (client: Client, type: string, ...fields: unknown[]) =>
   client.send([type, client.session, ++client.seq, client.seq - 1, ...fields])[0];
 
-/** Returns the refusal, or undefined if the job has run. A job that starts must be recorded. */
+/**
+ * Runs a job, and returns the error message if it is refused. Asserts that a job that starts can record its completion.
+ */
 function runJob(client: Client, name: string, onceKey = `key ${client.session} ${client.seq}`): string | undefined {
   const answer = operate(client, 'acquire', name, 0, null, { onceKey });
   if (kindOf(answer) !== 'granted') return messageOf(answer);
@@ -55,7 +57,7 @@ const recordsIn = (fixture: AccessFixture, node = 'n1') =>
   Object.fromEntries((fixture.node(node).gateway.records.usage() ?? []).map((each) => [each.credential, each.records]));
 
 describe.each(['memory', 'count'] as const)('near the %s limit for completions and latches', (limit) => {
-  test('the credential with the most records is refused before its job starts, and one with few is still served', () => {
+  test('when job completion records near their limit, the credential with the most is refused new jobs, and one with few is still served', () => {
     const fixture = fixtureAt(limit);
     const [billing, search] = [fixture.client('billing'), fixture.client('search', 'n2')];
     expect(fill(billing, 'billing/webhook')).toMatch(/for these names.* fewer records/);
@@ -74,7 +76,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
       expect(kindOf(operate(search, 'acquire', `search/${lock}`, 0))).toBe('granted');
   });
 
-  test('two credentials that store many records leave room for a third', () => {
+  test('two credentials that store many job completion records leave room for a third', () => {
     const fixture = fixtureAt(limit);
     const [billing, mail, search] = [fixture.client('billing'), fixture.client('mail'), fixture.client('search')];
     fill(billing, 'billing/webhook');
@@ -82,7 +84,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
-  test('a burst of jobs that have not completed yet leaves room for other credentials', () => {
+  test('one credential’s burst of unfinished jobs leaves room for the jobs of other credentials', () => {
     const fixture = fixtureAt(limit);
     const [mail, search] = [fixture.client('mail'), fixture.client('search')];
     for (let burst = 0; burst < 8; burst++)
@@ -95,7 +97,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
-  test('the credential with the most records is still refused after the node has loaded a snapshot', () => {
+  test('the credential with the most job completion records is still refused new jobs after the node has loaded a snapshot', () => {
     const fixture = fixtureAt(limit);
     const billing = fixture.client('billing');
     fill(billing, 'billing/webhook');
@@ -112,7 +114,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
   });
 });
 
-test('a growing latch leaves room for the jobs of other credentials, and still accepts a key that it has counted', () => {
+test('a countdown latch stops growing while other credentials still have room for jobs, and accepts a key that it has already counted', () => {
   const fixture = fixtureAt('memory');
   const [billing, search] = [fixture.client('billing'), fixture.client('search')];
   const count = (key: number) => kindOf(operate(billing, 'count-down', 'billing/latch', `${key}`.padEnd(500), KEEP_MS));
@@ -122,7 +124,7 @@ test('a growing latch leaves room for the jobs of other credentials, and still a
   expect(runJob(search, 'search/index')).toBeUndefined();
 });
 
-test('a small credential can finish its latch after others have used up the room for new records', () => {
+test('a credential with few records can still count down its latch after others have used up the memory for new records', () => {
   const use = fixtureAt('memory').node('n2').gateway.memory.use();
   const refusalAt = (usedShare: number, ownShare: number, records = 0) => {
     const memory = { ...use, tableBytes: usedShare * BUDGET };
@@ -136,7 +138,7 @@ test('a small credential can finish its latch after others have used up the room
   expect(refusalAt(0.96, 0.001)).toMatchObject({ cause: 'memory' });
 });
 
-test('records count toward the credential with the longest matching prefix, and are recounted after a reload', () => {
+test('job completion records count toward the credential with the longest matching prefix, and are recounted when the access file changes', () => {
   const entries = {
     app: { use: ['app/', 'jobs/'] },
     pay: { use: 'app/pay/' },
@@ -154,7 +156,7 @@ test('records count toward the credential with the longest matching prefix, and 
   expect(recordsIn(fixture, 'n2')).toEqual({ app: 0, all: 0 });
 });
 
-test('an incremental count is exact despite concurrent changes, and no step visits more than a shard', () => {
+test('counting job completion records in small steps gives the exact total although records change between the steps', () => {
   const records = new ShardedMap<string, Completion>();
   const keyOf = (number: number): string => `1:${number % 2}${number}`;
   const add = (number: number): void => records.set(keyOf(number), { key: keyOf(number) } as Completion);
@@ -178,7 +180,7 @@ test('an incremental count is exact despite concurrent changes, and no step visi
   expect([tally.recordsOf(0), tally.recordsOf(1)]).toEqual([10_000 - steps, 10_000 + steps]);
 });
 
-test('in random runs, usage is exact, and no credential is refused for its share while a larger one is admitted', () => {
+test('in random runs, a credential is never refused a job for having too many records while one with more is admitted', () => {
   const names = ['a/', 'a/b/', 'c/', ''];
   const file = fc
     .subarray(names)
@@ -217,7 +219,8 @@ test('in random runs, usage is exact, and no credential is refused for its share
             const refusal = each.isLatch
               ? messageOf(operate(client, 'count-down', name, 'a', KEEP_MS))
               : runJob(client, name);
-            // No record expires here, so the room only shrinks.
+            // No record expires in this test, so once a credential is refused, no credential with as many records may
+            // be admitted.
             if (refusal === undefined) expect(used).toBeLessThan(smallestRefused);
             if (refusal === undefined) stored.push(name);
             else if (refusal.includes('fewer records')) smallestRefused = Math.min(smallestRefused, used);
@@ -232,7 +235,7 @@ test('in random runs, usage is exact, and no credential is refused for its share
   );
 });
 
-test('a refusal is reported as a condition for a minute, visible only to its credential and to administrators', () => {
+test('the status shows a denied request for a minute, but only to the denied credential and to administrators', () => {
   const fixture = fixtureAt('count');
   operate(fixture.client('billing'), 'acquire', 'search/secret', 0);
   const { refusals } = fixture.node('n1').gateway;

@@ -1,4 +1,4 @@
-/** Every request of the request table with every right, on both transports, at the leader and at a follower. */
+/** Tests every request type with every access right, over WebSocket and HTTP, at the leader and at a follower. */
 import { type ClientMessage, parseClientMessage, type RawMessage } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -9,7 +9,7 @@ import { HttpClient, keyOf } from '../support/http-client.ts';
 import { AccessFixture, accessText, kindOf, messageOf, ROOT, tokenOf } from './access-fixture.ts';
 
 const NAME = 'a/lock';
-/** Every credential has all prefix rights for this name. */
+/** A lock name for which every credential has all rights. */
 const FREE = 'free/lock';
 const KEY = keyOf('key');
 
@@ -33,7 +33,10 @@ const ALLOWED: Readonly<Record<Access | 'filtered', readonly Who[]>> = {
   admin: ['admin', ROOT],
 };
 
-/** The right that a request needs, and its fields after the session and seq, or after the id. leaks.test.ts covers `filtered`. */
+/**
+ * The right that a request needs, and the request's fields after its header (session and sequence number, or ID).
+ * leaks.test.ts covers the `filtered` requests.
+ */
 type Case = readonly [right: keyof typeof ALLOWED, ...fields: unknown[]];
 
 const CASES: Readonly<Record<ClientMessage[0], readonly Case[]>> = {
@@ -98,7 +101,7 @@ const CASES: Readonly<Record<ClientMessage[0], readonly Case[]>> = {
   ],
 };
 
-test('every request type has a test case', () => {
+test('the access control tests have a case for every request type', () => {
   expect(Object.keys(CASES).sort()).toEqual(Object.keys(REQUESTS).sort());
   expect(Object.values(CASES)).not.toContainEqual([]);
 });
@@ -108,7 +111,7 @@ const ROWS = Object.entries(CASES).flatMap(([type, cases]) =>
 );
 
 describe.each(['n1', 'n2'])('at %s', (node) => {
-  test.each(ROWS)('WebSocket: %s needs %s, with %j', async (type, right, fields) => {
+  test.each(ROWS)('the WebSocket request %s is allowed only at the access level "%s", with the fields %j', async (type, right, fields) => {
     for (const who of EVERYONE) {
       const fixture = new AccessFixture(ENTRIES);
       const client = fixture.client(who, node);
@@ -145,7 +148,7 @@ describe.each(['n1', 'n2'])('at %s', (node) => {
     '/v1/lock': ['see', 200, (http) => http.inspect(NAME)],
   };
 
-  test.each([...CALLS.keys()])('HTTP: %s enforces its right', async (path) => {
+  test.each([...CALLS.keys()])('the HTTP endpoint %s serves only authenticated clients that have the required access right', async (path) => {
     const [right, status, call] = HTTP_CASES[path] ?? expect.unreachable(`${path} has no case`);
     const http = await serve(new AccessFixture(ENTRIES), node);
     expect((await call(http(undefined), 'anonymous')).status).toBe(401);
@@ -183,7 +186,7 @@ async function serve(fixture: AccessFixture, node: string): Promise<(who: string
 describe('after a reload', () => {
   const TEAMS = { a: { use: 'a/' }, b: { use: 'b/' } };
 
-  test('a holder without rights renews, extends, completes and releases, and its watch ends', () => {
+  test('a holder whose rights were removed can still renew, extend, complete and release, but its watch ends', () => {
     const fixture = new AccessFixture(TEAMS);
     const client = fixture.client('a', 'n2');
     client.operate('acquire', NAME, 0, 5000, { onceKey: 'k' });
@@ -210,7 +213,7 @@ describe('after a reload', () => {
   test.each([
     ['see', '', 'inspect', [NAME]],
     ['admin', true, 'end-session', [999_999]],
-  ] as const)('an open connection loses the right "%s", if nothing else has changed', (right, value, type, fields) => {
+  ] as const)('an open connection loses the right "%s" when that right is removed from the access file', (right, value, type, fields) => {
     const fixture = new AccessFixture({ a: { [right]: value } });
     const client = fixture.client('a');
     expect(kindOf(client.request(type, ...fields))).toBe('result');
@@ -218,7 +221,7 @@ describe('after a reload', () => {
     expect(messageOf(client.request(type, ...fields))).toContain(`lacks the right "${right}"`);
   });
 
-  test('only its own credential can extend and release a Redis lock without rights, even with the same value', () => {
+  test('a credential whose rights were removed can still extend and release its Redis adapter lock, but an unauthorized other one cannot', () => {
     const fixture = new AccessFixture(TEAMS);
     const [a, b] = [fixture.client('a'), fixture.client('b')];
     a.operate('redis-acquire', [NAME], '1', 5000);
@@ -231,7 +234,7 @@ describe('after a reload', () => {
     expect(fixture.node('n1').table.inspect(NAME)).toBeUndefined();
   });
 
-  test('a resent acquire gets its original grant, and its sequence number cannot be reused for another lock', () => {
+  test('after its rights were removed, a client that resends an acquire gets the original grant, but cannot reuse the sequence number for another lock', () => {
     const fixture = new AccessFixture(TEAMS);
     const client = fixture.client('a');
     const [granted] = client.send(['acquire', client.session, 1, 0, NAME, 0]);
@@ -245,7 +248,7 @@ describe('after a reload', () => {
     expect(fixture.node('n1').table.counters().held).toBe(0);
   });
 
-  test('a resent acquire whose original is still in flight gets a retryable refusal, and then the grant', () => {
+  test('after its rights were removed, a client that resends an acquire still in flight gets a retryable error, and then the grant', () => {
     const fixture = new AccessFixture(TEAMS);
     const client = fixture.client('a');
     const acquire = client.operation('acquire', NAME, 0);
@@ -255,7 +258,7 @@ describe('after a reload', () => {
     expect(client.send(acquire).map(kindOf)).toEqual(['LOCKD_OVERLOADED', 'granted']);
   });
 
-  test('only the connections of a removed credential close, and its session reattaches with another one', () => {
+  test('removing a credential from the access file closes only its connections, and its session can reattach with another credential', () => {
     const fixture = new AccessFixture(TEAMS);
     const [a, b, root] = [fixture.client('a', 'n2'), fixture.client('b', 'n2'), fixture.client(ROOT, 'n2')];
     a.operate('acquire', NAME, 0);
@@ -268,7 +271,7 @@ describe('after a reload', () => {
     expect(kindOf(a.operate('release', 1))).toBe('ok');
   });
 
-  test('the open HTTP wait of a removed credential ends with status 401, and gets no lock', async () => {
+  test('a waiting HTTP acquire ends with 401, and gets no lock, when its credential is removed from the access file', async () => {
     const fixture = new AccessFixture(TEAMS);
     const { table } = fixture.node('n1');
     const holder = fixture.client(ROOT);
@@ -288,7 +291,7 @@ describe('a lock of the Redis adapter', () => {
     fixture.node('n2').lines.filter((line) => line.includes('deletes'));
 
   test.each(['a', ROOT])(
-    'a lock of %s cannot be deleted or read by another credential with the right "use"',
+    'a Redis adapter lock of credential %s cannot be deleted, nor its value read, by another credential that has only the "use" right',
     (owner) => {
       const fixture = new AccessFixture(SHARING);
       const [b, sibling] = [fixture.client('b', 'n2'), fixture.client(owner, 'n2')];
@@ -308,7 +311,7 @@ describe('a lock of the Redis adapter', () => {
     },
   );
 
-  test('is not deleted through a node that has not applied its acquire yet', () => {
+  test('another credential cannot delete a Redis adapter lock through a follower that has not applied the acquire yet', () => {
     const fixture = new AccessFixture(SHARING);
     const [a, b] = [fixture.client('a'), fixture.client('b', 'n2')];
     a.connection.send(a.operation('redis-acquire', [NAME], 'secret', 5000));
@@ -316,7 +319,7 @@ describe('a lock of the Redis adapter', () => {
     expect(fixture.node('n1').table.redisEntry(NAME)).toMatchObject({ value: 'secret' });
   });
 
-  test.each(['oncall', ROOT])('is deleted by %s with an audit line', (who) => {
+  test.each(['oncall', ROOT])('the privileged credential %s can delete another credential’s Redis adapter lock, which writes an audit line', (who) => {
     const fixture = new AccessFixture(SHARING);
     fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
     expect(fixture.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
@@ -325,7 +328,7 @@ describe('a lock of the Redis adapter', () => {
     ]);
   });
 
-  test('can be extended and released by another credential that has its value', () => {
+  test('another credential can extend and release a Redis adapter lock if it knows the lock’s value', () => {
     const fixture = new AccessFixture(SHARING);
     const b = fixture.client('b');
     fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
@@ -346,7 +349,7 @@ describe('authentication', () => {
     ['an unlisted certificate', { certificate: 'CN=oncall' }, null, /does not list the certificate "CN=oncall"/],
     ['a listed certificate and a wrong auth token', ONCALL, 'wrong', /does not accept/],
     ['a listed certificate from a foreign page', { ...ONCALL, isForeignPage: true }, null, /--allow-origin/],
-  ])('refuses a client with %s', (_, arrival, credentials, message) => {
+  ])('a node with an access file refuses a client with %s', (_, arrival, credentials, message) => {
     const connection = fixture.connect('n1', arrival, { credentials });
     expect(messageOf(connection.received[0])).toMatch(message);
     expect(connection.isCut).toBe(true);
@@ -355,14 +358,14 @@ describe('authentication', () => {
   test.each([
     [null, 'result'],
     [` ${tokenOf('a')}\n`, 'LOCKD_UNAUTHORIZED'],
-  ])('with a listed certificate and the auth token %j, an admin request gets %s', (credentials, kind) => {
+  ])('an admin request with an admin certificate and the auth token %j gets %s, because a token takes precedence', (credentials, kind) => {
     const connection = fixture.connect('n1', ONCALL, { credentials });
     connection.send(['admin', 1, 'member-list', {}]);
     fixture.turn();
     expect(connection.received.map(kindOf)).toEqual(['welcome', kind]);
   });
 
-  test('keeps all rights for an auth token that is both in the file and a setting, with a warning', () => {
+  test('an auth token that is both in the access file and in --client-token keeps all rights, and causes a warning', () => {
     const both = new AccessFixture({ [ROOT]: { see: 'a/' } });
     expect(kindOf(both.client(ROOT).operate('acquire', 'b', 0))).toBe('granted');
     expect(both.node('n1').lines).toEqual([
@@ -381,12 +384,12 @@ describe.each([
   const hello = { credentials: tokenOf(who), client: 'lockd-cli', onlyLeader: true };
   const open = ['open', 1, 'nonce', 15_000, 0, null] as const;
 
-  test(`gets a reserved connection: ${isOperator}`, () => {
+  test(`a client that identifies as the CLI ${isOperator ? 'may' : 'may not'} exceed the connection limit with the credential ${who}`, () => {
     const connection = new AccessFixture(entries).connect('n1', { isVisitor: true }, hello);
     expect(connection.received.map(kindOf)).toEqual([isOperator ? 'welcome' : 'LOCKD_OVERLOADED']);
   });
 
-  test(`gets reserved memory: ${isOperator}`, () => {
+  test(`a client that identifies as the CLI ${isOperator ? 'may' : 'may not'} use the memory reserve with the credential ${who}`, () => {
     const fixture = new AccessFixture(entries);
     fixture.budgets.set('n1', 100_000);
     fixture.elect('n1');
@@ -401,7 +404,7 @@ describe.each([
 });
 
 describe('the audit log', () => {
-  test('records the credential and reason of every forced and admin operation, even while applications flood it with steals', () => {
+  test('the audit log records the credential and reason of every forced and admin operation, even while applications flood it with steals', () => {
     const fixture = new AccessFixture({
       app: { force: 'a/' },
       other: { force: 'b/' },

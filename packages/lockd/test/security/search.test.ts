@@ -25,25 +25,25 @@ function search(client: Client, contains: string, order: LockOrder, after: strin
   return result.locks.map(({ name }) => name);
 }
 
-test('a search matches a case-insensitive substring of the name, and is paginated', () => {
+test('a lock search matches a case-insensitive substring of the name, and is paginated', () => {
   expect(search(first, 'inVentory', 'name')).toEqual(['billing/Inventory', 'search/inventory']);
   expect(search(first, '999', 'name', 'a/3999')).toEqual(['a/4999', 'a/5999', 'a/999']);
 });
 
-test('a search sorts all locks by their waiters, or by the age of their hold', () => {
+test('a lock search can sort all locks by their number of waiters, or by how long they have been held', () => {
   expect(search(first, '', 'waiting')).toEqual(['a/5999', 'billing/Inventory', 'a/0']);
   expect(search(first, '', 'age')).toEqual(['search/inventory', 'billing/Inventory', 'a/0']);
   expect(search(first, '999', 'age')).toEqual(['a/999', 'a/1999', 'a/2999']);
 });
 
 test.each(['name', 'waiting', 'age'] as const)(
-  'a search by %s omits the locks that the caller may not see',
+  'a lock search sorted by %s omits the locks that the caller may not see',
   (order) => {
     expect(search(fixture.client('billing'), '', order)).toEqual(['billing/Inventory']);
   },
 );
 
-test('sessions are sorted before the limit is applied', () => {
+test('a request for the session list sorts the sessions before it applies its limit', () => {
   const firstBy = (order: string | null) => first.result<SessionList>('sessions', 1, order).sessions[0]?.session;
   expect([null, 'held', 'waiting', 'age'].map(firstBy)).toEqual(
     [second, second, third, first].map(({ session }) => session),

@@ -199,7 +199,7 @@ test.each(LINES)('the migration guide’s replacement for %s works: %s', async (
   await check?.(here);
 });
 
-test('every check belongs to a row of the migration guide', () => {
+test('every snippet that the migration guide’s tests check still appears in the guide', () => {
   expect(LINES.length).toBeGreaterThan(20);
   expect(Object.keys(CHECKS).filter((code) => !LINES.some(([, here]) => here === code))).toEqual([]);
 });

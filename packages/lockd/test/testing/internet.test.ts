@@ -4,7 +4,7 @@ import { Internet, type Party } from '../../src/testing/internet.ts';
 import type { SimulatedSocket } from '../../src/testing/simulated-socket.ts';
 
 describe('a stream between two simulated processes', () => {
-  test('delivers copies of text and binary frames in order', async () => {
+  test('a simulated TCP connection delivers copies of text and binary frames in order', async () => {
     const { world, client, heard } = await connected();
     const bytes = Uint8Array.of(1, 2, 3);
     client.send(bytes);
@@ -14,7 +14,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.server).toEqual(['bytes 1,2,3', 'a', 'b', 'c', 'd']);
   });
 
-  test('holds back frames during a one-way partition without an error, and delivers them when it heals', async () => {
+  test('a simulated TCP connection holds frames back during a one-way partition, and delivers them when it heals', async () => {
     const { world, internet, client, server, heard } = await connected();
     const mend = internet.cut('c', 'n');
     client.send('late');
@@ -26,7 +26,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.server).toEqual(['late']);
   });
 
-  test('closes when one process exits, after its last frames are delivered', async () => {
+  test('a simulated TCP connection closes when one process exits, after its last frames are delivered', async () => {
     const { world, internet, server, heard, parties } = await connected();
     server.send('last words');
     parties.server.process.die();
@@ -35,7 +35,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['last words', 'closed']);
   });
 
-  test('stays half-open after a power loss, until the machine is back', async () => {
+  test('a simulated TCP connection stays half-open after a power loss, until the machine is back', async () => {
     const { world, internet, client, heard, parties } = await connected();
     parties.server.process.die();
     internet.ended(parties.server.process, 'dark');
@@ -47,7 +47,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['closed']);
   });
 
-  test('a termination during a partition is detected by the other end when it next sends', async () => {
+  test('if one end of a simulated TCP connection is destroyed during a partition, the other end detects it when it next sends', async () => {
     const { world, internet, client, server, heard } = await connected();
     const mend = internet.cut('n', 'c');
     server.terminate();
@@ -60,7 +60,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['closed']);
   });
 
-  test('is refused if nothing listens at the address, or after refuse()', async () => {
+  test('the simulated network refuses a connection if nothing listens at the address, or if refusals are injected', async () => {
     const { world, internet, parties } = await connected();
     const reasons: string[] = [];
     const dial = (address: string): void => {

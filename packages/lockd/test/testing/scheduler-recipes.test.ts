@@ -8,13 +8,16 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 
 const PAGE = readFileSync(new URL('../../../../docs/guides/scheduled-jobs.md', import.meta.url), 'utf8');
 const SNIPPETS = [...PAGE.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code]) => code as string);
-/** The recipes run at midnight on the first of each month in London, where both of these are in March by UTC. */
+/**
+ * Two scheduled times of the recipes, which run at midnight in London on the first of each month. In UTC, both fall in
+ * March.
+ */
 const TICKS = ['2027-03-01T00:00:00.000Z', '2027-03-31T23:00:00.000Z'];
 
 const require = createRequire(import.meta.url);
 
 function stopSchedulers(): void {
-  // node-schedule has one queue for all its jobs. The other libraries only have timers.
+  // node-schedule keeps a global job queue, which must be cleared. The other libraries stop with their fake timers.
   void require('node-schedule').gracefulShutdown();
   vi.useRealTimers();
 }
@@ -34,7 +37,7 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
     runInThisContext(`(require, client, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
   }
 
-  test('runs each tick once, with its scheduled time as the key, although timers fire late', async () => {
+  test('the documented cron library recipe runs each job once across two processes, keyed by its scheduled time, although timers fire late', async () => {
     await using cluster = await testCluster();
     const sent: string[] = [];
     for (const tick of TICKS) {
@@ -51,7 +54,7 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
     expect(sent).toEqual(TICKS);
   });
 
-  test.each(['before', 'after'])('does not crash on a tick %s the start of a drain', async (when) => {
+  test.each(['before', 'after'])('the documented cron library recipe does not crash if its timer fires %s the client starts a graceful shutdown', async (when) => {
     await using cluster = await testCluster();
     const client = await cluster.connect();
     const logged = vi.spyOn(console, 'error');

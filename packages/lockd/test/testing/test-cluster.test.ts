@@ -16,7 +16,7 @@ afterEach(async () => {
 });
 
 describe('the wall clock', () => {
-  test('starts at startDate, and each client has an adjustable offset', async () => {
+  test('a test cluster’s wall clock starts at startDate, and each client has an adjustable offset', async () => {
     const cluster = await start({ startDate: '2027-03-01T03:59:50+01:00' });
     const client = await cluster.connect({ clockOffset: '-5s', strict: true });
     const times: string[] = [];
@@ -29,13 +29,13 @@ describe('the wall clock', () => {
     expect(times.map((time) => time.slice(8, 19))).toEqual(['01T03:00:05', '01T03:00:58', '02T03:00:30']);
   });
 
-  test.each(['2027-03-01T03:00', 'tomorrow', new Date(Number.NaN)])('rejects the date %s', async (startDate) => {
+  test.each(['2027-03-01T03:00', 'tomorrow', new Date(Number.NaN)])('testCluster() rejects the startDate %s', async (startDate) => {
     await expect(testCluster({ startDate })).rejects.toThrow(/`startDate` must be a Date.*with an offset/);
   });
 });
 
 describe('application code on a test cluster', () => {
-  test('stops its critical section when the lock is lost', async () => {
+  test('loseLock() of a test cluster makes assertHeld() throw inside a running withLock() callback', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const written: number[] = [];
@@ -54,21 +54,21 @@ describe('application code on a test cluster', () => {
     expect(written).toEqual([1, 2, 3]);
   });
 
-  test('gets free locks without virtual time passing, also with twelve concurrent clients', async () => {
+  test('twelve clients of a test cluster acquire free locks concurrently without advancing its clock', async () => {
     const cluster = await start();
     const clients = await Promise.all(Array.from({ length: 12 }, () => cluster.connect()));
     const locks = await Promise.all(clients.map((client, index) => client.acquire(`free-${index}`)));
     expect(locks.every((lock) => lock.held)).toBe(true);
   });
 
-  test('gets LOCKD_SELF_DEADLOCK immediately for a nested withLock on the same name', async () => {
+  test('on a test cluster, a nested withLock() for the same name rejects immediately with LOCKD_SELF_DEADLOCK', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const nested = client.withLock('invoice:7', () => client.withLock('invoice:7', () => {}));
     await expect(nested).rejects.toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('is held to the smallest limit if clients give a semaphore different limits', async () => {
+  test('a semaphore on a test cluster enforces the smallest limit if clients give different ones', async () => {
     const cluster = await start();
     const [old, fresh] = [await cluster.connect(), await cluster.connect()];
     const [three, two] = [old.semaphore('api', { limit: 3 }), fresh.semaphore('api', { limit: 2 })];
@@ -78,7 +78,7 @@ describe('application code on a test cluster', () => {
     await Promise.all([three.acquire(), three.acquire(), three.acquire()]);
   });
 
-  test('gets its metadata back unchanged, including keys such as __proto__', async () => {
+  test('a test cluster returns lock metadata unchanged, including keys such as __proto__', async () => {
     const cluster = await start();
     const keys = ['__proto__', 'constructor', 'toJSON', 'then', 'hasOwnProperty', '\ud800', '\ufdd0005f_proto__'];
     const metadata = Object.fromEntries(keys.map((key) => [key, `value of ${key}`]));
@@ -91,7 +91,7 @@ describe('application code on a test cluster', () => {
     expect(Object.entries(holder?.metadata ?? {})).toEqual(Object.entries(metadata));
   });
 
-  test('gets LOCKD_WAIT_TIMEOUT after virtual time, without any real delay', async () => {
+  test('on a test cluster, acquire() rejects with LOCKD_WAIT_TIMEOUT after virtual time, without a real delay', async () => {
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
     await theirs.acquire('invoice:7');
@@ -106,7 +106,7 @@ describe('application code on a test cluster', () => {
     expect(isGivenUp).toHaveBeenCalledWith(expect.objectContaining({ code: 'LOCKD_CLOSED' }));
   });
 
-  test('gets the lock that it waits for although the leader is killed', async () => {
+  test('on a test cluster, a waiter gets its lock although killLeader() is called during the wait', async () => {
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
     const lock = await theirs.acquire('invoice:7');
@@ -119,7 +119,7 @@ describe('application code on a test cluster', () => {
     expect((await next).token).toBeGreaterThan(lock.token);
   });
 
-  test('finds a lock busy for the duration given to delayGrant', async () => {
+  test('delayGrant() of a test cluster keeps a lock busy for exactly the given duration', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     await cluster.delayGrant('invoice:7', '30s');
@@ -132,7 +132,7 @@ describe('application code on a test cluster', () => {
     expect(isGranted).toHaveBeenCalledOnce();
   });
 
-  test('loses its locks when the quorum is lost, and can acquire again when it is restored', async () => {
+  test('a client of a test cluster loses its lock when the quorum is lost, and can acquire again after restartNodes()', async () => {
     const cluster = await start();
     const client = await cluster.connect({ sessionTtl: '10s' });
     const lock = await client.acquire('invoice:7');
@@ -149,7 +149,7 @@ describe('application code on a test cluster', () => {
 });
 
 describe('the virtual time of a test cluster', () => {
-  test('can be advanced inside a critical section, which keeps its lock', async () => {
+  test('advancing a test cluster’s clock inside a withLock() callback keeps the lock held', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const isHeld = await client.withLock('report', async (lock) => {
@@ -159,7 +159,7 @@ describe('the virtual time of a test cluster', () => {
     expect(isHeld).toBe(true);
   });
 
-  test('is shared by concurrent advance() calls, which finish in order of their durations', async () => {
+  test('concurrent advance() calls on a test cluster share one clock, and finish in order of their durations', async () => {
     const cluster = await start();
     const ended: string[] = [];
     const pass = async (name: string, duration: '1s' | '2s' | '3s'): Promise<void> => {
@@ -173,7 +173,7 @@ describe('the virtual time of a test cluster', () => {
     expect(ended).toEqual(['short', 'middle', 'long']);
   });
 
-  test('does not leak the async context of a critical section that advances it into other listeners', async () => {
+  test('advancing a test cluster inside withLock() does not leak the callback’s async context into other listeners', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const refusal = vi.fn<(error: unknown) => void>();
@@ -187,7 +187,7 @@ describe('the virtual time of a test cluster', () => {
     expect(refusal).toHaveBeenCalledWith(expect.objectContaining({ code: 'LOCKD_WAIT_TIMEOUT' }));
   });
 
-  test('does not advance for operations that need no time', async () => {
+  test('advanceUntil() does not move a test cluster’s clock for operations that need no time', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const isLater = vi.fn<() => void>();
@@ -199,7 +199,7 @@ describe('the virtual time of a test cluster', () => {
     expect(isLater).toHaveBeenCalledOnce();
   });
 
-  test('advances fake timers in step if `advanceTimers` is given', async () => {
+  test('a test cluster advances fake timers in step with its clock if `advanceTimers` is given', async () => {
     vi.useFakeTimers({ now: 0 });
     const cluster = await start({ advanceTimers: (ms) => vi.advanceTimersByTime(ms) });
     const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
@@ -211,7 +211,7 @@ describe('the virtual time of a test cluster', () => {
     expect(await cluster.advanceUntil(both)).toEqual([70, 100]);
   });
 
-  test('does not advance fake timers without `advanceTimers`', async () => {
+  test('a test cluster does not advance fake timers without `advanceTimers`', async () => {
     vi.useFakeTimers({ now: 0 });
     const cluster = await start();
     const client = await cluster.connect();
@@ -219,7 +219,7 @@ describe('the virtual time of a test cluster', () => {
     expect(Date.now()).toBe(0);
   });
 
-  test('works if timers were faked before the module was loaded', async () => {
+  test('a test cluster works if timers were faked before its module was loaded', async () => {
     vi.useFakeTimers();
     vi.resetModules();
     const loaded = await import('../../src/testing/index.ts');
@@ -229,20 +229,20 @@ describe('the virtual time of a test cluster', () => {
     await cluster.close();
   });
 
-  test('rejects a function as the argument of advanceUntil, and a number as `advanceTimers`', async () => {
+  test('a test cluster rejects a function as the argument of advanceUntil(), and a number as `advanceTimers`', async () => {
     const cluster = await start();
     await expect(cluster.advanceUntil((() => cluster.sleep(1)) as never)).rejects.toThrow('needs a promise');
     await expect(start({ advanceTimers: 5 as never })).rejects.toThrow('`advanceTimers` must be a function');
   });
 
-  test('stops after five minutes if the promise given to advanceUntil never settles', async () => {
+  test('advanceUntil() rejects after five virtual minutes if its promise never settles', async () => {
     const cluster = await start();
     await expect(cluster.advanceUntil(new Promise(() => {}))).rejects.toThrow('within five minutes');
   });
 });
 
 describe('close() of a client whose body ignores its signal', () => {
-  test('resolves without advancing time, also under fake timers, and the lock stays held until the TTL', async () => {
+  test('on a test cluster, close() resolves although a withLock() callback hangs, and the lock stays held until the session expires', async () => {
     vi.useFakeTimers();
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect({ onReleaseError: () => {} }), await cluster.connect()];
@@ -257,9 +257,9 @@ describe('close() of a client whose body ignores its signal', () => {
   });
 
   test.each([
-    ['until the body returns', 8000, 8000, 8000],
-    ['until the TTL is over', 60_000, 15_000, 20_000],
-  ])("keeps the lock of `onDisconnect: 'release'` %s", async (_until, bodyMs, heldMs, freeAtMs) => {
+    ['until it returns', 8000, 8000, 8000],
+    ['at most until the session expires', 60_000, 15_000, 20_000],
+  ])("with `onDisconnect: 'release'`, close() keeps the lock of a running withLock() callback %s", async (_until, bodyMs, heldMs, freeAtMs) => {
     const cluster = await start();
     const mine = await cluster.connect({ onDisconnect: 'release', onReleaseError: () => {} });
     const theirs = await cluster.connect();
@@ -286,7 +286,7 @@ describe('the warning for a test that does not advance time', () => {
     return message;
   }
 
-  test('names the lock that a client waits for, and the remedy', async () => {
+  test('if a test never advances the test cluster’s clock, a warning names the awaited lock and the remedy', async () => {
     const message = await warningOf(async (cluster) => {
       const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
       await mine.acquire('report');
@@ -297,7 +297,7 @@ describe('the warning for a test that does not advance time', () => {
     );
   });
 
-  test('names a pending `sleep` or a missing leader as the cause', async () => {
+  test('the warning about a test cluster’s stopped clock names a pending sleep() or a missing leader as the cause', async () => {
     expect(await warningOf(async (cluster) => void cluster.sleep('1s'))).toMatch(/cluster\.sleep\(\) is pending/);
     await running?.close();
     const leaderless = warningOf(async (cluster) => {
@@ -308,7 +308,7 @@ describe('the warning for a test that does not advance time', () => {
   });
 });
 
-test('StallWarning warns only once, and only if time is stalled while something waits', async () => {
+test('the warning about a test cluster’s stopped clock is emitted only once, and only if something is waiting', async () => {
   const due: (() => void)[] = [];
   const causes = [undefined, 'somebody waits', 'never asked'];
   const told: string[] = [];
@@ -325,7 +325,7 @@ test('StallWarning warns only once, and only if time is stalled while something 
   notice.moved();
   notice.moved();
   await pass();
-  // Time advanced after the timer had started, so there was no check.
+  // There was activity after the timer had started, so the first timeout did not look for a cause.
   expect(causes).toHaveLength(3);
   await pass();
   expect([causes.length, told, due]).toEqual([2, [], []]);
@@ -337,7 +337,7 @@ test('StallWarning warns only once, and only if time is stalled while something 
   expect(due).toEqual([]);
 });
 
-test('StallWarning checks again after a check has failed', async () => {
+test('the check for a test cluster’s stopped clock runs again after one check has thrown', async () => {
   const due: (() => void)[] = [];
   const answers = [Promise.reject(new Error('the client is closed')), Promise.resolve('somebody waits')];
   const told: string[] = [];
@@ -374,11 +374,11 @@ describe('a seed', () => {
     return told;
   }
 
-  test('gives the same tokens in every run', async () => {
+  test('test clusters with the same seed issue the same fencing tokens', async () => {
     expect(await story(7)).toEqual(await story(7));
   });
 
-  test.each([1, 4, 5, 8])('the seed %i gives a cluster at the latest level, with the same start date', async (seed) => {
+  test.each([1, 4, 5, 8])('a test cluster with the seed %i starts at the latest feature level, and at the default date', async (seed) => {
     const cluster = await testCluster({ seed });
     const client = await cluster.connect();
     const { level, latestLevel } = await client.status();
@@ -386,7 +386,7 @@ describe('a seed', () => {
     await cluster.close();
   });
 
-  test('changes the tokens', async () => {
+  test('test clusters with different seeds issue different fencing tokens', async () => {
     const tokens = new Set<string>();
     for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) tokens.add(String(await story(seed)));
     expect(tokens.size).toBeGreaterThan(1);
@@ -403,7 +403,7 @@ test('loseLock() revokes all permits of a semaphore', async () => {
 });
 
 describe('invalid use of a test cluster', () => {
-  test('rejects loseLock without a holder, delayGrant on a semaphore, and killLeader without a leader', async () => {
+  test('a test cluster rejects loseLock() without a holder, delayGrant() on a semaphore, and killLeader() without a leader', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     await expect(cluster.loseLock('invoice:7')).rejects.toThrow(
@@ -416,7 +416,7 @@ describe('invalid use of a test cluster', () => {
     await expect(cluster.killLeader()).rejects.toThrow('restartNodes()');
   });
 
-  test('rejects an invalid duration, a fractional seed, and connect() after close()', async () => {
+  test('a test cluster rejects an invalid duration, a fractional seed, and connect() after close()', async () => {
     const cluster = await start();
     await expect(cluster.advance('5 parsecs' as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await expect(testCluster({ seed: 0.5 })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });

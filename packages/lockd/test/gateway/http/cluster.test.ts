@@ -27,7 +27,7 @@ function served(send: () => Promise<Reply>): Promise<Reply> {
 const waiters = (http: HttpClient, count: number) =>
   until(`${count} waiters`, async () => (await http.inspect('a')).body['waiterCount'] === count);
 
-test('a lock and its queue survive when the leader stops', async () => {
+test('a lock acquired over HTTP and its wait queue survive when the leader stops', async () => {
   const { nodes, http: leader } = await start(3);
   const { name } = await nodes.leader();
   const follower = new HttpClient((await nodes.follower()).clientUrl);
@@ -53,7 +53,7 @@ test('a lock and its queue survive when the leader stops', async () => {
   expect((await second).status).toBe(200);
 });
 
-test('HTTP and the SDK share names, queues and fencing tokens', async () => {
+test('HTTP clients and SDK clients share the same locks, wait queues and fencing tokens', async () => {
   const { nodes, http } = await start(1);
   const client = await connect({ endpoints: [(await nodes.leader()).clientUrl] });
   onTestFinished(() => client.close());
@@ -86,7 +86,7 @@ test('HTTP and the SDK share names, queues and fencing tokens', async () => {
   expect((await http.extend(odd, 'k')).status).toBe(410);
 });
 
-test.each([1, 2])('a cluster at level %i returns 501 with the remedy, and serves reads', async (clusterLevel) => {
+test.each([1, 2])('at cluster feature level %i, HTTP lock requests get 501 with a hint to run finish-upgrade, and reads still work', async (clusterLevel) => {
   const { http } = await start(1, { clusterLevel, electionTimeoutMs: 150, heartbeatMs: 20 });
   for (const reply of await Promise.all([http.acquire('a', 'k'), http.extend('a', 'k'), http.release('a', 'k')]))
     expect(reply).toMatchObject({
@@ -96,7 +96,7 @@ test.each([1, 2])('a cluster at level %i returns 501 with the remedy, and serves
   expect((await http.inspect('a')).status).toBe(200);
 });
 
-test('a node that is not admitted to its cluster returns 503 with that reason', async () => {
+test('a node that has not been admitted to its cluster answers an HTTP acquire with 503 and that reason', async () => {
   const { nodes } = await start(2);
   await Promise.all(['n1', 'n2'].map((name) => nodes.stopNode(name)));
   const joining = await nodes.startNode('n1', { dataDir: nodes.dataDirOf('empty') });
@@ -106,7 +106,7 @@ test('a node that is not admitted to its cluster returns 503 with that reason', 
   });
 });
 
-test('a node with auth tokens requires one for every call, from any origin and host', async () => {
+test('a node with auth tokens requires one for every HTTP API call, and then accepts any origin and host', async () => {
   const { http } = await start(1, { clientToken: 'secret', clientTokens: ['pässword'] });
   for (const authorization of ['', 'Bearer wrong', 'Basic secret', 'secret']) {
     const client = http.with({ headers: { authorization } });
@@ -122,7 +122,7 @@ test('a node with auth tokens requires one for every call, from any origin and h
   expect((await http.with({ headers: { authorization: utf8, host: 'any.example' } }).inspect('a')).status).toBe(200);
 });
 
-test.skipIf(!canSign)('a node with mTLS requires a client certificate of its CA', async () => {
+test.skipIf(!canSign)('a node with mTLS refuses an HTTP acquire without a client certificate signed by its CA', async () => {
   const [authority, stranger] = [new TestAuthority(), new TestAuthority()];
   onTestFinished(() => {
     authority.remove();
@@ -135,7 +135,7 @@ test.skipIf(!canSign)('a node with mTLS requires a client certificate of its CA'
   expect((await http.with(own).acquire('a', 'k')).status).toBe(200);
 });
 
-test('a node with a shared secret refuses a client without its certificate', async () => {
+test('a node with a shared secret refuses an HTTP client that lacks the certificate derived from the secret', async () => {
   const { http } = await start(1, { secret: 'a long and random secret of this test: 5f0c9a17e3b84d26' });
   expect(await http.with({ rejectUnauthorized: false }).acquire('a', 'k')).toMatchObject({
     status: 403,
@@ -143,7 +143,7 @@ test('a node with a shared secret refuses a client without its certificate', asy
   });
 });
 
-test.skipIf(!canSign)('a node with TLS ignores an Upgrade header, and responds after a half-close', async () => {
+test.skipIf(!canSign)('a node with TLS answers an HTTP request that offers an HTTP/2 upgrade and then half-closes its connection', async () => {
   const authority = new TestAuthority();
   onTestFinished(() => authority.remove());
   const files = authority.sign('node');
@@ -171,7 +171,7 @@ describe('a node without auth tokens', () => {
     ['another web site', { origin: 'https://other.example' }],
     ['a sandboxed page', { origin: 'null' }],
     ['a page whose name now resolves to the node', { origin: 'http://rebound.example', host: 'rebound.example' }],
-  ])('refuses every request of %s', async (_, headers) => {
+  ])('a node without auth tokens refuses every HTTP API request from %s', async (_, headers) => {
     const page = http.with({ headers });
     for (const reply of [
       await page.acquire('a', 'k'),
@@ -184,7 +184,7 @@ describe('a node without auth tokens', () => {
     expect((await http.inspect('a')).body['holderCount']).toBe(0);
   });
 
-  test('refuses only the read of a lock if the host name is unknown', async () => {
+  test('a node without auth tokens refuses GET /v1/lock with an unknown Host header, but still serves acquires, probes and metrics', async () => {
     const client = http.with({ headers: { host: 'lockd.example:7101' } });
     expect(await client.inspect('b')).toMatchObject({
       status: 403,
@@ -200,7 +200,7 @@ describe('a node without auth tokens', () => {
   test.each([
     ['HTTP/2', { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAMAAABkAAQAAP__' }],
     ['TLS', { connection: 'Upgrade', upgrade: 'TLS/1.2' }],
-  ])('ignores an offer to upgrade to %s, which Java clients make by default', async (name, headers) => {
+  ])('the HTTP API ignores an offer to upgrade to %s, which Java clients make by default', async (name, headers) => {
     const client = http.with({ headers });
     expect((await client.acquire(name, 'k')).status).toBe(200);
     expect((await client.inspect(name)).body['holderCount']).toBe(1);
@@ -208,7 +208,7 @@ describe('a node without auth tokens', () => {
   });
 
   test.each(['//%s', '/%s/', 'http://127.0.0.1:1/%s', 'HTTP://localhost//%s'])(
-    'accepts a request target of the form %s, and does not normalize its query string',
+    'the HTTP API accepts a request target of the form %s, and leaves its query string unchanged',
     async (form) => {
       const target = (path: string): string => form.replace('%s', path);
       const name = `//${form.replace('%s', 'a')}/`;
@@ -221,7 +221,7 @@ describe('a node without auth tokens', () => {
     },
   );
 
-  test('serves HEAD like GET, names the allowed methods, and returns 404 for any method on an unknown path', async () => {
+  test('the HTTP server treats HEAD like GET, lists the allowed methods in a 405, and returns 404 for an unknown path', async () => {
     expect(await http.send('HEAD', '/v1/lock?name=a')).toMatchObject({ status: 200, body: { content: '' } });
     for (const path of ['/v1/lock', '/readyz'])
       expect(await http.post(path, {})).toMatchObject({ status: 405, headers: { allow: 'GET, HEAD' } });
@@ -231,7 +231,7 @@ describe('a node without auth tokens', () => {
     });
   });
 
-  test('sends CORS headers only to an origin of --allow-origin', async () => {
+  test('the HTTP API sends CORS headers only to an origin that is listed in --allow-origin', async () => {
     const cors = { 'access-control-allow-origin': allowed };
     const page = http.with({ headers: { origin: allowed } });
     expect(await page.send('OPTIONS', '/v1/acquire')).toMatchObject({

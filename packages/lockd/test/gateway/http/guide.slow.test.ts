@@ -43,7 +43,7 @@ async function setUp() {
 }
 
 test.skipIf(!isInstalled('curl', '--version') || !isInstalled('openssl', 'version'))(
-  'the curl example prints what its comments show',
+  'the curl example of the HTTP guide prints the output that its comments show',
   async () => {
     const script = (await setUp()).example('sh');
     const patterns = [...script.matchAll(/^# (.*)/gm)].map(([, shown = '']) =>
@@ -58,7 +58,7 @@ test.skipIf(!isInstalled('curl', '--version') || !isInstalled('openssl', 'versio
 );
 
 test.skipIf(!isInstalled('python3', '--version'))(
-  'the Python example waits for a lock while its node stops, and releases the lock',
+  'the Python example of the HTTP guide gets and releases a lock although its node stops during the wait',
   async () => {
     const { example, follower, waiters, openWaits, stopLeader } = await setUp();
     await follower.acquire('invoice:7', 'holder');
@@ -92,7 +92,7 @@ async function startNginx(configuration: string): Promise<HttpClient> {
 }
 
 test.skipIf(!isInstalled('nginx', '-v'))(
-  'behind nginx, waiters are served in order through a disconnect and a stopping leader',
+  'behind nginx, HTTP waiters get a lock in order although one disconnects and the leader stops',
   async () => {
     const { example, waiters, openWaits, stopLeader } = await setUp();
     const proxy = await startNginx(example('nginx'));

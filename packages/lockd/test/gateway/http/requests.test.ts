@@ -73,7 +73,7 @@ function lower(limit: 'maxHttpWaits' | 'maxPipelinedRequests', value: number): v
   onTestFinished(() => void Object.assign(GATEWAY_LIMITS, { [limit]: before }));
 }
 
-test('the OpenAPI file is valid, and describes exactly the calls that exist', () => {
+test('the OpenAPI file is valid, and describes exactly the endpoints of the HTTP API', () => {
   expect(conformance).toEqual({ valid: true });
   expect(Object.entries(paths).map(([path, methods = {}]) => [path, Object.keys(methods)])).toEqual(
     [...CALLS].map(([path, { method }]) => [path, [method.toLowerCase()]]),
@@ -81,7 +81,7 @@ test('the OpenAPI file is valid, and describes exactly the calls that exist', ()
 });
 
 describe('a lock', () => {
-  test('is acquired, extended and released at any node, with one log entry for each request', async () => {
+  test('a lock can be acquired, extended and released over HTTP at any node, with one log entry for each write', async () => {
     const { fixture, leader, follower } = await setUp();
     const grant = await follower.acquire('a', 'k', { metadata: { job: '7' } });
     expect(grant).toMatchObject({ status: 200, body: { token: '1', validMs: 58_700 } });
@@ -101,14 +101,14 @@ describe('a lock', () => {
     expect(Object.values(fixture.node('n2').gateway.underWay()).filter((count) => count > 0)).toEqual([]);
   });
 
-  test('cannot be extended after its lease has expired', async () => {
+  test('an HTTP extend gets 410 after the lock’s lease has expired', async () => {
     const { pass, leader } = await setUp();
     await leader.acquire('a', 'k', { leaseMs: 600 });
     pass(800);
     expect((await leader.extend('a', 'k')).status).toBe(410);
   });
 
-  test('has several holders in the shared mode, and a repeat cannot change the mode', async () => {
+  test('several HTTP clients can hold a lock in shared mode, and a repeated acquire cannot change the mode', async () => {
     const { leader } = await setUp();
     const first = await leader.acquire('a', 'r1', { mode: 'shared' });
     expect((await leader.acquire('a', 'r2', { mode: 'shared' })).body).toEqual(first.body);
@@ -116,7 +116,7 @@ describe('a lock', () => {
     expect(await leader.acquire('a', 'r1')).toMatchObject({ status: 400, body: { code: 'LOCKD_INVALID' } });
   });
 
-  test('is one permit of a semaphore if permits is given', async () => {
+  test('an HTTP acquire with `permits` takes one permit of a semaphore with that limit', async () => {
     const { leader, waiters } = await setUp();
     expect((await leader.acquire('a', 'p1', { permits: 2 })).body['slot']).toBe(1);
     expect((await leader.acquire('a', 'p2', { permits: 2 })).body['slot']).toBe(2);
@@ -129,7 +129,7 @@ describe('a lock', () => {
     expect((await leader.extend('a', 'p2')).body['slot']).toBe(2);
   });
 
-  test.each(['a b+c&d=e%/?#', 'zürich 🔒', '\ufdd0', '\ufdd0d800'])('keeps the text %j unchanged', async (name) => {
+  test.each(['a b+c&d=e%/?#', 'zürich 🔒', '\ufdd0', '\ufdd0d800'])('the HTTP API returns the text %j unchanged in a lock name and in metadata', async (name) => {
     const { leader } = await setUp();
     const metadata = { [name]: name, ['__proto__']: 'x', token: '5', metadata: 'm', toJSON: 'j' };
     await leader.acquire(name, 'k', { metadata });
@@ -140,7 +140,7 @@ describe('a lock', () => {
 });
 
 describe('an HTTP wait', () => {
-  test('a wait that is longer than the lease is granted with a full lease', async () => {
+  test('an HTTP acquire that has waited longer than its lease is granted with a full lease', async () => {
     const { pass, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { leaseMs: 1000, waitMs: 30_000 });
@@ -150,7 +150,7 @@ describe('an HTTP wait', () => {
     expect((await waiting).body['validMs']).toBe(12_000 + usableMs(1000, true));
   });
 
-  test('ends with 409 after waitMs, and with 410 if its key is released', async () => {
+  test('a waiting HTTP acquire ends with 409 after waitMs, and with 410 if a release with the same key arrives', async () => {
     const { pass, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const [short, long] = [1000, 9000].map((waitMs) => follower.acquire('a', `k${waitMs}`, { waitMs }));
@@ -161,7 +161,7 @@ describe('an HTTP wait', () => {
     expect((await long)?.status).toBe(410);
   });
 
-  test('is skipped after a disconnect, and a repeat at another node keeps its position in the queue', async () => {
+  test('an HTTP waiter is skipped while it is disconnected, and keeps its queue position if it repeats the request at another node', async () => {
     const { fixture, waiters, open, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const { socket } = rawConnection(follower);
@@ -186,7 +186,7 @@ describe('an HTTP wait', () => {
     expect(fixture.node('n2').metrics.render()).toContain('\nlockd_http_waits 0\n');
   });
 
-  test('continues through a change of leader', async () => {
+  test('a waiting HTTP acquire keeps waiting through a leader change, and then gets the lock', async () => {
     const { fixture, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
@@ -197,7 +197,7 @@ describe('an HTTP wait', () => {
     expect((await waiting).status).toBe(200);
   });
 
-  test('is refused at the limit, while other requests are served', async () => {
+  test('a node at its limit of waiting HTTP acquires refuses another with 503, and still serves requests that do not wait', async () => {
     lower('maxHttpWaits', 1);
     const { fixture, waiters, leader } = await setUp();
     await leader.acquire('a', 'holder');
@@ -216,7 +216,7 @@ describe('an HTTP wait', () => {
 });
 
 describe('status 503', () => {
-  test('is returned if there is no quorum', async () => {
+  test('the HTTP API returns 503 if the cluster has no quorum', async () => {
     const { fixture, pass, open, follower } = await setUp();
     fixture.kill('n1');
     const replies = Promise.all([follower.acquire('a', 'k'), follower.inspect('a')]);
@@ -227,7 +227,7 @@ describe('status 503', () => {
     expect(await replies).toMatchObject([refusal, refusal]);
   });
 
-  test('is returned by a stopping node, for open waits and for new requests', async () => {
+  test('a stopping node returns 503 for waiting HTTP acquires and for new HTTP requests', async () => {
     const { fixture, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
@@ -239,14 +239,14 @@ describe('status 503', () => {
     expect((await leader.inspect('a')).body).toMatchObject({ holderCount: 0, waiterCount: 1 });
   });
 
-  test('is returned immediately by a quarantined node', async () => {
+  test('a node that is quarantined to prevent a split brain refuses an HTTP acquire without proposing it', async () => {
     const { fixture, leader } = await setUp();
     fixture.condition = 'quarantined';
     expect((await leader.acquire('a', 'k')).body['message']).toContain('quarantined');
     expect(fixture.log).toEqual([]);
   });
 
-  test('is returned for new locks at the memory limit, but not for a repeat, extend or release', async () => {
+  test('at the memory limit, the HTTP API returns 503 for new locks, but serves a repeated acquire, an extend and a release', async () => {
     const { fixture, leader } = await setUp();
     fixture.budgets.set('n1', 100_000);
     fixture.elect('n1');
@@ -263,7 +263,7 @@ describe('status 503', () => {
     expect((await leader.acquire('new', 'k', { metadata })).status).toBe(200);
   });
 
-  test('is returned only for acquires on a connection beyond the connection limit', async () => {
+  test('on a connection beyond the connection limit, the HTTP API returns 503 for acquires, but serves reads, extends and releases', async () => {
     const { listen, leader } = await setUp();
     const overflow = await listen('n1', { isVisitor: true });
     await leader.acquire('a', 'k');
@@ -273,7 +273,7 @@ describe('status 503', () => {
     expect((await overflow.release('a', 'k')).body).toEqual({ released: true });
   });
 
-  test('is returned for pipelined requests beyond the limit', async () => {
+  test('the HTTP API returns 503 for pipelined requests beyond the limit per connection', async () => {
     lower('maxPipelinedRequests', 2);
     const { socket, received } = rawConnection((await setUp()).leader);
     socket.write(['x', 'y', 'z'].map((key) => rawAcquire(key)).join(''));
@@ -288,7 +288,7 @@ describe('a request', () => {
   const valid = { name: 'a', key: keyOf('k'), leaseMs: 1000 };
   const manyKeys = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, '']));
 
-  test('gets 400 with the name of each field that the OpenAPI file forbids', async () => {
+  test('an HTTP request with a value that the OpenAPI file forbids gets 400 with the name of the field', async () => {
     const { fixture, leader } = await setUp();
     const wrong = {
       name: [undefined, null, '', 7, ['a'], 'x'.repeat(513)],
@@ -324,7 +324,7 @@ describe('a request', () => {
     expect(fixture.log).toEqual([]);
   });
 
-  test('is accepted at every limit, even with all characters escaped', async () => {
+  test('an HTTP acquire with every field at its maximum is accepted, even if all characters are JSON-escaped', async () => {
     const { leader } = await setUp();
     const character = '\u0001';
     const body = {
@@ -340,14 +340,14 @@ describe('a request', () => {
     expect((await leader.send('POST', '/v1/acquire', largest)).status).toBe(200);
   });
 
-  test('may have null fields, a byte order mark, a charset and chunked encoding', async () => {
+  test('the HTTP API accepts a body with null fields, a byte order mark, a charset and chunked encoding', async () => {
     const headers = { 'content-type': 'Application/JSON; charset=UTF-8', 'transfer-encoding': 'chunked' };
     const body = JSON.stringify({ ...valid, waitMs: null, mode: null, permits: null, metadata: null });
     const client = (await setUp()).leader.with({ headers });
     expect((await client.send('POST', '/v1/acquire', `\ufeff${body}`)).status).toBe(200);
   });
 
-  test('gets 400 if it is not a JSON object in UTF-8, and the error does not quote the key', async () => {
+  test('an HTTP body that is not a JSON object in UTF-8 gets 400, and the error does not quote the secret key', async () => {
     const { leader } = await setUp();
     const latin1 = Buffer.from(JSON.stringify({ ...valid, name: 'ü' }), 'latin1');
     for (const body of ['', 'null', '[]', '['.repeat(30_000), `{"key": '${valid.key}'}`, latin1]) {
@@ -357,7 +357,7 @@ describe('a request', () => {
     }
   });
 
-  test('gets 400 for a wrong query string', async () => {
+  test('an HTTP API request with an invalid query string gets 400', async () => {
     const { leader } = await setUp();
     for (const query of ['', '?name', '?name=', '?name=a&name=b', '?name=100%', '?name=%ff'])
       expect(await leader.send('GET', `/v1/lock${query}`)).toMatchObject({ status: 400, body: { field: 'name' } });
@@ -365,7 +365,7 @@ describe('a request', () => {
     expect((await leader.post('/v1/acquire?waitMs=5', valid)).status).toBe(400);
   });
 
-  test('gets 404, 405, 413 or 415 for a wrong path, method, size or type', async () => {
+  test('an HTTP API request gets 404, 405, 413 or 415 for a wrong path, method, size or content type', async () => {
     const { fixture, leader } = await setUp();
     expect(await leader.post('/v1/aquire', valid)).toMatchObject({
       status: 404,
@@ -380,7 +380,7 @@ describe('a request', () => {
     expect(fixture.log).toEqual([]);
   });
 
-  test('a slowly arriving request gets 408, but a long wait does not', async () => {
+  test('an HTTP request whose body arrives too slowly gets 408, but an acquire that waits long for its lock does not', async () => {
     const { fixture, waiters, open, leader } = await setUp(400);
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'k', { waitMs: 9000 });
@@ -397,7 +397,7 @@ describe('a request', () => {
 });
 
 describe('a client that half-closes its connection', () => {
-  test.each(['leader', 'follower'] as const)('gets every response that needs no wait from a %s', async (node) => {
+  test.each(['leader', 'follower'] as const)('an HTTP client that half-closes its connection to a %s still gets every response that needs no waiting', async (node) => {
     const { pauseUntilFin, [node]: client } = await setUp();
     const responseTo = async (request: string): Promise<string> => {
       const { socket, received } = rawConnection(client);
@@ -410,7 +410,7 @@ describe('a client that half-closes its connection', () => {
     expect(await responseTo(rawAcquire('other') + read)).toMatch(/ 409 .* 200 .*"holderCount":1/s);
   });
 
-  test.each(['before', 'during'])('%s a wait gets 503, is skipped, and keeps its place', async (when) => {
+  test.each(['before', 'during'])('an HTTP client that half-closes its connection %s a wait for a lock gets 503, and is skipped but stays in the queue', async (when) => {
     const { pauseUntilFin, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const { socket, received } = rawConnection(follower);
@@ -427,7 +427,7 @@ describe('a client that half-closes its connection', () => {
   });
 });
 
-test('the OpenAPI file has no defaults, which generators turn into required fields, and uses int64 for remaining times', () => {
+test('the OpenAPI file has no default values, which code generators turn into required fields, and types remaining times as int64', () => {
   const text = JSON.stringify(paths);
   expect(text).not.toContain('"default":');
   const times = text.match(/"(restMs|retryAfterMs)":{[^}]*}/g);
