@@ -1,6 +1,6 @@
-// `npm test`: checks and tests the repository. CI then runs the examples, and checks the packages. It needs only Node and npm.
-// After a step has failed it begins no other one. It prints how long each step took, and ends with "N passed, N failed".
-// With `--slow` (`npm run test:slow`) it builds, and then runs only the files named *.slow.test.ts.
+// `npm test`: checks and tests the repository. CI then runs the examples, and checks the packages. It needs only Node
+// and npm. No further step starts after one has failed. It prints how long each step took, and ends with "N passed, N
+// failed". With `--slow` (`npm run test:slow`) it builds, and then runs only the files named *.slow.test.ts.
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative } from 'node:path';
@@ -35,7 +35,7 @@ const checks = [
 ];
 const slowChecks = [[{ name: 'slow tests', run: (options) => vitest('slow', ['--project=slow'], options) }]];
 
-/** Steps of one stage run at the same time, one on each core. Most of them use only one. */
+/** The steps of one stage run in parallel, one per core, because most of them are single-threaded. */
 const stages = [
   [{ name: 'install', run: install }],
   [{ name: 'build', run: build }],
@@ -77,7 +77,7 @@ function title(step) {
   process.stdout.write(`\n── ${step.name}\n`);
 }
 
-/** Runs a step, unless one has failed. */
+/** Runs a step, unless an earlier step has failed. */
 async function runStep(step, { options = {}, before, after }) {
   if (failedStep !== undefined) return;
   before?.();
@@ -133,8 +133,8 @@ function report() {
   if (slow.length > 0) lines.push('', 'slowest test files');
   for (const file of slow.slice(0, 10)) lines.push(`${`${file.seconds.toFixed(1)} s`.padStart(9)}  ${file.name}`);
   if (process.env.FC_SEED) lines.push('', `property tests: FC_SEED=${process.env.FC_SEED}`);
-  // If a step failed but no test did, count the step as one failed test: it was not a test run, or a test file failed
-  // to load.
+  // If a step failed but no test did, as with lint or a test file that does not load, count the step as one failed
+  // test.
   if (failedStep !== undefined) {
     lines.push('', `failed: ${failedStep.name}`);
     if (tests.failed === 0) tests.failed = 1;

@@ -1,6 +1,5 @@
-// `node scripts/keep-release.mjs COMMIT`: keeps two archives of what a commit publishes, for tests that run it beside
-// today's version. One has the compiled packages without sources; they use the dependencies of this repository. The
-// other has a data directory of that version.
+// `node scripts/keep-release.mjs COMMIT`: saves two archives of a released version, for compatibility tests. One has
+// the compiled packages, which use the dependencies of this repository. The other has a data directory of that version.
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +7,10 @@ import { keepData } from './lib/keep-data.mjs';
 import { root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
 
-/** Parts of a package that the tests do not need. They take the LevelDB binaries from this repository. */
+/**
+ * Parts of a package that are left out of the archive. Tests use this repository's LevelDB binaries instead of
+ * `prebuilds`.
+ */
 const UNUSED = ['src', 'docs', 'bench', 'examples', 'dist/prebuilds', 'dist/cjs', 'dist/types', 'dist/types-cjs'];
 
 const [commit] = process.argv.slice(2);

@@ -7,7 +7,7 @@ import { build, install } from './lib/setup.mjs';
 const folder = join(root, 'dist');
 const code = (await install()) || (await build());
 if (code !== 0) process.exit(code);
-// In a fresh clone, the bundler that this module imports exists only after the installation.
+// Import this late: in a fresh clone, the bundler that it needs exists only after the installation.
 const { packInto } = await import('./package/archive.mjs');
 rmSync(folder, { recursive: true, force: true });
 process.exitCode = await packInto(folder);

@@ -24,8 +24,8 @@ export function propertySeed() {
 }
 
 /**
- * A seed that is made from the commit. So each commit tests new cases, and its hash is enough to replay them.
- * `undefined` outside a repository.
+ * Derives the property test seed from the commit hash, so that each commit tests new cases that can be replayed.
+ * Returns undefined outside a repository.
  */
 export function seedFromCommit() {
   try {

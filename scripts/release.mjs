@@ -27,7 +27,7 @@ if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(version))
 
 if ((await run(process.execPath, [join('scripts', 'check.mjs')])) !== 0) fail('the checks did not pass');
 
-// This import comes late, because it needs what the checks have installed.
+// Import this late, because it needs dependencies that the checks have installed.
 const { packInto } = await import('./package/archive.mjs');
 const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });

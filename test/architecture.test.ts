@@ -17,7 +17,7 @@ const repository = readRepository();
 describe('this repository', () => {
   const modules = modulesOf(repository);
 
-  test('the architecture check covers the sources of all packages, and the tests', () => {
+  test('the architecture check reads the sources of all packages, and the tests', () => {
     expect([...modules.keys()]).toEqual(
       expect.arrayContaining([
         'packages/raft/src/core/ids.ts',
@@ -28,11 +28,11 @@ describe('this repository', () => {
     );
   });
 
-  test('the repository follows the import rules, has no forbidden cycles, and has one clock per package', () => {
+  test('the repository follows its import rules, has no forbidden import cycles, and has at most one clock.ts per package', () => {
     expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
   }, 120_000);
 
-  test('the repository has no to-do markers, machine paths or focused tests', () => {
+  test('the repository has no to-do markers, machine-specific paths or focused tests', () => {
     const leftovers = [...repository].flatMap(([path, text]) => findLeftovers(path, text));
     expect(leftovers.map(({ path, line, what }) => `${path}:${line}: ${what}`)).toEqual([]);
   });
@@ -52,7 +52,7 @@ describe('the architecture rules', () => {
       ({ rule, path }) => `${rule} ${path}`,
     );
 
-  test('the rules accept a tree with only allowed imports', () => {
+  test('the architecture check accepts a source tree that has only allowed imports', () => {
     expect(
       check({
         'packages/raft/src/core/log.ts': `import { type LogIndex } from './ids.ts';\nexport type Log = LogIndex[];\n`,
@@ -120,11 +120,11 @@ describe('the architecture rules', () => {
     ],
     ['a script imports an npm package', 'scripts/a.mjs', `import 'ws';`],
   ];
-  test.each(forbiddenImports)('the rules reject an import if %s', (_, path, text) => {
+  test.each(forbiddenImports)('the architecture check reports a violation if %s', (_, path, text) => {
     expect(check({ [path]: text })).toEqual([`imports ${path}`]);
   });
 
-  test('a lower layer of the SDK may not import a higher one', () => {
+  test('the architecture check rejects a lower layer of the SDK that imports a higher one', () => {
     const down = {
       'packages/client/src/api/a.ts': `import '../session/b.ts';`,
       'packages/client/src/session/b.ts': `import '../time/clock.ts';`,
@@ -137,12 +137,12 @@ describe('the architecture rules', () => {
     ]);
   });
 
-  test('sources do not import tests', () => {
+  test('the architecture check rejects a source file that imports a test file', () => {
     const files = { 'packages/raft/src/node/a.ts': `import '../../test/b.ts';`, 'packages/raft/test/b.ts': '' };
     expect(check(files)).toEqual(['imports packages/raft/src/node/a.ts']);
   });
 
-  test('production code may not import testing modules', () => {
+  test('the architecture check rejects production code that imports a testing module', () => {
     const files = {
       'packages/lockd/src/testing/index.ts': `import '../index.ts';`,
       'packages/lockd/src/service.ts': `import './testing/index.ts';`,
@@ -156,15 +156,15 @@ describe('the architecture rules', () => {
     ]);
   });
 
-  test('an import of a missing file is reported', () => {
+  test('the architecture check reports an import of a missing file', () => {
     expect(check({ 'packages/lockd/src/a.ts': `import './gone.ts';` })).toEqual(['unresolved packages/lockd/src/a.ts']);
   });
 
-  test('a file that does not parse throws, instead of being skipped', () => {
+  test('the architecture check throws for a file that does not parse, instead of skipping it', () => {
     expect(() => check({ 'packages/lockd/src/a.ts': 'import {' })).toThrow('does not parse');
   });
 
-  test('each import cycle is reported once', () => {
+  test('the architecture check reports each import cycle once', () => {
     expect(
       check({
         'packages/lockd/src/a.ts': `import { type B } from './b.ts';`,
@@ -175,7 +175,7 @@ describe('the architecture rules', () => {
     ).toEqual(['cycle packages/lockd/src/a.ts', 'cycle packages/lockd/src/d.ts']);
   });
 
-  test('a cycle of type imports is allowed within a folder, but not across folders', () => {
+  test('the architecture check allows a cycle of type imports within a folder, but not across folders', () => {
     const files = {
       'packages/lockd/src/a.ts': `import type { B } from './b.ts';`,
       'packages/lockd/src/b.ts': `import type { A } from './a.ts';`,
@@ -188,7 +188,7 @@ describe('the architecture rules', () => {
     expect(check({ ...files, ...across })).toEqual(['cycle packages/lockd/src/a.ts']);
   });
 
-  test('a cycle of type imports may have three files, and more only with a listed exception', () => {
+  test('the architecture check allows a cycle of type imports among three files, and among more only with a listed exception', () => {
     const ring = (...names: readonly string[]): Record<string, string> =>
       Object.fromEntries(
         names.map((name, index) => {
@@ -206,7 +206,7 @@ describe('the architecture rules', () => {
     ]);
   });
 
-  test('folders of the server may not import one another, even if no files do', () => {
+  test('the architecture check rejects an import cycle between server folders, even if no single files form a cycle', () => {
     const oneWay = {
       'packages/lockd/src/gateway/a.ts': `import '../leases/inner/b.ts';`,
       'packages/lockd/src/gateway/c.ts': `import './a.ts';`,
@@ -218,13 +218,13 @@ describe('the architecture rules', () => {
     expect(check({ ...oneWay, ...back })).toEqual(['folder-cycle packages/lockd/src/gateway/']);
   });
 
-  test('a second clock.ts in a package is reported', () => {
+  test('the architecture check reports a second clock.ts in a package', () => {
     expect(check({ 'packages/lockd/src/support/clock.ts': '', 'packages/lockd/src/cli/clock.ts': '' })).toEqual([
       'one-clock packages/lockd/src/cli/clock.ts',
     ]);
   });
 
-  test('a clock.ts under testing/ does not count as a second clock', () => {
+  test('the architecture check does not count a clock.ts under testing/ as a package’s second clock', () => {
     expect(check({ 'packages/lockd/src/support/clock.ts': '', 'packages/lockd/src/testing/clock.ts': '' })).toEqual([]);
   });
 });
@@ -232,14 +232,14 @@ describe('the architecture rules', () => {
 describe('the search for leftovers', () => {
   const kinds = (path: string, text: string): string[] => findLeftovers(path, text).map(({ what }) => what);
 
-  test('the leftover search finds to-do markers, machine paths and focused tests', () => {
+  test('the repository check finds to-do markers, machine-specific paths and focused tests', () => {
     expect(kinds('docs/a.md', 'first TODO: write this')).toEqual(['marker']);
     expect(kinds('packages/lockd/src/a.ts', '// FIXME later')).toEqual(['marker']);
     expect(kinds('docs/a.md', 'see `/home/somebody/x`')).toEqual(['machine path']);
     expect(kinds('packages/lockd/test/a.test.ts', 'test.only(name, run);')).toEqual(['only']);
   });
 
-  test('the leftover search ignores relative paths that contain "home"', () => {
+  test('the check for machine-specific paths ignores relative paths that contain "home"', () => {
     expect(kinds('docs/a.md', 'a framework/thing, docs/home/x, todos, ./home/y')).toEqual([]);
   });
 });

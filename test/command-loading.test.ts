@@ -22,7 +22,7 @@ function packagesLoadedBy(path: string, seen: Set<string> = new Set()): Set<stri
 const ofRaft = (path: string): string[] =>
   [...packagesLoadedBy(path)].filter((name) => name === '@lockd/raft' || name === '@lockd/raft/node');
 
-test('the CLI’s entry point statically imports only commander and the client’s protocol and node modules', () => {
+test('the CLI’s entry point loads only commander and two small client modules before it runs a command', () => {
   const packages = [...packagesLoadedBy(`${CLI}/main.ts`)].filter((name) => !name.startsWith('node:'));
   expect(packages.toSorted()).toEqual(['@lockd/client/node', '@lockd/client/protocol', 'commander']);
 });
@@ -34,17 +34,20 @@ test.each([
   'commands/release',
   'run/run',
   'commands/status',
-])('`%s` loads no Raft and no LevelDB', (name) => {
+])('the CLI module %s loads neither Raft nor LevelDB', (name) => {
   expect(packagesLoadedBy(`${CLI}/${name}.ts`).size).toBeGreaterThan(0);
   expect(ofRaft(`${CLI}/${name}.ts`)).toEqual([]);
 });
 
-test.each(['commands/start', 'commands/verify'])('`%s` loads the Raft driver', (name) => {
+test.each(['commands/start', 'commands/verify'])('the CLI module %s loads the Raft driver', (name) => {
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
 
-test.each(['index', 'embed/thread/node-thread'])("`%s`, in the application's thread, loads no Raft", (name) => {
-  const path = `packages/lockd/src/${name}.ts`;
-  expect(packagesLoadedBy(path).size).toBeGreaterThan(0);
-  expect(ofRaft(path)).toEqual([]);
-});
+test.each(['index', 'embed/thread/node-thread'])(
+  'the module %s, which runs in the application’s thread, does not load Raft',
+  (name) => {
+    const path = `packages/lockd/src/${name}.ts`;
+    expect(packagesLoadedBy(path).size).toBeGreaterThan(0);
+    expect(ofRaft(path)).toEqual([]);
+  },
+);

@@ -34,7 +34,7 @@ describe('CLI flags in the manual', () => {
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 
-  // docs/internals/fault-injection.md is about the flags of the test tools.
+  // Skip docs/internals/fault-injection.md, which describes the flags of the test tools instead of the CLI.
   test.each(
     [...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/internals/fault-injection.md'),
   )('%s mentions only CLI flags that exist', (page) => {
@@ -71,7 +71,7 @@ test('the install commands in the manual use the current version', () => {
   expect(found([...pages.values()].join('\n'), /\blockd-([\d.]+)\.tgz/g)).toEqual([version]);
 });
 
-test('the figures in the README are saved benchmark results', () => {
+test('the performance figures in the README appear in the saved benchmark results', () => {
   const table = /^## Performance$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
   const figures = found(table, /\| ([\d,]+)(?= (?:ms )?\|)/g);
   expect(figures.length).toBeGreaterThan(10);
@@ -79,7 +79,7 @@ test('the figures in the README are saved benchmark results', () => {
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
 });
 
-test('the index links to every page under docs/', () => {
+test('docs/README.md links to every page under docs/', () => {
   const index = 'docs/README.md';
   const unlisted = [...pages.keys()].filter(
     (page) => page.startsWith('docs/') && page !== index && !textOf(index).includes(`](${page.slice('docs/'.length)})`),
@@ -104,6 +104,6 @@ test.each([
   ['rolling', 'docs/upgrade.md'],
   ['rotate', 'docs/security.md'],
   ['split brain', 'docs/guarantees.md'],
-])('a search for "%s" finds %s', (term, page) => {
+])('the term "%s", which readers search for, appears in %s', (term, page) => {
   expect(textOf(page).toLowerCase()).toContain(term.toLowerCase());
 });

@@ -5,7 +5,7 @@ import { main } from '../packages/lockd/src/cli/main.ts';
 import { codeSpansOf, pages, snippetsOf } from './documentation/pages.ts';
 import { commandsOf } from './documentation/shell.ts';
 
-// The real parser runs, and the commands behind it do nothing.
+// Replace every command with a stub, so that only the real argument parser runs.
 vi.mock(import('../packages/lockd/src/cli/command-table.ts'), async (original) => {
   const load = () => Promise.resolve(() => Promise.resolve(0));
   const { COMMANDS } = await original();
@@ -58,7 +58,7 @@ async function problemOf(command: readonly string[]): Promise<string | undefined
     vi.spyOn(process.stdout, 'write').mockReturnValue(true);
     const exitCode = await main(args);
     vi.restoreAllMocks();
-    // Words without arguments may only name a command, such as `lockd member add` or `lockd run --key`.
+    // Accept a usage error if the text only names a command or flag, as in `lockd member add` or `lockd run --key`.
     const isName = args.every((word) => /^[a-z-]+$/.test(word));
     return exitCode === 0 || (isName && !told.join('').includes('unknown')) ? undefined : told.join('');
   }
@@ -79,7 +79,7 @@ test.each([...pages])('the commands in %s use only arguments and flags that exis
   expect(problems).toEqual([]);
 });
 
-test('the command check detects misspelled flags, unknown commands and missing files', async () => {
+test('the check of documented commands detects misspelled flags, unknown commands and missing files', async () => {
   const page = [
     '```sh',
     "A=1 lockd run x --nonblok -- sh -c 'a; b' # says why",

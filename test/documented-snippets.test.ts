@@ -10,7 +10,7 @@ import { pages, snippetsOf } from './documentation/pages.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const PACKAGES = join(ROOT, 'packages');
 const execute = promisify(execFile);
-/** The code of these guides is that of their examples, which test/distribution builds and runs. */
+/** The guides for these frameworks quote their example projects, which test/distribution builds and runs. */
 const FRAMEWORKS = ['nextjs', 'nestjs'];
 const guideOf = (framework: string): string => `docs/guides/${framework}.md`;
 
@@ -40,7 +40,7 @@ declare function work(): Promise<void>;
 const CONFIGURATION = {
   compilerOptions: {
     ...{ allowJs: true, checkJs: true, noEmit: true, skipLibCheck: true, strict: true },
-    // As editors check plain JavaScript.
+    // Relax the checks to those that editors apply to plain JavaScript.
     ...{ noImplicitAny: false, strictFunctionTypes: false, useUnknownInCatchVariables: false },
     ...{ target: 'ESNext', module: 'NodeNext', lib: ['ESNext', 'DOM'], customConditions: ['lockd-source'] },
     ...{ allowImportingTsExtensions: true, moduleDetection: 'force' },
@@ -88,12 +88,15 @@ test('the JavaScript snippets in the manual type-check against the real API', as
   expect(await errorsIn(programs)).toEqual([expect.stringMatching(/mistaken\.mjs.*withLocks/)]);
 }, 60_000);
 
-test.each(FRAMEWORKS)('each snippet of the %s guide equals the file that its first line names', (framework) => {
-  const page = guideOf(framework);
-  const snippets = snippetsOf(page, pages.get(page) ?? '').filter(({ language }) => language !== 'sh');
-  expect(snippets.length).toBeGreaterThan(3);
-  for (const { text } of snippets) {
-    const path = text.slice('// '.length, text.indexOf('\n'));
-    expect(text).toBe(`// ${path}\n${readFileSync(join(ROOT, 'examples/frameworks', framework, path), 'utf8')}`);
-  }
-});
+test.each(FRAMEWORKS)(
+  'each code block of the %s guide equals the example file that its first line names',
+  (framework) => {
+    const page = guideOf(framework);
+    const snippets = snippetsOf(page, pages.get(page) ?? '').filter(({ language }) => language !== 'sh');
+    expect(snippets.length).toBeGreaterThan(3);
+    for (const { text } of snippets) {
+      const path = text.slice('// '.length, text.indexOf('\n'));
+      expect(text).toBe(`// ${path}\n${readFileSync(join(ROOT, 'examples/frameworks', framework, path), 'utf8')}`);
+    }
+  },
+);

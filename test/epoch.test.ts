@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { modulesOf, readRepository } from './architecture/repository.ts';
 
-/** Awaits that need no epoch check afterwards, and why. */
+/** The `await` statements that need no check for a restart of the node afterwards, with the reason. */
 const EXCEPTIONS: ReadonlyMap<string, string> = new Map([
   ['await snapshots.stop();', 'the storage is closed only after the installation has ended'],
 ]);
 
 /**
- * Returns the awaits that are not followed by an epoch check, in functions that saved the epoch as `begun`. Without the
- * check, the code could write to a storage that has been reopened meanwhile.
+ * Returns the `await` statements after which a function does not check whether the node has restarted, by comparing the
+ * epoch that it saved as `begun`. Without the check, it could write to storage that has been reopened meanwhile.
  */
 function uncheckedAwaits(source: string): string[] {
   const lines = source.split('\n').filter((line) => !/^\s*(?:\/\/|\*|\/\*)/.test(line));
@@ -33,7 +33,7 @@ test('the Raft driver checks after each await whether the node has stopped or re
   expect(forgotten.map(({ line }) => line)).toEqual(expect.arrayContaining([...EXCEPTIONS.keys()]));
 });
 
-test('the epoch check finds an await that no check follows', () => {
+test('the source scan for missing restart checks in the Raft driver reports an await that no check follows', () => {
   const method = (check: string): string =>
     ['  async go() {', '    const begun = epoch.current;', '    await work();', check, '    write();', '  }'].join(
       '\n',

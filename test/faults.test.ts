@@ -111,16 +111,19 @@ const tests: ReadonlyMap<string, string> = new Map(
   [...readRepository()].filter(([path]) => /^(?:packages\/[^/]+|jepsen-style-tests)\/test\//.test(path)),
 );
 
-test('known bugs are numbered consecutively from 1', () => {
+test('the list of known bugs from other Raft implementations is numbered consecutively from 1', () => {
   expect(FAULTS.map(({ row }) => row)).toEqual(FAULTS.map((_, position) => position + 1));
 });
 
-test.each(FAULTS)('known bug $row has a test: $what', ({ row, shownBy }) => {
-  if (shownBy !== undefined) {
-    const [file, name] = shownBy;
-    expect(tests.get(file)).toContain(name);
-    return;
-  }
-  const mention = new RegExp(`\\bknown bugs? (?:\\d+(?:, | and ))*${row}\\b`);
-  expect([...tests.values()].some((text) => mention.test(text))).toBe(true);
-});
+test.each(FAULTS)(
+  'a test covers bug $row from the list of known Raft implementation bugs: $what',
+  ({ row, shownBy }) => {
+    if (shownBy !== undefined) {
+      const [file, name] = shownBy;
+      expect(tests.get(file)).toContain(name);
+      return;
+    }
+    const mention = new RegExp(`\\bknown bugs? (?:\\d+(?:, | and ))*${row}\\b`);
+    expect([...tests.values()].some((text) => mention.test(text))).toBe(true);
+  },
+);

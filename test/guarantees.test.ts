@@ -182,7 +182,7 @@ describe('docs/guarantees.md', () => {
     expect(missingTests(evidence)).toEqual([]);
   });
 
-  test('the guarantee check detects a listed test that does not exist', () => {
+  test('the check that links guarantees to tests detects a listed test that does not exist', () => {
     expect(
       missingTests({ 'test/lint.test.ts': ['nobody wrote this'], 'test/gone.test.ts': ['nor this'] }),
     ).toHaveLength(2);

@@ -67,7 +67,7 @@ describe('test commands in the manual', () => {
     expect(deadTests(readRepository())).toEqual([]);
   });
 
-  test('the check of test commands detects a wrong path or title', () => {
+  test('the check of documented vitest commands detects a wrong path or test title', () => {
     const commands = 'npx vitest run a/b -t "it is" npx vitest run a/c -t "it is" npx vitest run a/b -t "it was"';
     const texts = new Map([
       ['README.md', commands],
@@ -81,11 +81,11 @@ describe('test commands in the manual', () => {
 });
 
 describe('links between pages', () => {
-  test('every link between pages points to an existing file and heading', () => {
+  test('every link between documentation pages points to an existing file and heading', () => {
     expect(deadLinks(readRepository())).toEqual([]);
   });
 
-  test('the link check detects a missing file and a missing heading', () => {
+  test('the documentation link check detects a missing file and a missing heading', () => {
     const texts = new Map([
       [
         'README.md',
@@ -97,7 +97,7 @@ describe('links between pages', () => {
   });
 });
 
-test('the images on pages exist', () => {
+test('every image that a documentation page embeds exists', () => {
   const images = [...readRepository()]
     .filter(([page]) => page.endsWith('.md'))
     .flatMap(([page, text]) =>

@@ -89,7 +89,7 @@ describe('the linter, run on a package that breaks the rules', () => {
   });
 
   test.each([...spellingsOfTime.entries()])(
-    'the linter reports time or randomness that bypasses clock.ts (case %i: %s)',
+    'the linter reports direct use of timers, the clock or randomness outside clock.ts (case %i: %s)',
     (at) => {
       expect(
         found.filter((line) => line.startsWith(`packages/lockd/src/time-${at}.ts: eslint(no-restricted-`)),

@@ -48,7 +48,7 @@ describe('scripts of package.json', () => {
     expect(missingScripts(repository)).toEqual([]);
   });
 
-  test('the script checks detect a missing file and a missing script', () => {
+  test('the checks of npm scripts detect a missing file and a missing script', () => {
     const texts = new Map([
       ['package.json', '{ "scripts": { "setup": "node scripts/setup.mjs", "sim": "node run.mjs a/dist/main.js" } }'],
       ['run.mjs', ''],
@@ -64,12 +64,12 @@ describe('an option that npm consumed because `--` was missing', () => {
   const kept = (env: NodeJS.ProcessEnv): string | undefined =>
     optionsKeptByNpm(program, ['6'], { npm_lifecycle_event: 'sim', ...env });
 
-  test('an option that npm consumed is reported, with the corrected command', () => {
+  test('if npm has consumed an option because `--` was missing, the script reports it with the corrected command', () => {
     expect(kept({ npm_config_seed: 'true' })).toMatch(/--seed for itself.* npm run sim -- --seed …$/);
     expect(kept({ npm_config_data_dir: 'x', npm_lifecycle_event: 'start' })).toMatch(/: npm start -- --data-dir …$/);
   });
 
-  test('options of npm itself, and runs outside npm, are not reported', () => {
+  test('the check for a missing `--` ignores npm’s own options, and runs outside npm', () => {
     expect(kept({ npm_config_only: 'production', npm_config_cache: '/x', npm_config_nodes: '3' })).toBeUndefined();
     expect(optionsKeptByNpm(program, [], { npm_config_seed: '6' })).toBeUndefined();
   });

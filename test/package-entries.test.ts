@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
 test.each(['client', 'lockd', 'raft'])(
-  'the main and types fields of %s match its exports, for compilers that ignore exports',
+  'the main and types fields of the %s package match its exports, for compilers that ignore exports',
   (name) => {
-    // For example, TypeScript with `module: commonjs`.
+    // TypeScript with `module: commonjs`, for example, reads only `main` and `types`.
     const text = readFileSync(new URL(`../packages/${name}/package.json`, import.meta.url), 'utf8');
     const { main, types, exports } = JSON.parse(text) as Record<'main' | 'types', string> & {
       readonly exports: { readonly '.': { readonly types: string; readonly default: string } };

@@ -4,22 +4,25 @@ import { expect, test } from 'vitest';
 import { freePorts as examplePorts } from '../examples/support/ports.js';
 import { claimPorts, neighbouringPorts, reservePorts } from '../tools/testkit/index.js';
 
-// The examples have their own port finder. It avoids the ports of tests only if it claims them in the same way.
+// The examples have their own port finder. It avoids the ports of tests only if it reserves ports in the same way.
 test.each([
   ['neighbouringPorts', neighbouringPorts],
   ['reservePorts', reservePorts],
   ['the finder of the examples', examplePorts],
-])('%s claims each port, and leaves it free for a server', async (_, find) => {
-  const first = await find(3);
-  for (const port of [first, first + 1, first + 2]) {
-    expect(await claimPorts([port])).toBe(false);
-    const server = createServer().listen(port, '127.0.0.1');
-    await once(server, 'listening');
-    await once(server.close(), 'close');
-  }
-});
+])(
+  'the port finder %s reserves its ports against other tests, but leaves them free for a TCP server',
+  async (_, find) => {
+    const first = await find(3);
+    for (const port of [first, first + 1, first + 2]) {
+      expect(await claimPorts([port])).toBe(false);
+      const server = createServer().listen(port, '127.0.0.1');
+      await once(server, 'listening');
+      await once(server.close(), 'close');
+    }
+  },
+);
 
-test('claimPorts refuses a port on which a server listens', async () => {
+test('claimPorts() refuses to reserve a port on which a server listens', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as { readonly port: number };

@@ -19,7 +19,7 @@ test.skipIf(chromium === undefined).each([
     "await new Promise((started) => client.schedule('seat', '* * * * * *', { timeZone: 'Europe/Berlin' }, () => new Promise(() => started())));",
   ],
 ])(
-  'leaving a web page frees %s long before the session expires',
+  'navigating away from a web page releases %s long before the session expires',
   async (_what, takeLock) => {
     const cluster = await TestNodes.start(1);
     const endpoints = [(await cluster.leader()).clientUrl];

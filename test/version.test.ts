@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 const textOf = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 
-/** Programs cannot read package.json from a bundle, so they have the version in their sources. */
+/** The version is repeated in the sources, because a bundle cannot read package.json. */
 test('all packages, the CLI, the SDK and the image tags have the same version', () => {
   const manifests = [
     'package.json',

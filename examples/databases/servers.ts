@@ -11,9 +11,9 @@ export interface ServerProgram {
 }
 
 export interface DatabaseServer {
-  /** Drivers find the server here: PostgreSQL's take the folder as `host`, MySQL's the file as `socketPath`. */
+  /** The server's Unix socket: a folder for PostgreSQL drivers (`host`), or a file for MySQL drivers (`socketPath`). */
   readonly socket: string;
-  /** Ends the server and removes its data. */
+  /** Stops the server and removes its data. */
   stop(): Promise<void>;
 }
 
@@ -91,7 +91,8 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
   const stop = async (): Promise<void> => {
     process.off('exit', kill);
     if (server.exitCode === null && server.signalCode === null) {
-      // For PostgreSQL, SIGQUIT stops all its processes at once. The data is no longer needed.
+      // SIGQUIT stops all of PostgreSQL's processes at once. A clean shutdown is unnecessary, because the data is
+      // deleted.
       server.kill(name === 'PostgreSQL' ? 'SIGQUIT' : 'SIGKILL');
       await once(server, 'exit');
     }

@@ -6,7 +6,7 @@ import { sqlFence } from '@lockd/client/fencing';
 import sqlite from 'node-sqlite3-wasm';
 import pg from 'pg';
 
-/** Connects to the store: `place` is a file, or a URL that begins with `postgres`. */
+/** Connects to the store. `place` is the path of a SQLite file, or a URL that begins with `postgres`. */
 export async function openStore(place) {
   if (place.startsWith('postgres')) {
     const client = new pg.Client({
@@ -39,18 +39,21 @@ class Store {
     this.close = close;
   }
 
-  /** Starts over with `stock` pieces of `item`. */
+  /** Empties all tables, and stocks `stock` units of `item`. */
   async reset(item, stock) {
     await this.#query(this.#fence.createTable);
     await this.#query('CREATE TABLE IF NOT EXISTS items (item TEXT PRIMARY KEY, stock INTEGER NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS sales (number INTEGER, buyer TEXT NOT NULL, token BIGINT NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS charges (number TEXT PRIMARY KEY, requests INTEGER NOT NULL)');
-    // Reset the fences too: each run of the example has a new cluster, with its own tokens.
+    // Also delete the stored fencing tokens, because each run of the example has a new cluster with its own tokens.
     for (const table of ['items', 'sales', 'charges', 'lockd_fences']) await this.#query(`DELETE FROM ${table}`);
     await this.#query('INSERT INTO items VALUES ($1, $2)', [item, stock]);
   }
 
-  /** Returns the current stock. With a lock, it also fences off writes by earlier holders. */
+  /**
+   * Returns the current stock. With a lock, it also stores the fencing token, so that earlier holders can no longer
+   * write.
+   */
   stock(item, lock) {
     return this.#transaction(lock, async () => {
       const [row] = await this.#query('SELECT stock FROM items WHERE item = $1', [item]);
@@ -67,7 +70,7 @@ class Store {
     });
   }
 
-  /** Returns the buyers, in order. */
+  /** Returns the buyer and fencing token of each sale, in order. */
   async sales() {
     const rows = await this.#query('SELECT buyer, token FROM sales ORDER BY number');
     return rows.map(({ buyer, token }) => ({ buyer, token: Number(token) }));

@@ -12,7 +12,7 @@ import { chapter, check, play, startProcess, tell } from '@lockd/example-support
 
 const MACHINES = ['web-1', 'web-2', 'web-3'];
 const NIGHTS = 3;
-/** Long enough to interrupt the job, even on a busy machine. */
+/** A job duration that leaves time to interrupt the job, even on a busy machine. */
 const LONG_JOB_MS = 4000;
 const folder = mkdtempSync(join(tmpdir(), 'lockd-nightly-'));
 const script = fileURLToPath(new URL('./machine.js', import.meta.url));

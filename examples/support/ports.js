@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 
-// Systems use higher ports for outgoing connections, which could take a port before its server listens.
+// Stay below the ephemeral port range, where an outgoing connection could take a port before its server listens.
 const LOWEST = 20_000;
 const HIGHEST = 32_000;
 
@@ -18,8 +18,8 @@ export async function freePorts(count) {
 }
 
 /**
- * Claims all of the ports, or none. A claim is a UDP socket with the same number, as in the tests. It does not obstruct
- * a TCP server, but keeps others from choosing the port while that server is down.
+ * Reserves all of the ports, or none, by binding UDP sockets with the same numbers, as the tests do. That does not
+ * block a TCP server, but keeps other test processes from choosing a port while its server is down.
  */
 async function claim(first, count) {
   const sockets = [];

@@ -54,7 +54,7 @@ export async function play(story, cleanUp) {
     failures.push(String(error?.stack ?? error));
   } finally {
     for (const child of children) {
-      // Otherwise an interrupted example would continue with its next step.
+      // Remove the listener first. Otherwise the kill would make an interrupted example continue with its next step.
       child.removeAllListeners('close');
       child.kill('SIGKILL');
     }

@@ -2,7 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-/** SQLite is WebAssembly here. Optimizing it would take each process longer than the example runs. */
+/**
+ * Turns off V8's optimizing compiler for WebAssembly. Optimizing the SQLite module would take longer than the example
+ * runs.
+ */
 const FLAGS = ['--liftoff-only'];
 
 /**
@@ -10,7 +13,7 @@ const FLAGS = ['--liftoff-only'];
  * arguments, and is called when the test begins.
  */
 export function expectStory(main: URL, args: () => readonly string[] = () => []): void {
-  test('the example passes its own checks and exits with 0', () => {
+  test('an example application passes its own checks and exits with code 0', () => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...FLAGS, fileURLToPath(main), ...args()], {
       encoding: 'utf8',
       timeout: 230_000,

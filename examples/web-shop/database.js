@@ -11,7 +11,7 @@ export async function startDatabase(left) {
   let fence = 0;
 
   function execute(operation, { token, pid, order, ticket, left: newLeft }) {
-    // A former holder of the lock has a lower fencing token. For SQL databases, lockd/fencing has this check.
+    // Reject requests from a former lock holder, whose fencing token is lower. For SQL databases, use lockd/fencing.
     if (token < fence) {
       database.staleRequests++;
       return undefined;

@@ -14,12 +14,12 @@ import { chapter, check, play, startProcess, tell } from '@lockd/example-support
 import { startDatabase } from './database.js';
 
 const TICKETS = 100;
-/** Three first instances, three replacements, and two more. */
+/** The total number of shop instances: three initial ones, three replacements, and two for scaling up. */
 const INSTANCES = 8;
 const script = fileURLToPath(new URL('./server.js', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'lockd-shop-'));
 const database = await startDatabase(TICKETS);
-// Each instance has a port for lockd, that port plus 100, and one for HTTP.
+// Each instance needs three ports: one for lockd, that port plus 100, and one for HTTP.
 const firstPort = await freePorts(100 + INSTANCES);
 process.env.LOCKD_SECRET = randomBytes(32).toString('hex');
 
@@ -83,7 +83,7 @@ async function buy(order) {
 
 const customers = (count) => Promise.all(Array.from({ length: count }, () => buy(++orders)));
 
-/** Runs `event` as soon as the next sale has begun. It receives the instance that holds the lock. */
+/** Calls `event` with the instance that holds the lock, as soon as the next sale has begun. */
 function duringNextSale(event) {
   return new Promise((resolve) => {
     database.onRead = (pid) => {

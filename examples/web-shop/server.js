@@ -49,7 +49,7 @@ const server = createServer((request, response) => {
 }).listen(PORT, HOST);
 
 async function shutDown() {
-  await locks.cluster.leave(); // first: the cluster survives even if the next steps hang
+  await locks.cluster.leave(); // leave first, so the cluster survives if the next steps hang
   await new Promise((resolve) => server.close(resolve)); // accepted orders still need the lock
   await locks.close({ drain: '10s' });
   process.exit(0);
@@ -58,7 +58,8 @@ async function shutDown() {
 // Kubernetes sends SIGTERM, and PM2 sends SIGINT.
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => void shutDown());
 
-// A deploy stops an old instance only when this one is ready. `settled` rejects if a signal closes the client first.
+// Report readiness once this instance has settled into the cluster, so that a deploy does not stop an old one too
+// early. `settled` rejects if a signal closes the client first.
 locks.cluster.settled().then(
   (state) => {
     isReady = true;

@@ -5,9 +5,9 @@ import { execute } from './execute.mjs';
 import { plugNPlayChecks } from './plug-n-play.mjs';
 
 /**
- * The installed npm, and the other package managers from the registry. `install` adds lockd to a project with the
- * commands of docs/install.md. Yarn 4 accepts a repository only by a network address. A project without
- * node_modules has its own `checks`.
+ * Returns the package managers to test: the installed npm, and others from the registry. `install` adds lockd to a
+ * project with the commands of docs/install.md. `takesFileUrls` is false for Yarn 4, which accepts a git repository
+ * only by a network address. `checks` replaces the usual checks for a project without node_modules.
  */
 export async function managers(folder) {
   const { packageManager } = readJson('tools', 'package.json');
@@ -51,8 +51,9 @@ function installWithYarn(yarn, project, from, more) {
 }
 
 /**
- * pnpm builds a git dependency with the package manager that its `packageManager` names. If that field had a version,
- * pnpm would download it and demand a registry signature, which many mirrors do not serve. Yarn 4 needs the field.
+ * Installs lockd with pnpm. pnpm builds a git dependency with the package manager in its `packageManager` field, which
+ * lockd has for Yarn 4. That field must have no version, or pnpm would download that version and demand a registry
+ * signature, which many mirrors do not serve.
  */
 async function installWithPnpm(pnpm, project, from) {
   if (from.startsWith('git+')) {

@@ -1,4 +1,5 @@
-// Yarn 4 with its default settings. The project has no node_modules, and a preload replaces parts of `node:fs`.
+// Checks lockd under Yarn 4's default, Plug'n'Play: the project has no node_modules, and a preload replaces parts of
+// `node:fs`.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -9,7 +10,7 @@ import { COMMON, MODULE } from './programs.mjs';
 
 const STOP_MS = 60_000;
 
-/** The job ends only after SIGTERM has arrived, so it completes only if `close` waits for it. */
+/** A program whose job ends only after SIGTERM has arrived, so the job completes only if `close` waits for it. */
 const JOB = `import { embed } from 'lockd';
   const locks = await embed({ peers: 'this-machine', port: Number(process.env.PORT), dataDir: 'embedded' });
   const signaled = new Promise((resolve) => process.once('SIGTERM', resolve));
@@ -22,7 +23,7 @@ const JOB = `import { embed } from 'lockd';
   console.log(ran ? 'ran' : 'skipped');
   await locks.close();`;
 
-/** Returns the checks for a project in which `yarn`, the path of Yarn's program, has installed lockd. */
+/** Returns the checks for a project in which Yarn has installed lockd. `yarn` is the path of Yarn's executable. */
 export function plugNPlayChecks(yarn, project) {
   const run = (args, env) => execute(process.execPath, [yarn, ...args], project, env);
 
@@ -64,7 +65,7 @@ export function plugNPlayChecks(yarn, project) {
           await run(['node', file], env);
         }
         await run(['lockd', 'status'], env);
-        // The user's command keeps Yarn's preload, without which it could not find any package.
+        // The child of `lockd run` must inherit Yarn's preload, without which it could not find any package.
         await run(['lockd', 'run', 'nightly', '--', process.execPath, 'a.cjs'], env);
         await run(['lockd', 'backup', 'backup'], env);
       });
@@ -83,7 +84,8 @@ export function plugNPlayChecks(yarn, project) {
       const env = { PORT: `${await reservePorts(1)}` };
       const first = await whileRunning(['node', 'job.mjs'], env, 'started', () => {});
       if (!/^ran$/m.test(first)) throw new Error(`the job did not finish:\n${first}`);
-      // After a kill during the start, the next start opens the log in a child process first.
+      // Simulate a kill during startup by leaving the `opening` file. The next start then first opens the log in a
+      // child process.
       writeFileSync(join(project, 'embedded', 'raft', 'opening'), '');
       const second = await run(['node', 'job.mjs'], env);
       if (!/^skipped$/m.test(second)) throw new Error(`the job was not recorded:\n${second}`);

@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execute } from './execute.mjs';
 
-/** Tools that users' projects have. */
+/** Development tools that users' projects typically have, and that lockd must work with. */
 export const TOOLS = ['typescript@5.9', '@types/node@20', 'jest@30', 'vitest@4', 'vite@8', 'esbuild@0.28'];
 
 const BODY = `
@@ -25,7 +25,10 @@ const TEST = `
     await cluster.close();
   }, 60_000);`;
 
-/** Kinds of programs that take a lock with a fencing token. `needsTools`: the program needs the packages of `TOOLS`. */
+/**
+ * Sample programs that each acquire a lock, in different module systems and tools. `needsTools` means that a program
+ * needs the packages of `TOOLS`.
+ */
 export const programs = [
   program('import', { 'a.mjs': MODULE }, [['node', 'a.mjs']]),
   program('require()', { 'a.cjs': COMMON }, [['node', 'a.cjs']]),
@@ -56,7 +59,7 @@ export const programs = [
       const file = join(project, '..', `function-${process.pid}.cjs`);
       const options = ['--bundle', '--platform=node', '--format=cjs', `--outfile=${file}`];
       await execute(binary(project, 'esbuild'), ['a.cjs', ...options], folder);
-      // The file runs in a folder without packages.
+      // Run the bundle outside the project, to prove that it needs no installed package.
       await execute(process.execPath, [file], join(project, '..'), { ENDPOINTS: endpoints.join() });
       rmSync(file);
     },

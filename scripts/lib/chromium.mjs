@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-// The browser must connect to nothing but the page.
+// Turn off Chromium's background traffic, so that it connects only to the test page.
 const FLAGS = [
   '--headless',
   '--disable-gpu',
@@ -13,7 +13,7 @@ const FLAGS = [
   '--disable-sync',
 ];
 
-/** The file of Chromium, if it is on PATH. */
+/** The path of Chromium's executable, or undefined if it is not on PATH. */
 export const chromium = onPath('chromium') ?? onPath('google-chrome');
 
 /** Opens a page in Chromium, with its profile in the folder `profile`. Returns a function that closes it. */

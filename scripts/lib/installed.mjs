@@ -6,8 +6,8 @@ import { deadLinks } from '../package/pages.mjs';
 import { readJson, root } from './root.mjs';
 import { run, tool } from './run.mjs';
 
-// Only a running application shows whether an archive lacks a file that is spawned and not imported, such as the node's
-// worker thread.
+// An application that uses the installed packages. Only running it shows whether an archive lacks a file that is
+// spawned and not imported, such as the node's worker thread.
 const APPLICATION = `
   import assert from 'node:assert/strict';
   import { createRequire } from 'node:module';

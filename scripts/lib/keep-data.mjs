@@ -1,5 +1,5 @@
-// Makes a data directory with a lock of every kind, as a released version leaves it when it is killed. It has a
-// snapshot and a log after it.
+// Creates a data directory for upgrade tests, as a released version leaves it when it is killed. It has a lock of every
+// kind, a snapshot, and log entries after the snapshot.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,8 +10,8 @@ import { reservePorts } from '../../tools/testkit/index.js';
 import { run } from './run.mjs';
 
 /**
- * Lets the build in `checkout` make the directory. Writes it to the archive `target`, together with the answer of
- * `inspect` for each name.
+ * Runs the build in `checkout` to create the data directory. Writes the directory to the archive `target`, together
+ * with the expected state of each lock.
  */
 export async function keepData(checkout, target) {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-data-'));
@@ -31,7 +31,7 @@ export async function keepData(checkout, target) {
   });
   try {
     const sdk = await import(pathToFileURL(join(checkout, 'packages/client/dist/index.js')).href);
-    // Without `identity`, the archive does not contain this machine's host name.
+    // Turn off `identity`, so that the archive does not contain this machine's host name.
     const connect = () => sdk.connect({ endpoints: [`ws://${client}`], sessionTtl: '1h', identity: false });
     const first = await connect();
     await take(first, 'in the snapshot');
@@ -44,7 +44,7 @@ export async function keepData(checkout, target) {
     writeFileSync(join(folder, 'names.json'), `${JSON.stringify(names, undefined, 2)}\n`);
     const code = await run('tar', ['-czf', target, '-C', folder, 'n1', 'names.json']);
     if (code !== 0) throw new Error(`tar ended with ${code}`);
-    // Otherwise the clients would keep reconnecting to the dead node for the hour that their requests wait.
+    // Close the clients. Otherwise they would keep reconnecting to the dead node for the hour that their requests wait.
     await Promise.all([first.close(), second.close()]);
   } finally {
     node.kill('SIGKILL');

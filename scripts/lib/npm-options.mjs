@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process';
 
 /**
- * Options that npm or node-gyp also have. Users set some of them in their environment, and npm always sets the others.
+ * Options that belong to npm or node-gyp. Their `npm_config_` variables do not mean that the user forgot `--`, because
+ * npm or the user's environment may always set them.
  */
 const OF_NPM = new Set([
   ...['help', 'jobs', 'node-options', 'only', 'save'],

@@ -51,11 +51,11 @@ export function pnpm(args, options) {
 /**
  * Runs a Node program in the foreground, and ends with the same exit code or signal.
  *
- * In a terminal Ctrl-C reaches the whole process group, so it is not passed on there. npm repeats the signals that it
- * gets, so each is passed on only once a second.
+ * Signals are forwarded to the program at most once a second, because npm repeats those that it gets. In a terminal
+ * only SIGTERM is forwarded, because Ctrl-C and a hangup already reach the whole process group.
  *
- * The scripts in package.json that use this begin with `exec`. Otherwise a signal to npm would end only the shell
- * between.
+ * The package.json scripts that use this function begin with `exec`. Otherwise a signal to npm would end only the
+ * intermediate shell.
  */
 export function becomeNode(args) {
   const child = spawn(process.execPath, args, { stdio: 'inherit' });

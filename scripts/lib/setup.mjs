@@ -68,7 +68,8 @@ export function workspaceFolders() {
   );
 }
 
-// `tsc -b` keeps the output of deleted sources, and the tests would run it. The root's `dist` comes from `prepare`.
+// Deletes the compiled output of deleted sources, which `tsc -b` keeps and the tests would run. The root is skipped,
+// because its `dist` comes from `prepare`.
 function removeStaleOutput() {
   for (const folder of workspaceFolders().filter((name) => name !== '.')) {
     const dist = join(root, folder, 'dist');

@@ -10,8 +10,8 @@ import { writePages } from './pages.mjs';
 import { prepare, prepareRoot } from './prepare.mjs';
 
 /**
- * Packs each public package into `folder`. Returns an exit code. `addresses` are fields of package.json that the
- * repository does not know: `repository`, `bugs` and `homepage`.
+ * Packs each public package into `folder`. Returns an exit code. `addresses` has the package.json fields that are set
+ * only at release time: `repository`, `bugs` and `homepage`.
  */
 export async function packInto(folder, addresses = {}) {
   mkdirSync(folder, { recursive: true });
@@ -34,7 +34,7 @@ export async function packInto(folder, addresses = {}) {
   });
 }
 
-/** Copies the files that npm packs in the root if somebody installs lockd from git. */
+/** Copies the root package's files into `stage`: the same files that npm packs when a user installs lockd from git. */
 function copyPacked(stage) {
   const listing = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
     cwd: root,

@@ -44,12 +44,13 @@ export async function bundle(description, folder) {
       plugins: [embedOutsideWebpack, ...forNode.plugins],
       entryPoints: { ...entries, ...description.programs },
     }),
-    // Bundled separately, a thread loads a few files instead of dozens of shared chunks, which would slow down short
-    // scripts.
+    // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
+    // slow down short scripts.
     ...Object.entries(description.threads ?? {}).map(([name, file]) =>
       build({ ...asModules, entryPoints: { [name]: file }, chunkNames: `${name}-[hash]` }),
     ),
-    // One file, so that there is only one copy of each module. Each entry point runs when it is first required.
+    // The CommonJS bundle is a single file, so that each module exists only once. Each entry point runs when it is
+    // first required.
     build({
       ...forNode,
       stdin: { contents: lazily(entries), resolveDir: root, sourcefile: 'all.js' },
@@ -87,8 +88,8 @@ function lazily(entries) {
 }
 
 /**
- * In an ES module, bundled CommonJS gets Node's own modules by `process.getBuiltinModule`, which other bundlers leave
- * alone. Optional packages of the bundled ones are left out.
+ * An esbuild plugin that makes bundled CommonJS code load Node's built-in modules with `process.getBuiltinModule`,
+ * which works in an ES module and which other bundlers leave alone. It also omits the optional native helpers of `ws`.
  */
 const builtins = {
   name: 'builtins',
@@ -161,7 +162,7 @@ const embedOutsideWebpack = {
   },
 };
 
-/** msgpackr without its search for a native helper, which would need an install script. */
+/** An esbuild plugin that bundles msgpackr without its native addon, which would need an install script. */
 const plainMsgpackr = {
   name: 'plain-msgpackr',
   setup({ onResolve }) {

@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { readJson } from '../lib/root.mjs';
 
-/** Opens a database in a separate process, which may crash if the database is damaged. */
+/**
+ * The LevelDB entry point for the child process that test-opens a database, which may crash if the database is damaged.
+ */
 const level = 'scripts/package/shims/level.mjs';
 
 /**
@@ -23,7 +25,7 @@ export const publicPackages = [
 
 const nameOf = (path) => (path === '.' ? 'index' : path.slice(2));
 
-/** The entries of a package's `exports`, without the one that only the harness imports. */
+/** The entries of a package's `exports`, without `./simulator`, which only this repository's tests import. */
 const publishedExports = (sources) =>
   Object.entries(readJson(sources, 'package.json').exports).filter(([path]) => path !== './simulator');
 
@@ -47,8 +49,8 @@ export function exportsOf({ sources, inBrowsers }) {
 }
 
 /**
- * The field `typesVersions` of the published package.json. TypeScript with `module: commonjs` does not look at
- * `exports`, and finds only the package itself without this.
+ * The field `typesVersions` of the published package.json. TypeScript with `module: commonjs` ignores `exports`, and
+ * needs this field to find the types of subpaths.
  */
 export function typesVersionsOf(description) {
   const names = Object.keys(entriesOf(description)).filter((name) => name !== 'index');

@@ -25,7 +25,8 @@ export function compileDeclarations() {
       emitDeclarationOnly: true,
       noCheck: true,
       customConditions: ['lockd-source'],
-      // If npm or Yarn install this repository as a dependency, they do not link its packages.
+      // Map the workspace packages explicitly, because npm and Yarn do not link them when they install this repository
+      // from git.
       paths: workspacePaths(),
       lib: ['ES2023', 'ESNext.Disposable'],
     },
@@ -53,8 +54,8 @@ function workspacePaths() {
 
 /**
  * Writes the declarations of one of `publicPackages` to `dist/types` in `folder`, and those for CommonJS to
- * `dist/types-cjs`. Private members of classes are left out, and brands become plain names. So the types of two copies
- * are compatible: `@lockd/client` can be used beside `lockd`, which has its own copy.
+ * `dist/types-cjs`. Private members of classes are left out, and branded types use a string instead of a unique symbol.
+ * So the types of two copies are compatible: `@lockd/client` can be used beside `lockd`, which has its own copy.
  */
 export function writeDeclarations(description, folder) {
   const types = join(folder, 'dist', 'types');

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../lib/root.mjs';
 
-/** Sources with their own licenses inside a package. */
+/** Third-party code with its own license that is vendored inside an npm package. */
 const INSIDE = {
   'classic-level': { LevelDB: 'deps/leveldb/leveldb-1.20/LICENSE', Snappy: 'deps/snappy/snappy/COPYING' },
 };

@@ -8,8 +8,8 @@ import { compileDeclarations, writeDeclarations } from './declarations.mjs';
 import { writeLicenses } from './licenses.mjs';
 
 /**
- * Makes `bin` and `dist` of the package in the root. npm calls this twice if somebody installs lockd from git, so it
- * does nothing if the sources have not changed.
+ * Builds `bin` and `dist` of the root package. Does nothing if the sources have not changed, because npm runs this
+ * twice when a user installs lockd from git.
  */
 export async function prepareRoot() {
   await unlessMade(join(root, 'dist', '.prepared'), async () => {
@@ -20,8 +20,8 @@ export async function prepareRoot() {
 }
 
 /**
- * Bundles the `lockd` command for tests, unless the sources have not changed. Resolves to its path. A process of it
- * starts in half the time that one of separate modules needs.
+ * Bundles the `lockd` command for tests, unless the sources have not changed. Resolves to its path. The bundle starts
+ * in half the time that the separate modules need.
  */
 export async function prepareCommand() {
   const folder = join(root, '.tsbuild', 'command');

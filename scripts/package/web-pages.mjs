@@ -7,7 +7,10 @@ import { build } from 'esbuild';
 import { root } from '../lib/root.mjs';
 import { workspace } from './workspace-plugin.mjs';
 
-/** `sources` holds index.html, main.ts and style.css. The field `imports` of the package's package.json names `module`. */
+/**
+ * The dashboard page. `sources` holds its index.html, main.ts and style.css. `module` is the generated file, which the
+ * `imports` field of the package's package.json refers to.
+ */
 export const STATUS_PAGE = {
   sources: 'packages/lockd/src/dashboard/browser',
   module: 'packages/lockd/dist/dashboard/built.mjs',

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
 
 /**
- * An esbuild plugin that takes the packages of this repository from their sources. If npm or Yarn install the repository as a dependency, they
- * do not link its packages.
+ * An esbuild plugin that resolves this repository's packages to their sources. It is needed because npm and Yarn do not
+ * link them when they install the repository from git.
  */
 export const workspace = {
   name: 'workspace',

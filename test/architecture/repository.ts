@@ -10,7 +10,9 @@ const textFile =
 const sourceFile = /\.(?:[cm]?js|m?ts|tsx)$/;
 const sizeBytesMax = 2 * 1024 * 1024;
 
-/** Every text file that is, or is about to be, in the repository: by path from the root, with `/`. */
+/**
+ * Returns the content of every text file that git tracks or would add, by its path from the root with `/` separators.
+ */
 export function readRepository(): Map<string, string> {
   const listed = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '-z'], {
     cwd: root,

@@ -17,17 +17,17 @@ export interface CycleException {
 /** The most files allowed in a cycle of type imports. Larger cycles are hard to understand. */
 const cycleFilesMax = 3;
 
-/** Folders of the SDK. Each may import those after it. */
+/** The layers of the SDK, highest first. Each folder may import only those after it in this list. */
 const clientLayers = ['api', 'core', 'locks', 'calls', 'session', 'connection', 'time', 'errors', 'protocol'].map(
   (name) => `packages/client/src/${name}/`,
 );
 
-/** What the modules of a folder may import besides one another. The first area that fits a path applies. */
+/** The import rules for the modules under `path`. The first matching area applies. */
 interface Area {
   readonly path: string;
-  /** Entry points of the workspace's own packages; `any` for tests, benchmarks and examples. */
+  /** The workspace entry points that may be imported. It is `any` for tests, benchmarks and examples. */
   readonly workspace: readonly string[] | 'any';
-  /** Packages from elsewhere, `node:` modules included. Where it is `any`, package.json decides. */
+  /** The external packages and `node:` modules that may be imported. With `any`, package.json decides. */
   readonly external: readonly string[] | 'any';
   /** Relative imports must stay within this folder. The default is the package, and `src` may never import tests. */
   readonly boundary?: string;
@@ -108,9 +108,9 @@ const areas: readonly Area[] = [
     workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/raft/testing'],
     external: 'any',
   },
-  // The SDK's tests talk to gateways of lockd. That depends on the SDK, so it cannot be a dependency here.
+  // The SDK's tests import the server by relative path. The server depends on the SDK, so the SDK cannot depend on it.
   { path: 'packages/client/test/support/', workspace: 'any', external: 'any', boundary: 'packages/' },
-  // This test cuts connections with the proxies of the harness, which depends on lockd.
+  // This test imports the fault-injection proxies by relative path, because their package depends on lockd.
   { path: 'packages/lockd/test/redis/migration.slow.test.ts', workspace: 'any', external: 'any', boundary: '' },
   { path: 'packages/', workspace: 'any', external: 'any' },
   { path: 'bench/', workspace: 'any', external: 'any' },
@@ -118,13 +118,13 @@ const areas: readonly Area[] = [
   { path: 'examples/', workspace: 'any', external: 'any' },
   { path: 'tools/testkit/', workspace: ['@lockd/client'], external: 'any', boundary: 'tools/testkit/' },
   { path: 'test/', workspace: 'any', external: 'any', boundary: '' },
-  // Runs only where the dependencies of the root are installed.
+  // The packaging scripts may import npm packages, because they run only after the dependencies are installed.
   { path: 'scripts/package/', workspace: [], external: 'any', boundary: '' },
   { path: 'scripts/', workspace: [], external: [], boundary: '' },
   { path: '', workspace: [], external: 'any', boundary: '' },
 ];
 
-/** Test-only code is under testing/. These entry points are test-only too. */
+/** Entry points that count as test-only code, although they are outside testing/. */
 const entriesForTests = new Set(['packages/lockd/src/service.ts', 'packages/lockd/src/simulator.ts']);
 
 /** Checks all modules, given by path from the root. */
@@ -169,7 +169,7 @@ function checkImports(
       if (inSources(file.path) && isForTests(target) && !isForTests(file.path)) {
         report('imports', imported, 'production code may not import testing modules');
       }
-      // The root's `dist` is made when the package is packed.
+      // Accept imports of the root's `dist`, which exists only after the package is packed.
       const isThere = files.has(target) || texts.has(target) || target.endsWith('.json') || target.startsWith('dist/');
       if (!isThere) {
         report('unresolved', imported, `there is no ${target}`);
@@ -268,7 +268,10 @@ function checkFolderCycles(files: ReadonlyMap<string, SourceFile>): Violation[] 
   }));
 }
 
-/** The strongly connected parts with an edge inside (Tarjan's algorithm), each sorted. */
+/**
+ * Returns the cycles of a graph: its strongly connected components that contain an edge (Tarjan's algorithm), each
+ * sorted.
+ */
 function cycles(graph: ReadonlyMap<string, readonly string[]>): string[][] {
   const order = new Map<string, number>();
   const open: string[] = [];

@@ -2,22 +2,25 @@ import { parseSync } from 'oxc-parser';
 
 /** What the rules need to know about one module. */
 export interface SourceFile {
-  /** From the root, with `/`. */
+  /** The path from the repository root, with `/` separators. */
   readonly path: string;
   readonly imports: readonly Import[];
 }
 
 export interface Import {
-  /** As written. */
+  /** The module specifier, as written in the source. */
   readonly specifier: string;
-  /** The names taken from it; `*` for a whole namespace, nothing for a bare `import 'x'`. */
+  /** The imported names: `*` for a whole namespace, and none for a bare `import 'x'`. */
   readonly names: readonly string[];
-  /** Erased by the compiler: `import type`. What `import { type A }` leaves behind still loads the module. */
+  /**
+   * Whether this is `import type`, which the compiler erases. `import { type A }` does not count, because it still
+   * loads the module.
+   */
   readonly isTypeOnly: boolean;
   readonly line: number;
 }
 
-/** A parsed syntax node, as far as a walk over all of them has to know it. */
+/** The fields of a syntax tree node that a generic traversal needs. */
 interface SyntaxNode {
   readonly type: string;
   readonly start: number;

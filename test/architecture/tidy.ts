@@ -11,7 +11,7 @@ const machinePath = /(?:^|[^\w./-])\/(?:work|root|home)\/\w/;
 const exempt = /(?:^|\/)LICENSE$|^pnpm-lock\.yaml$|^test\/architecture(?:\/tidy|\.test)\.ts$/;
 const only = /\b(?:test|it|describe|suite|bench)(?:\.\w+)*\.only\b/;
 
-/** The lines of one file that should not have been left in it. */
+/** Returns the lines of a file that have a to-do marker, a machine-specific path or a focused test. */
 export function findLeftovers(path: string, text: string): Leftover[] {
   if (exempt.test(path)) return [];
   const leftovers: Leftover[] = [];

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 
-/** The folder that test/setup/archives.ts packs into, once for all of these tests. */
+/** The folder with the npm archives, which test/setup/archives.ts packs once for all distribution tests. */
 export const archives = process.env['TESTED_ARCHIVES'] as string;
 export const archive = join(archives, `lockd-${manifest.version}.tgz`);

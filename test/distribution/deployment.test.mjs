@@ -1,4 +1,4 @@
-// Runs what the container image contains, and lets the programs that read the files in deploy/ check them.
+// Runs the contents of the container image, and checks each file in deploy/ with the tool that it is written for.
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
@@ -36,7 +36,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 
-test('a node from the image becomes healthy without root', withTools(runsHealthily));
+test('a node started from the container image’s files passes the health check without root', withTools(runsHealthily));
 test(
   'Docker Compose accepts compose.yaml',
   withTools(() =>
@@ -55,12 +55,18 @@ test(
       ),
     );
     run('systemd-analyze', ['verify', '--man=no', unit]);
-    // Fails above an exposure of 2.0 on the scale to 10.
+    // This fails if the unit's exposure score is above 2.0 out of 10.
     run('systemd-analyze', ['security', '--offline=yes', '--threshold=20', unit]);
   }),
 );
-test('the pod of kubernetes-embedded-volumes.yaml passes its probes and stops in time', withTools(runsAsPod));
-test('PM2 reloads ecosystem.config.cjs without killing a process', withTools(reloadsUnderPm2));
+test(
+  'the application of the Kubernetes manifest passes its probes, and exits within the termination grace period',
+  withTools(runsAsPod),
+);
+test(
+  'PM2 reloads the example application with ecosystem.config.cjs without having to kill a process',
+  withTools(reloadsUnderPm2),
+);
 
 /** Skips the test if a program that it runs is missing, unless `CI_REQUIRE_ALL` is set. */
 function withTools(body) {
@@ -138,7 +144,7 @@ async function runsAsPod() {
   const [container] = pod.containers;
   const variables = Object.fromEntries(container.env.map(({ name, value = 's'.repeat(32) }) => [name, value]));
 
-  // Only the addresses and the directory differ.
+  // Override only the addresses and the state directory. All other variables come from the manifest.
   const port = await reservePorts(101);
   const state = join(work, 'pod');
   const local = { LOCKD_PEERS: `127.0.0.1:${port}`, LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 };
@@ -151,7 +157,7 @@ async function runsAsPod() {
       await retried(() => expectOk(port + 1, httpGet.path));
     execFileSync('sh', ['-c', init], { ...options, stdio: 'pipe' });
     assert.ok(existsSync(join(state, 'lockd')), 'the data directory is not on the volume');
-    // The only instance waits longest for a successor.
+    // This is the slowest shutdown: the only instance waits until its timeout for another one to take over its vote.
     shop.kill('SIGTERM');
     const gracePeriod = pause(pod.terminationGracePeriodSeconds * 1000, ['killed'], { ref: false });
     assert.equal((await Promise.race([exited, gracePeriod]))[0], 0);
@@ -171,7 +177,7 @@ async function reloadsUnderPm2() {
   const port = await reservePorts(2);
   const env = {
     ...{ PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: '1', XDG_STATE_HOME: join(work, 'machine') },
-    // With a temporary HOME, the temporary data directory would be recorded for the user.
+    // Use a HOME that does not exist, so that lockd does not record this test's data directory in a home directory.
     HOME: '/nonexistent',
     ...{ LOCKD_PEERS: 'this-machine', LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 },
   };

@@ -20,7 +20,9 @@ const SECRET = 's'.repeat(32);
 const TICK_MS = 5000;
 const WAIT_MS = 120_000;
 const BUILD_MS = 600_000;
-/** Without NODE_ENV, which vitest sets, and without the variables of a platform that CI may run on. */
+/**
+ * A minimal environment, without vitest's NODE_ENV and without the variables of any hosting platform that CI runs on.
+ */
 const ENVIRONMENT = { PATH: process.env['PATH'] ?? '', NEXT_TELEMETRY_DISABLED: '1' };
 
 const execute = promisify(execFile);
@@ -38,7 +40,7 @@ async function install(example: string): Promise<string> {
   return cwd;
 }
 
-/** No `LOCKD_PEERS` is set, so the build fails if it calls `embed`. */
+/** Builds an example. `LOCKD_PEERS` is not set, so the build fails if it calls `embed`. */
 async function build(cwd: string, ...flags: string[]): Promise<void> {
   await execute('npm', ['run', 'build', '--', ...flags], { cwd, env: ENVIRONMENT }).catch(
     (error: Error & { readonly stdout: string }) => expect.fail(`${error.message}\n${error.stdout}`),
@@ -51,7 +53,10 @@ class Application {
   readonly child: ChildProcess;
   readonly #port: number;
 
-  /** Uses `port` for lockd, and `port + 2` for HTTP. Runs the script as npm does, but without npm between it and signals. */
+  /**
+   * Starts a package.json script directly, so that signals reach it without passing through npm. Uses `port` for lockd,
+   * and `port + 2` for HTTP.
+   */
   constructor(cwd: string, script: string, port: number, settings: Record<string, string>) {
     this.#port = port + 2;
     const { scripts } = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8')) as {
@@ -103,7 +108,7 @@ class Application {
 async function startWorkService() {
   const calls: { readonly path: string; readonly response: ServerResponse }[] = [];
   const server = createServer(({ url: path = '' }, response) => {
-    // Only the old instance's work is delayed.
+    // Leave the old instance's calls unanswered, so that the test decides when its work ends.
     if (!path.startsWith('/old/')) response.end();
     calls.push({ path, response });
   });
@@ -136,7 +141,7 @@ async function deployDuringJob(cwd: string): Promise<number | string | null> {
   await until('the end of listening', async () => (await old.post('/')) === undefined, WAIT_MS);
   order.response.end();
   expect(await ordered).toEqual({ token: expect.any(Number) });
-  // At least one tick is due during the shutdown.
+  // Wait long enough for at least one scheduled run to become due during the shutdown.
   await sleep(TICK_MS + 1000);
   expect(old.isRunning).toBe(true);
   job.response.end();
@@ -150,7 +155,10 @@ async function deployDuringJob(cwd: string): Promise<number | string | null> {
   return old.child.exitCode ?? old.child.signalCode;
 }
 
-/** Edits files under the script `dev`, until the response shows the edit. Resolves to the number of sessions then. */
+/**
+ * Runs the example in development mode, and edits its files until a response shows the edit. Resolves to the number of
+ * open sessions after that.
+ */
 async function sessionsAfterEdit(cwd: string, script: string, setup: string, handler: string): Promise<unknown> {
   const port = await neighbouringPorts(3);
   const dataDir = mkdtempSync(join(folder, 'data-'));
@@ -176,7 +184,7 @@ describe('Next.js', { timeout: BUILD_MS }, () => {
   }, BUILD_MS);
 
   test.each(['--turbopack', '--webpack'])(
-    'built with %s, a Next.js instance finishes its job and request on SIGTERM, and hands the cluster over',
+    'a Next.js application built with %s finishes its job and request on SIGTERM, and hands the cluster over to its replacement',
     async (bundler) => {
       await build(project, bundler);
       // As in a container image, the output runs in another place, and the project no longer exists.
@@ -192,7 +200,7 @@ describe('Next.js', { timeout: BUILD_MS }, () => {
     },
   );
 
-  test('hot reloading leaves no session behind', async () => {
+  test('hot reloading in Next.js does not leak a lockd session', async () => {
     expect(await sessionsAfterEdit(project, 'dev --hostname 127.0.0.1', 'lib/locks.js', 'app/orders/route.js')).toBe(1);
   });
 });
@@ -204,12 +212,13 @@ describe('NestJS', { timeout: BUILD_MS }, () => {
     await build(project);
   }, BUILD_MS);
 
-  test('a NestJS instance finishes its job and request on SIGTERM, and hands the cluster over', async () => {
-    // After its hooks, NestJS sends itself the signal again.
+  test('a NestJS application finishes its job and request on SIGTERM, and hands the cluster over to its replacement', async () => {
+    // After its shutdown hooks, NestJS raises the signal again, so the process ends with SIGTERM instead of an exit
+    // code.
     expect(await deployDuringJob(project)).toBe('SIGTERM');
   });
 
-  test('a restart in watch mode leaves no session behind', async () => {
+  test('a NestJS restart in watch mode does not leak a lockd session', async () => {
     expect(await sessionsAfterEdit(project, 'dev', 'dist/locks.module.js', 'dist/orders.controller.js')).toBe(1);
   });
 });

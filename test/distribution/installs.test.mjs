@@ -1,6 +1,6 @@
-// `npm run installs:check`: installs lockd into empty projects as users do. In each it starts a cluster and takes a
-// lock from every kind of program that needs no further tools. The first project also runs those that do, and with
-// INSTALLS_ALL=1 every project.
+// `npm run installs:check`: installs lockd into empty projects as users do, starts a cluster in each, and runs sample
+// programs that acquire a lock. Programs that need further tools run only in the first project, or in all with
+// INSTALLS_ALL=1.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,12 +17,12 @@ import { reservePorts } from '../../tools/testkit/index.js';
 import { archive, archives } from './archive.ts';
 
 const everything = process.env.INSTALLS_ALL === '1';
-/** One test installs with every package manager. */
+/** The timeout is long because each test installs lockd with every package manager. */
 const TIMEOUT_MS = 1_800_000;
 let work;
 let commands;
 
-// Yarn 4 does not accept a file: URL of a repository, so this server offers it.
+// Serves the git repository over HTTP, because Yarn 4 does not accept a file: URL.
 const server = createServer((request, response) => {
   try {
     response.end(readFileSync(join(work, new URL(request.url, 'http://localhost').pathname)));
@@ -79,12 +79,18 @@ test.for(Object.keys(sources))(
   },
 );
 
-test.for(readdirSync(archives))('every module resolution finds the types of %s', async (name) => {
-  const options = ['--profile', 'node16', '--format', 'ascii'];
-  await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
-});
+test.for(readdirSync(archives))(
+  'TypeScript finds the types of the archive %s in every module resolution mode',
+  async (name) => {
+    const options = ['--profile', 'node16', '--format', 'ascii'];
+    await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
+  },
+);
 
-/** Runs one step. A failure fails the test, but the other steps still run. `isNotShown` means that this machine cannot run it. */
+/**
+ * Runs one step. A failure fails the test, but the other steps still run. An error with `isNotShown` only skips the
+ * step, because this machine lacks a program.
+ */
 async function step(name, body) {
   try {
     await body();

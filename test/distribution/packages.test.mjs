@@ -11,7 +11,7 @@ import { archives } from './archive.ts';
 
 const files = readdirSync(archives);
 
-test('every public package has an archive', () => {
+test('packing produces one npm archive for each public package', () => {
   expect(files).toHaveLength(publicPackages.length);
 });
 
@@ -19,14 +19,14 @@ describe.each(files)('%s', (file) => {
   const archive = join(archives, file);
   const content = execFileSync('tar', ['-tzf', archive], { encoding: 'utf8' }).split('\n');
 
-  test('contains the licenses, the README and the entry points', () => {
+  test('each npm archive contains the licenses, the README and the entry points', () => {
     const needed = ['LICENSE', 'README.md', 'dist/THIRD-PARTY-LICENSES', 'dist/esm/index.js', 'dist/cjs/index.cjs'];
     const missing = needed.filter((path) => !content.includes(`package/${path}`));
     expect(missing).toEqual([]);
   });
 
-  test('contains no tests, tools or compiler files', () => {
-    // The examples for frameworks are whole projects, with their own compiler settings.
+  test('each npm archive contains no tests, tools or compiler files', () => {
+    // Allow the tsconfig files of the framework examples, which are complete projects.
     const surplus = content.filter(
       (path) =>
         /\.tsbuildinfo$|^package\/(?:test|tools)\//.test(path) ||
@@ -35,11 +35,11 @@ describe.each(files)('%s', (file) => {
     expect(surplus).toEqual([]);
   });
 
-  test('passes publint', async () => {
+  test('each npm archive passes publint', async () => {
     expect(await quietTool('publint', ['--strict', archive])).toBe(0);
   });
 });
 
-test('the archives run after installation', async () => {
+test('an application that imports the unpacked npm archives can start a node and acquire a lock', async () => {
   expect(await runInstalled(archives)).toBe(0);
 });

@@ -7,14 +7,14 @@ import { expect, test } from 'vitest';
 import { root } from '../../scripts/lib/root.mjs';
 import { build, install } from '../../scripts/lib/setup.mjs';
 
-/** A registry that does not answer must not hold up the other checks. */
+/** A timeout for downloading Node.js, so that an unresponsive registry does not hold up the other checks. */
 const FETCH_MAX_MS = 180_000;
 
 const SEEDS = '1..8';
 const major = Number(process.versions.node.split('.')[0]);
 const wanted = major === 20 ? 24 : 20;
 
-test('the same seeds give the same traces on another version of Node.js', async ({ skip }) => {
+test('the simulator produces identical traces for the same seeds on another version of Node.js', async ({ skip }) => {
   expect((await install()) || (await build())).toBe(0);
   const nodes = [process.execPath, findOther(skip)];
   const [version, otherVersion] = nodes.map((node) => ask(node, ['-p', 'process.version']));

@@ -17,7 +17,7 @@ import { archives } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const BLOCK = /(?<prose>[^]*?)^```(?<language>\w+)\n(?<text>[^]*?)^```$/gm;
-/** The placeholders of the page, and where the reader finds their values. */
+/** The placeholders in the tutorial's commands, with the patterns that find their values in earlier output. */
 const PLACEHOLDERS = { ALICE_PID: /alice \(pid (\d+)\)/, LEADER_PID: /pid (\d+) +\(leader\)/ };
 
 let work;

@@ -1,4 +1,4 @@
 import fc from 'fast-check';
 
-// vitest.config.ts chose the seed and printed it; every property of the run starts from it.
+// Every property test uses the seed that vitest.config.ts has chosen and printed.
 fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(process.env['FC_SEED']) });

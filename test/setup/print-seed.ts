@@ -1,6 +1,6 @@
 import { propertySeed } from '../../scripts/property-seed.mjs';
 
-/** A run prints its seed first, once for all its projects: `FC_SEED=<seed>` replays it. */
+/** Prints the property test seed once for all vitest projects. Set `FC_SEED=<seed>` to replay the run. */
 export function setup(): void {
   if (process.env['FC_SEED_PRINTED'] !== undefined) return;
   process.env['FC_SEED_PRINTED'] = '1';

@@ -1,6 +1,6 @@
 import { buildWebPages } from '../../scripts/package/web-pages.mjs';
 
-/** Sources import the status page and the report as generated modules, which must be up to date. */
+/** Builds the dashboard and the test report page, because sources import them as generated modules. */
 export async function setup(): Promise<void> {
   await buildWebPages();
 }

@@ -1,5 +1,5 @@
-// The pages of the entry points. TypeDoc reads the declarations. Its Markdown theme is not used, because the pages
-// would be three times as long.
+// Generates the API reference pages with TypeDoc. Its Markdown theme is not used, because the pages would be three
+// times as long.
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Application, Converter, makeRecursiveVisitor, ReflectionKind, TSConfigReader } from 'typedoc';
@@ -9,14 +9,14 @@ import { anchorOf, code, fenced, table } from './markdown.mjs';
 
 const { Class, Constructor, Function: FunctionKind, Interface, Method, Module, TypeAlias, Variable } = ReflectionKind;
 const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
-/** In the order of a page. */
+/** The groups of declarations, in the order in which a page shows them. */
 const GROUPS = ['Functions', 'Objects', 'Options', 'Errors', 'Types and constants'];
 
 export async function apiPages() {
-  // The first entry point that exports or uses a type gets it.
+  // The order matters: a type is documented under the first entry point that exports or uses it.
   const { client: clientFile, service: serviceFile, ...files } = entriesOf({ sources: 'packages/lockd' });
   const modules = await convert({ client: clientFile, ...files, service: serviceFile });
-  // The types behind `lockd/service` are the whole server, so only its exports are listed.
+  // List only the exports of `lockd/service`, because the types that they use include the whole server.
   const serviceExports = modules.pop().exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
   // Also document the types that are used but not exported. The loop visits what it adds.
   const shown = new Set(modules.flatMap(({ exports }) => exports));
@@ -106,14 +106,16 @@ function groupOf({ name, kind, children = [], extendedTypes = [] }) {
   return children.some((child) => child.kind === Method) ? 'Objects' : 'Types and constants';
 }
 
-/** Among objects, those with the most members come first, because they are the main ones. */
+/**
+ * The sort key of a declaration. Among objects, those with the most members come first, because they are the main ones.
+ */
 const rankOf = (declaration) => {
   const group = groupOf(declaration);
   return 1000 * GROUPS.indexOf(group) - (group === 'Objects' ? declaration.children.length : 0);
 };
 const sorted = (declarations) => declarations.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
 
-/** Optional members may also be given as `undefined`, which is not worth showing. */
+/** Formats a type, and omits `| undefined` for an optional member. */
 const typeText = (type, isOptional) =>
   isOptional ? String(type).replace(/ \| undefined$|^undefined \| /, '') : String(type);
 const parameterName = ({ name, flags, defaultValue }) =>
@@ -144,7 +146,10 @@ class Page {
     return this.#markdown(comment?.summary ?? []);
   }
 
-  /** Puts each paragraph on one line, and links to the declarations and pages that it names. */
+  /**
+   * Converts a docstring to Markdown: puts each paragraph on one line, and links the declarations and pages that it
+   * names.
+   */
   #markdown(parts) {
     return parts
       .map(({ kind, text, target }) => {
@@ -166,7 +171,8 @@ class Page {
     const bases = extendedTypes.map(({ reflection }) => reflection).filter((base) => this.#places.has(base));
     const inline =
       type?.type === 'intersection' ? type.types.flatMap(({ declaration }) => declaration?.children ?? []) : [];
-    // TypeDoc would print inline methods as `any`. They are listed below.
+    // Abbreviate inline object types, because TypeDoc would print their methods as `any`. Their members are listed
+    // separately.
     const definition =
       inline.length === 0 ? type : type.types.map((part) => (part.declaration ? '{ … }' : part)).join(' & ');
     const members = [...children, ...inline].filter(

@@ -1,4 +1,4 @@
-// The pages of commands and metrics. They are read from the built packages.
+// Generates the reference pages of commands and metrics from the built packages.
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { anchorOf, code, fenced, table } from './markdown.mjs';
 export const built = (folder, module) =>
   import(pathToFileURL(join(root, 'packages', folder, 'dist', `${module}.js`)).href);
 const capitalized = (text) => text.replace(/^[a-z]/, (letter) => letter.toUpperCase());
-/** Help texts are plain text. */
+/** Converts a plain help text to Markdown, with flags and environment variables as code. */
 const prose = (text) => text.replaceAll(/(?<![\w`-])(--[a-z-]+|LOCKD_\w+)/g, '`$1`').replaceAll('<', '\\<');
 
 export async function cliPage() {

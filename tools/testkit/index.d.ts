@@ -23,11 +23,11 @@ export function until<Value>(
 /** A released version, unpacked into a temporary folder. `scripts/keep-release.mjs` makes the archives. */
 export class Release {
   constructor(commit: string);
-  /** Its `lockd` command. */
+  /** The path of this release's `lockd` executable. */
   get bin(): string;
-  /** Its SDK. */
+  /** Imports this release's SDK. */
   client(): Promise<typeof Client>;
-  /** The URL of one of its modules, by its path below `node_modules`. */
+  /** Returns the URL of a module of this release, given its path below `node_modules`. */
   urlOf(path: string): string;
   load(path: string): Promise<unknown>;
   remove(): void;

@@ -2,10 +2,12 @@ import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 
-// Systems use higher ports for outgoing connections, which could take a port before its server listens.
+// Stay below the ephemeral port range, where an outgoing connection could take a port before its server listens.
 const LOWEST = 12_000;
 const HIGHEST = 32_000;
-/** Many test files share one process, which would run out of sockets if their claims never ended. */
+/**
+ * How long a test's ports stay reserved. Many test files share one process, which would otherwise run out of sockets.
+ */
 const TEST_CLAIM_MS = 180_000;
 
 export async function freePorts(count) {
@@ -31,8 +33,8 @@ async function findRange(count, durationMs) {
   throw new Error(`no ${count} consecutive free ports between ${LOWEST} and ${HIGHEST}`);
 }
 
-// A claim is a UDP socket with the same number. It does not obstruct a TCP server, but keeps other processes from
-// choosing the port while that server starts or restarts.
+// Reserves ports by binding UDP sockets with the same numbers. That does not block a TCP server, but keeps other
+// processes from choosing a port while its server starts or restarts.
 export async function claimPorts(ports, durationMs) {
   const sockets = [];
   const release = () => {

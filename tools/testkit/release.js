@@ -54,7 +54,7 @@ export class Release {
     const modules = join(this.#folder, 'node_modules');
     const manifest = join(modules, name, 'package.json');
     const text = readFileSync(manifest, 'utf8');
-    // Tests resolve packages from their sources, which a kept release lacks.
+    // Disable the `lockd-source` export condition, which tests use but which points to sources that the archive lacks.
     writeFileSync(manifest, text.replaceAll('"lockd-source"', '"without-source"'));
     symlinkSync(join(realpathSync(LEVEL), '../classic-level/prebuilds'), join(modules, name, 'dist/prebuilds'));
     const { dependencies = {} } = JSON.parse(text);

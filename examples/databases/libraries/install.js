@@ -9,7 +9,7 @@ const STAMP = 'node_modules/.installed';
 const wanted = process.version + readFileSync('package.json', 'utf8');
 
 function run(program, args, variables = {}) {
-  // The variables that `npm run` sets describe the repository's root package.
+  // Drop the variables that `npm run` has set, because they would point npm at the repository's root package.
   const inherited = Object.entries(process.env).filter(([name]) => !/^npm_(package_|config_local_prefix)/.test(name));
   execFileSync(program, args, { env: { ...Object.fromEntries(inherited), ...variables }, stdio: 'inherit' });
 }

@@ -12,7 +12,7 @@ function processesOf(folder: string): readonly number[] {
   return lines.filter((line) => line.includes(folder)).map((line) => Number.parseInt(line, 10));
 }
 
-test('the example stops its nodes and removes its data on SIGTERM', async () => {
+test('the nightly-job example stops its nodes and removes its data on SIGTERM', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-interrupted-'));
   try {
     const story = spawn(process.execPath, [fileURLToPath(new URL('../main.js', import.meta.url))], {

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
  * are computed when read. If none fits the machine, the application can install `classic-level` itself.
  */
 export function loadBinding(prebuilds) {
-  // Bundlers would rewrite an imported `createRequire`.
+  // Get `createRequire` at run time, because bundlers would rewrite an imported one.
   const load = process
     .getBuiltinModule('node:module')
     .createRequire(import.meta.url ?? process.argv[1] ?? process.execPath);
@@ -15,9 +15,9 @@ export function loadBinding(prebuilds) {
   const names = Object.keys(prebuilds).filter(fitsMachine);
   const files = names
     .toSorted((one, other) => Number(one.includes('.musl.') !== isMusl) - Number(other.includes('.musl.') !== isMusl))
-    // A CommonJS bundle has no `import.meta.url`.
+    // Skip the bundled binaries in a CommonJS bundle, which has no `import.meta.url` to locate them.
     .flatMap((name) => (import.meta.url === undefined ? [] : [prebuilds[name]]))
-    // webpack rewrites these URLs as paths on a web server.
+    // Keep only file URLs, because webpack rewrites these URLs as paths on a web server.
     .flatMap((url) => (url.protocol === 'file:' ? [fileURLToPath(url.href)] : []))
     .filter((file) => existsSync(file));
   let cause;
@@ -40,7 +40,10 @@ export function loadBinding(prebuilds) {
   throw new Error(message, { cause });
 }
 
-/** A folder is named like `darwin-x64+arm64`. 32-bit Arm has one binary for each version. */
+/**
+ * Whether a prebuilt binary fits this machine. Its folder is named like `darwin-x64+arm64`, and 32-bit Arm has one
+ * binary for each version.
+ */
 function fitsMachine(name) {
   const [platform, architectures] = name.split('/')[0].split('-');
   const armVersion = process.arch === 'arm' ? /\.armv(\d+)\./.exec(name)?.[1] : undefined;

@@ -1,2 +1,2 @@
-// Runs in a separate process, which may crash on a damaged database.
+// LevelDB for the child process that test-opens a database, which may crash if the database is damaged.
 export { Level } from 'level';

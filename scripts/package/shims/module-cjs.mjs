@@ -1,4 +1,5 @@
-// The same as module.mjs for CommonJS. The files that it starts are still ES modules.
+// The CommonJS version of module.mjs. It points into the `esm` folder, because worker threads and child processes
+// always run ES modules.
 import { pathToFileURL } from 'node:url';
 
 export const moduleUrl = new URL('../esm/all.cjs', pathToFileURL(__filename)).href;

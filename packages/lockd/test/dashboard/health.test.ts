@@ -14,8 +14,18 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
   ['all voters are reachable', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
   ['a single voter', { leader: 'n1', members: voters(1), peers: [] }, 'Healthy', 'the only voter'],
   ['two voters', { members: voters(2) }, 'Healthy', 'Any failure of a voter may stop'],
-  ['two of three voters are reachable', { peers: ['n2'] }, 'Degraded', 'n1 cannot reach n3. n2 is the leader. Any further failure'],
-  ['four of five voters are reachable', { members: voters(5), peers: ['n2', 'n3', 'n4'] }, 'Degraded', '1 of its 4 reachable voters'],
+  [
+    'two of three voters are reachable',
+    { peers: ['n2'] },
+    'Degraded',
+    'n1 cannot reach n3. n2 is the leader. Any further failure',
+  ],
+  [
+    'four of five voters are reachable',
+    { members: voters(5), peers: ['n2', 'n3', 'n4'] },
+    'Degraded',
+    '1 of its 4 reachable voters',
+  ],
   ['a stalled disk', { reason: 'the disk is stalled' }, 'Needs attention', 'n1: the disk is stalled.'],
   ['a warning', { warnings: ['another cluster'] }, 'Needs attention', 'Warning: another cluster.'],
   [
@@ -26,7 +36,12 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
   ],
   ['a member without a list of conditions', { conditions: [], memberViews: [VIEW] }, 'Healthy', 'tolerates'],
   ['an election in progress', { leader: null }, 'No leader', 'until an election succeeds'],
-  ['only a minority is reachable', { leader: null, peers: [] }, 'No leader', 'reaches 1 of 3 voters, and a quorum needs 2'],
+  [
+    'only a minority is reachable',
+    { leader: null, peers: [] },
+    'No leader',
+    'reaches 1 of 3 voters, and a quorum needs 2',
+  ],
   ['a damaged node', { role: 'damaged', reason: 'bad block' }, 'n1 is not serving (damaged)', 'bad block'],
   [
     'a problem of another node',

@@ -46,20 +46,23 @@ describe('a change of mode', () => {
     ]);
   });
 
-  test.each(['downgrade', 're-entry'])('the lock history has two records for an exclusive lock that becomes shared through a %s', async (way) => {
-    const { open, pass, periods } = node();
-    const client = open();
-    const outer = client.acquire('a');
-    const last = way === 'downgrade' ? outer : client.acquire('a', { ...SHARED, reenter: [outer] });
-    await pass(3000);
-    client.send(way === 'downgrade' ? OP.downgrade : OP.release, outer);
-    await pass(2000);
-    client.send(OP.release, last);
-    expect(await periods()).toEqual([
-      ['exclusive', 0, 3000, 'downgraded'],
-      ['shared', 3000, 5000, 'released'],
-    ]);
-  });
+  test.each(['downgrade', 're-entry'])(
+    'the lock history has two records for an exclusive lock that becomes shared through a %s',
+    async (way) => {
+      const { open, pass, periods } = node();
+      const client = open();
+      const outer = client.acquire('a');
+      const last = way === 'downgrade' ? outer : client.acquire('a', { ...SHARED, reenter: [outer] });
+      await pass(3000);
+      client.send(way === 'downgrade' ? OP.downgrade : OP.release, outer);
+      await pass(2000);
+      client.send(OP.release, last);
+      expect(await periods()).toEqual([
+        ['exclusive', 0, 3000, 'downgraded'],
+        ['shared', 3000, 5000, 'released'],
+      ]);
+    },
+  );
 
   test('at cluster feature level 1, the lock history dates a shared holder from its own grant, not from the first holder’s', async () => {
     const { open, pass, periods } = node(1);

@@ -48,19 +48,22 @@ test('the audit log records a latch reset once, and adds a second line if the no
   expect(lines).toEqual([expect.stringContaining('resets a latch'), expect.stringContaining('a reset is not known')]);
 });
 
-test.each(['the end of the minute', 'shutdown'])('the number of audit lines that the rate limit has dropped is logged once, at %s', (event) => {
-  const fixture = new GatewayFixture();
-  const { lines, gateway, clock } = fixture.node('n1');
-  for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});
-  for (let count = 0; count < 13; count++) gateway.audit.denied({ client: 'test' }, 'no right');
-  lines.length = 0;
-  if (event === 'shutdown') gateway.audit.stop();
-  else clock.advance(60_000);
-  const counts = [expect.stringContaining('notLogged=50'), expect.stringContaining('notLogged=3 kind=denied')];
-  expect(lines.splice(0)).toEqual(counts);
-  gateway.audit.stop();
-  expect(lines).toEqual([]);
-});
+test.each(['the end of the minute', 'shutdown'])(
+  'the number of audit lines that the rate limit has dropped is logged once, at %s',
+  (event) => {
+    const fixture = new GatewayFixture();
+    const { lines, gateway, clock } = fixture.node('n1');
+    for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});
+    for (let count = 0; count < 13; count++) gateway.audit.denied({ client: 'test' }, 'no right');
+    lines.length = 0;
+    if (event === 'shutdown') gateway.audit.stop();
+    else clock.advance(60_000);
+    const counts = [expect.stringContaining('notLogged=50'), expect.stringContaining('notLogged=3 kind=denied')];
+    expect(lines.splice(0)).toEqual(counts);
+    gateway.audit.stop();
+    expect(lines).toEqual([]);
+  },
+);
 
 test.each([
   ["the command's logger writes audit lines at any level", createCommandLogger, 2],
@@ -190,13 +193,16 @@ describe('the audit log of admin operations', () => {
     ['transfer-leader', { ok: true, leader: 'n3' }, /transferred leadership member=n3/],
     ['member-promote', { ok: false, reason: 'not-caught-up', message: '' }, undefined],
     ['member-list', { ok: true }, undefined],
-  ] as const)('the audit log records the admin operation %s with the response %o only if it may have changed the cluster', (op, answer, line) => {
-    const fixture = new GatewayFixture();
-    fixture.answer = answer;
-    const operator = fixture.connect('n1', OPERATOR);
-    operator.send(['admin', 1, op, { name: 'n3', by: 'ann@ops1', reason: ['no text'] }]);
-    fixture.turn();
-    expect(fixture.node('n1').lines).toEqual(line === undefined ? [] : [expect.stringMatching(line)]);
-    expect(fixture.node('n1').lines.join()).not.toContain('no text');
-  });
+  ] as const)(
+    'the audit log records the admin operation %s with the response %o only if it may have changed the cluster',
+    (op, answer, line) => {
+      const fixture = new GatewayFixture();
+      fixture.answer = answer;
+      const operator = fixture.connect('n1', OPERATOR);
+      operator.send(['admin', 1, op, { name: 'n3', by: 'ann@ops1', reason: ['no text'] }]);
+      fixture.turn();
+      expect(fixture.node('n1').lines).toEqual(line === undefined ? [] : [expect.stringMatching(line)]);
+      expect(fixture.node('n1').lines.join()).not.toContain('no text');
+    },
+  );
 });

@@ -31,7 +31,11 @@ describe('a refusal at a limit for connections or their requests', () => {
       ({ client }) => client.send(...tooMany.map((id) => ['attach', id, 77, 'guess', id + 1])),
     ],
     ['history requests', 'pending-requests', ({ client }) => client.send(['history', 2, 'x', null, null, 1])],
-    ['sessions per connection', 'connection-limit', ({ client }) => client.send(...upTo(LIMITS.maxSessionsPerConnection).map(open))],
+    [
+      'sessions per connection',
+      'connection-limit',
+      ({ client }) => client.send(...upTo(LIMITS.maxSessionsPerConnection).map(open)),
+    ],
     [
       'connections, when an SDK client connects',
       'connection-limit',
@@ -174,16 +178,19 @@ test('a node with too many uncommitted entries refuses acquires, and accepts ren
 test.each([
   ['a full disk', { condition: 'disk-full' }, /^n1 has too little space on its disk/],
   ['too many requests', { uncommitted: GATEWAY_LIMITS.maxUncommittedEntries + 1 }, /^n1 has too many requests/],
-] as const)('a node with %s refuses every kind of acquire with an error that names this cause', (_what, state, message) => {
-  const { fixture, client, session } = connected();
-  Object.assign(fixture, state);
-  fixture.turn();
-  client.send(
-    ['acquire', session, 1, 0, 'x', 0],
-    ['acquire-all', session, 2, 0, ['x', 'y'], 0],
-    ['redis-acquire', session, 3, 0, ['x'], 'value', 1000],
-    ['keyed-acquire', 2, ['x'], 'k'.repeat(16), 0, 1000],
-  );
-  fixture.turn();
-  expect(client.all('error').map((error) => error[4])).toEqual(Array(4).fill(expect.stringMatching(message)));
-});
+] as const)(
+  'a node with %s refuses every kind of acquire with an error that names this cause',
+  (_what, state, message) => {
+    const { fixture, client, session } = connected();
+    Object.assign(fixture, state);
+    fixture.turn();
+    client.send(
+      ['acquire', session, 1, 0, 'x', 0],
+      ['acquire-all', session, 2, 0, ['x', 'y'], 0],
+      ['redis-acquire', session, 3, 0, ['x'], 'value', 1000],
+      ['keyed-acquire', 2, ['x'], 'k'.repeat(16), 0, 1000],
+    );
+    fixture.turn();
+    expect(client.all('error').map((error) => error[4])).toEqual(Array(4).fill(expect.stringMatching(message)));
+  },
+);

@@ -109,7 +109,9 @@ describe('a read without an origin', () => {
     'n3.internal',
     'admin.example',
     undefined,
-  ])('the DNS rebinding check accepts an HTTP read with the Host header %s', (host) => expect(problem(host)).toBeUndefined());
+  ])('the DNS rebinding check accepts an HTTP read with the Host header %s', (host) =>
+    expect(problem(host)).toBeUndefined(),
+  );
 
   test.each(['rebound.example:7101', 'n1.internal.rebound.example', '127.0.0.1.rebound.example', 'a b', ''])(
     'the DNS rebinding check refuses an HTTP read with the Host header %j',

@@ -96,17 +96,20 @@ function forwardOf(value: number): Extract<AppPayload, { type: 'forward' }> {
 }
 
 describe('CommandRoute', () => {
-  test.each(['leader', 'follower'] as const)('a %s splits a large batch of client commands into parts of at most 2 MiB, and keeps their order', (role) => {
-    const fixture = new RouteFixture();
-    fixture.status(role, role === 'leader' ? SELF : OTHER);
-    for (let value = 0; value < 300; value++) fixture.route.add(command(value, 64 * 1024), fixture.owner(), value);
-    fixture.clock.endTurn();
-    const handedOn = role === 'leader' ? fixture.proposed : fixture.forwarded();
-    expect(handedOn).toEqual(Array.from({ length: 300 }, (_, value) => value));
-    // A larger part would exceed the limits of a proposal and of a peer frame.
-    expect(fixture.largest).toBeLessThanOrEqual(2 * 1024 * 1024);
-    expect(fixture.refused).toEqual([]);
-  });
+  test.each(['leader', 'follower'] as const)(
+    'a %s splits a large batch of client commands into parts of at most 2 MiB, and keeps their order',
+    (role) => {
+      const fixture = new RouteFixture();
+      fixture.status(role, role === 'leader' ? SELF : OTHER);
+      for (let value = 0; value < 300; value++) fixture.route.add(command(value, 64 * 1024), fixture.owner(), value);
+      fixture.clock.endTurn();
+      const handedOn = role === 'leader' ? fixture.proposed : fixture.forwarded();
+      expect(handedOn).toEqual(Array.from({ length: 300 }, (_, value) => value));
+      // A larger part would exceed the limits of a proposal and of a peer frame.
+      expect(fixture.largest).toBeLessThanOrEqual(2 * 1024 * 1024);
+      expect(fixture.refused).toEqual([]);
+    },
+  );
 
   test('a leader proposes the client commands of one event loop iteration in order, at the end of that iteration', () => {
     const fixture = new RouteFixture();

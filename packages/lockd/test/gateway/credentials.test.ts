@@ -122,13 +122,16 @@ describe('the auth tokens of a node', () => {
     '#9f86d081884c7d65',
     '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6',
     '#0b9c1f52-7d1e-4c8a-9a55-3e2f6b7c8d90',
-  ])('a node accepts the random-looking line %s of a token file despite its #, and warns with the line number', (secret) => {
-    const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
-    expect([accepts(tokens, secret), accepts(tokens, secret.slice(1))]).toEqual([true, false]);
-    expect(lines).toEqual([expect.stringMatching(/WARN .*line 3: begins with # and is accepted/)]);
-    expect(lines[0]).not.toContain(secret.slice(1));
-    expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
-  });
+  ])(
+    'a node accepts the random-looking line %s of a token file despite its #, and warns with the line number',
+    (secret) => {
+      const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
+      expect([accepts(tokens, secret), accepts(tokens, secret.slice(1))]).toEqual([true, false]);
+      expect(lines).toEqual([expect.stringMatching(/WARN .*line 3: begins with # and is accepted/)]);
+      expect(lines[0]).not.toContain(secret.slice(1));
+      expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
+    },
+  );
 
   test('a trailing # comment in a token file is not part of the auth token, unless the remaining token would be too short', () => {
     const file = write('tokens', '# bare CR\rlong-enough # until March\rmy # passphrase\r');

@@ -85,14 +85,17 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test.each(['early', 'expired'])('the key of a sessionless lock cannot acquire or extend again after the lock has ended (%s)', (key) => {
-    const { leader, pass } = setUp();
-    leader.release('early');
-    leader.acquire('expired');
-    pass(7000);
-    expect(leader.acquire(key)()).toMatchObject({ code: 'LOCKD_NOT_HELD', retryable: false });
-    expect(leader.extend(key, 1000)()).toMatchObject({ code: 'LOCKD_NOT_HELD' });
-  });
+  test.each(['early', 'expired'])(
+    'the key of a sessionless lock cannot acquire or extend again after the lock has ended (%s)',
+    (key) => {
+      const { leader, pass } = setUp();
+      leader.release('early');
+      leader.acquire('expired');
+      pass(7000);
+      expect(leader.acquire(key)()).toMatchObject({ code: 'LOCKD_NOT_HELD', retryable: false });
+      expect(leader.extend(key, 1000)()).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+    },
+  );
 
   test('extending a sessionless (keyed) lock by a short time neither shortens nor prolongs its longer lease', () => {
     const { leader, pass, info } = setUp();
@@ -172,17 +175,20 @@ describe('keyed requests', () => {
     expect(third()).toBeUndefined();
   });
 
-  test.each(['older', 'newer'])('of two waiting acquires with the same key, the disconnect of the %s does not keep the other from getting the lock', (which) => {
-    const { fixture, leader, follower } = setUp();
-    leader.acquire('first');
-    const other = new Caller(fixture, 'n1');
-    const answers = [follower.acquire('k', 5000), other.acquire('k', 5000)];
-    (which === 'older' ? follower : other).connection.break();
-    fixture.turn();
-    fixture.turn();
-    leader.release('first');
-    expect(answers[which === 'older' ? 1 : 0]?.()).toHaveProperty('token');
-  });
+  test.each(['older', 'newer'])(
+    'of two waiting acquires with the same key, the disconnect of the %s does not keep the other from getting the lock',
+    (which) => {
+      const { fixture, leader, follower } = setUp();
+      leader.acquire('first');
+      const other = new Caller(fixture, 'n1');
+      const answers = [follower.acquire('k', 5000), other.acquire('k', 5000)];
+      (which === 'older' ? follower : other).connection.break();
+      fixture.turn();
+      fixture.turn();
+      leader.release('first');
+      expect(answers[which === 'older' ? 1 : 0]?.()).toHaveProperty('token');
+    },
+  );
 
   test('waiting acquires with the same key each keep their own timeout, and get the same fencing token', () => {
     const { leader, follower, pass } = setUp();

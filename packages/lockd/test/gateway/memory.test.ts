@@ -101,14 +101,17 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     ['confirm', 1],
     ['extend', 1, 1000],
     ['set-limit', 'x'.repeat(500), 1],
-  ])('the lock table stays near its memory budget if clients never acknowledge the responses to %s', (type, ...args) => {
-    const { fixture, bystander, others, table } = full();
-    table.raiseLevel(2, fixture.lastIndex, fixture.term);
-    for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
-    fixture.turn();
-    expect(table.estimatedBytes).toBeLessThan(1.7 * BUDGET);
-    expect(bystander.call('release', 1)).toBe('ok');
-  });
+  ])(
+    'the lock table stays near its memory budget if clients never acknowledge the responses to %s',
+    (type, ...args) => {
+      const { fixture, bystander, others, table } = full();
+      table.raiseLevel(2, fixture.lastIndex, fixture.term);
+      for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
+      fixture.turn();
+      expect(table.estimatedBytes).toBeLessThan(1.7 * BUDGET);
+      expect(bystander.call('release', 1)).toBe('ok');
+    },
+  );
 
   test('the lock table stays near its memory budget if a client sends acquires in descending order of sequence number', () => {
     const { fixture, greedy, table } = full();
@@ -224,12 +227,21 @@ describe('requests in flight', () => {
 test.each([
   ['the default heap', 4144, '', undefined, 1354],
   ['--max-old-space-size and a large young generation', 320, '--max-old-space-size=128', undefined, 32],
-  ['two heap size flags, of which the last counts', 560, '--max-old-space-size=128 --max_old_space_size=512', undefined, 160],
+  [
+    'two heap size flags, of which the last counts',
+    560,
+    '--max-old-space-size=128 --max_old_space_size=512',
+    undefined,
+    160,
+  ],
   ['the heap limit of a worker thread', 4144, '', 128, 32],
   ['a tiny heap', 80, '--max-old-space-size=32', undefined, 4],
-])('the lock table’s memory budget is derived from the heap size, given %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
-  expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
-});
+])(
+  'the lock table’s memory budget is derived from the heap size, given %s',
+  (_, totalMib, flags, workerOldMib, budgetMib) => {
+    expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
+  },
+);
 
 test('the lock table’s memory budget follows --max-old-space-size in NODE_OPTIONS', () => {
   vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=128');

@@ -41,20 +41,24 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
 
   const undisturbed = async (): Promise<void> => {};
 
-  test.each(Object.entries(SCENARIOS))('the Redis adapter behaves like Redis, also through a failover, for %s', { timeout: 180_000 }, async (_, scenario) => {
-    await server.connect().flushall();
-    const run = async (connect: () => Redis | Promise<Redis>, disturb = undisturbed): Promise<unknown> =>
-      await scenario({ one: await connect(), two: await connect(), disturb });
-    const [inRedis, inLockd] = await Promise.all([run(() => server.connect()), run(adapters())]);
-    expect(inLockd).toEqual(inRedis);
+  test.each(Object.entries(SCENARIOS))(
+    'the Redis adapter behaves like Redis, also through a failover, for %s',
+    { timeout: 180_000 },
+    async (_, scenario) => {
+      await server.connect().flushall();
+      const run = async (connect: () => Redis | Promise<Redis>, disturb = undisturbed): Promise<unknown> =>
+        await scenario({ one: await connect(), two: await connect(), disturb });
+      const [inRedis, inLockd] = await Promise.all([run(() => server.connect()), run(adapters())]);
+      expect(inLockd).toEqual(inRedis);
 
-    await server.connect().flushall();
-    const migrating = adapters();
-    expect(await run(() => migrating(server.connect())), 'in both').toEqual(inRedis);
+      await server.connect().flushall();
+      const migrating = adapters();
+      expect(await run(() => migrating(server.connect())), 'in both').toEqual(inRedis);
 
-    expect(await run(adapters(), () => lockd.killLeader()), 'through a leader kill').toEqual(inRedis);
-    await lockd.restartNodes();
-  });
+      expect(await run(adapters(), () => lockd.killLeader()), 'through a leader kill').toEqual(inRedis);
+      await lockd.restartNodes();
+    },
+  );
 
   /**
    * Simulates rolling deploys through `versions`, with four application instances that compete for two locks. Returns
@@ -96,13 +100,17 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
     return overlaps;
   }
 
-  test('a rolling migration from Redis to lockd, and its rollback, never give a lock two holders', { timeout: 600_000 }, async () => {
+  test('a rolling migration from Redis to lockd, and its rollback, never give a lock two holders', {
+    timeout: 600_000,
+  }, async () => {
     const connect = adapters();
     const [redis, both] = [() => server.connect(), () => connect(server.connect())];
     expect(await deploy([redis, both, connect, both, redis])).toBe(0);
   });
 
-  test('switching from Redis to lockd in a single deploy, without locking in both, can give a lock two holders', { timeout: 600_000 }, async () => {
+  test('switching from Redis to lockd in a single deploy, without locking in both, can give a lock two holders', {
+    timeout: 600_000,
+  }, async () => {
     expect(await deploy([() => server.connect(), adapters()])).toBeGreaterThan(0);
   });
 

@@ -142,7 +142,11 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     return [busy, extended, released, await outcomeOf(lock.unlock()), await outcomeOf(theirs.lock('b', LONG_MS))];
   },
 
-  'redis-semaphore: a Mutex refreshes itself, and can be handed over by its identifier': async ({ one, two, disturb }) => {
+  'redis-semaphore: a Mutex refreshes itself, and can be handed over by its identifier': async ({
+    one,
+    two,
+    disturb,
+  }) => {
     const lost: unknown[] = [];
     const mutex = new Mutex(one, 'a', {
       lockTimeout: EXTENDED_MS,

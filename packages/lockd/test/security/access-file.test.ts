@@ -123,10 +123,13 @@ test.each([
   ['😀', '😀1', '😁1'],
   ['\\ufdd0', '\ufdd0x', '\ud83dx'],
   ['https://a/', 'https://a/b', 'https:'],
-])('the access file prefix "%s" matches lock names literally, without patterns or Unicode normalization', (prefix, match, other) => {
-  const credential = open(withField(`"use": ["${prefix}"]`)).file.byToken(TOKEN)?.credential;
-  expect([match, other].map((name) => credential?.may('see', canonicalName(name), 3))).toEqual([true, false]);
-});
+])(
+  'the access file prefix "%s" matches lock names literally, without patterns or Unicode normalization',
+  (prefix, match, other) => {
+    const credential = open(withField(`"use": ["${prefix}"]`)).file.byToken(TOKEN)?.credential;
+    expect([match, other].map((name) => credential?.may('see', canonicalName(name), 3))).toEqual([true, false]);
+  },
+);
 
 test('a credential has a right for a lock if and only if the lock’s name starts with one of the credential’s prefixes', () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '/'), maxLength: 4 });

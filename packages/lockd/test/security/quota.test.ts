@@ -49,18 +49,23 @@ test('a credential’s lock quota counts held, awaited, sessionless and Redis ad
   expect(recoveredState(table, table.index + 1, 1).namesUsedBy('a')).toBe(0);
 });
 
-test.each(['n1', 'n2'])('a burst of acquires at node %s gets exactly the credential’s quota, and failed acquires use none of it', (node) => {
-  const fixture = new AccessFixture(ENTRIES);
-  const client = fixture.client('a', node);
-  fixture.client('b').operate('acquire', 'taken', 0);
-  for (let round = 0; round < 10; round++) expect(kindOf(client.operate('acquire', 'taken', 0))).toBe('LOCKD_BUSY');
-  const burst = Array.from({ length: 100 }, (_, at) =>
-    at % 2 === 0 ? client.operation('acquire', `${at}`, 0) : ['keyed-acquire', at, [`${at}`], keyOf('key'), 0, 60_000],
-  );
-  expect(client.send(...burst).filter((reply) => kindOf(reply) === 'LOCKD_OVERLOADED')).toHaveLength(95);
-  client.operate('release', 11);
-  expect(kindOf(client.operate('acquire', 'next', 0))).toBe('granted');
-});
+test.each(['n1', 'n2'])(
+  'a burst of acquires at node %s gets exactly the credential’s quota, and failed acquires use none of it',
+  (node) => {
+    const fixture = new AccessFixture(ENTRIES);
+    const client = fixture.client('a', node);
+    fixture.client('b').operate('acquire', 'taken', 0);
+    for (let round = 0; round < 10; round++) expect(kindOf(client.operate('acquire', 'taken', 0))).toBe('LOCKD_BUSY');
+    const burst = Array.from({ length: 100 }, (_, at) =>
+      at % 2 === 0
+        ? client.operation('acquire', `${at}`, 0)
+        : ['keyed-acquire', at, [`${at}`], keyOf('key'), 0, 60_000],
+    );
+    expect(client.send(...burst).filter((reply) => kindOf(reply) === 'LOCKD_OVERLOADED')).toHaveLength(95);
+    client.operate('release', 11);
+    expect(kindOf(client.operate('acquire', 'next', 0))).toBe('granted');
+  },
+);
 
 test('at its lock quota, a client can still re-enter a lock or resend an acquire, and a lock kept only by a re-entry still counts', () => {
   const fixture = new AccessFixture({ a: { use: '', quota: 1 } });

@@ -111,33 +111,38 @@ const ROWS = Object.entries(CASES).flatMap(([type, cases]) =>
 );
 
 describe.each(['n1', 'n2'])('at %s', (node) => {
-  test.each(ROWS)('the WebSocket request %s is allowed only at the access level "%s", with the fields %j', async (type, right, fields) => {
-    for (const who of EVERYONE) {
-      const fixture = new AccessFixture(ENTRIES);
-      const client = fixture.client(who, node);
-      expect(kindOf(client.operate('acquire', 'free/held', 0, 1000))).toBe('granted');
-      const message =
-        REQUESTS[type].kind === 'operation'
-          ? client.operation(type, ...fields)
-          : [type, type === 'hello' ? { version: 1 } : client.session, ...fields];
-      expect(parseClientMessage(structuredClone(message) as RawMessage)).toBeDefined();
-      const [entries, before] = [fixture.log.length, client.connection.received.length];
-      client.send(message);
-      await Promise.resolve();
-      fixture.turn();
-      const replies = client.connection.received.slice(before);
-      const refusals = replies.map(kindOf).filter((kind) => kind === 'LOCKD_UNAUTHORIZED' || kind === 'LOCKD_INVALID');
-      if (ALLOWED[right].includes(who)) {
-        expect([who, refusals, replies.length > 0]).toEqual([who, [], type !== 'goodbye' && type !== 'unwatch']);
-        continue;
+  test.each(ROWS)(
+    'the WebSocket request %s is allowed only at the access level "%s", with the fields %j',
+    async (type, right, fields) => {
+      for (const who of EVERYONE) {
+        const fixture = new AccessFixture(ENTRIES);
+        const client = fixture.client(who, node);
+        expect(kindOf(client.operate('acquire', 'free/held', 0, 1000))).toBe('granted');
+        const message =
+          REQUESTS[type].kind === 'operation'
+            ? client.operation(type, ...fields)
+            : [type, type === 'hello' ? { version: 1 } : client.session, ...fields];
+        expect(parseClientMessage(structuredClone(message) as RawMessage)).toBeDefined();
+        const [entries, before] = [fixture.log.length, client.connection.received.length];
+        client.send(message);
+        await Promise.resolve();
+        fixture.turn();
+        const replies = client.connection.received.slice(before);
+        const refusals = replies
+          .map(kindOf)
+          .filter((kind) => kind === 'LOCKD_UNAUTHORIZED' || kind === 'LOCKD_INVALID');
+        if (ALLOWED[right].includes(who)) {
+          expect([who, refusals, replies.length > 0]).toEqual([who, [], type !== 'goodbye' && type !== 'unwatch']);
+          continue;
+        }
+        expect([who, ...replies.map(kindOf)]).toEqual([who, 'LOCKD_UNAUTHORIZED']);
+        const lock = right === 'admin' ? '' : ` for lock "${NAME}"`;
+        expect(messageOf(replies[0])).toContain(`credential "${who}" lacks the right "${right}"${lock}`);
+        expect(fixture.log).toHaveLength(entries);
+        expect(kindOf(client.operate('release', 1))).toBe('ok');
       }
-      expect([who, ...replies.map(kindOf)]).toEqual([who, 'LOCKD_UNAUTHORIZED']);
-      const lock = right === 'admin' ? '' : ` for lock "${NAME}"`;
-      expect(messageOf(replies[0])).toContain(`credential "${who}" lacks the right "${right}"${lock}`);
-      expect(fixture.log).toHaveLength(entries);
-      expect(kindOf(client.operate('release', 1))).toBe('ok');
-    }
-  });
+    },
+  );
 
   const HTTP_CASES: Readonly<
     Record<string, readonly [Access, number, (http: HttpClient, key: string) => ReturnType<HttpClient['send']>]>
@@ -148,21 +153,24 @@ describe.each(['n1', 'n2'])('at %s', (node) => {
     '/v1/lock': ['see', 200, (http) => http.inspect(NAME)],
   };
 
-  test.each([...CALLS.keys()])('the HTTP endpoint %s serves only authenticated clients that have the required access right', async (path) => {
-    const [right, status, call] = HTTP_CASES[path] ?? expect.unreachable(`${path} has no case`);
-    const http = await serve(new AccessFixture(ENTRIES), node);
-    expect((await call(http(undefined), 'anonymous')).status).toBe(401);
-    expect((await call(http('unlisted'), 'unlisted')).status).toBe(401);
-    for (const who of EVERYONE) {
-      const denial = {
-        code: 'LOCKD_UNAUTHORIZED',
-        message: expect.stringContaining(`"${who}" lacks the right "${right}" for lock "${NAME}"`),
-      };
-      expect({ who, ...(await call(http(who), who)) }).toMatchObject(
-        ALLOWED[right].includes(who) ? { status } : { status: 403, body: denial },
-      );
-    }
-  });
+  test.each([...CALLS.keys()])(
+    'the HTTP endpoint %s serves only authenticated clients that have the required access right',
+    async (path) => {
+      const [right, status, call] = HTTP_CASES[path] ?? expect.unreachable(`${path} has no case`);
+      const http = await serve(new AccessFixture(ENTRIES), node);
+      expect((await call(http(undefined), 'anonymous')).status).toBe(401);
+      expect((await call(http('unlisted'), 'unlisted')).status).toBe(401);
+      for (const who of EVERYONE) {
+        const denial = {
+          code: 'LOCKD_UNAUTHORIZED',
+          message: expect.stringContaining(`"${who}" lacks the right "${right}" for lock "${NAME}"`),
+        };
+        expect({ who, ...(await call(http(who), who)) }).toMatchObject(
+          ALLOWED[right].includes(who) ? { status } : { status: 403, body: denial },
+        );
+      }
+    },
+  );
 });
 
 async function serve(fixture: AccessFixture, node: string): Promise<(who: string | undefined) => HttpClient> {
@@ -213,13 +221,16 @@ describe('after a reload', () => {
   test.each([
     ['see', '', 'inspect', [NAME]],
     ['admin', true, 'end-session', [999_999]],
-  ] as const)('an open connection loses the right "%s" when that right is removed from the access file', (right, value, type, fields) => {
-    const fixture = new AccessFixture({ a: { [right]: value } });
-    const client = fixture.client('a');
-    expect(kindOf(client.request(type, ...fields))).toBe('result');
-    fixture.reload({ a: {} });
-    expect(messageOf(client.request(type, ...fields))).toContain(`lacks the right "${right}"`);
-  });
+  ] as const)(
+    'an open connection loses the right "%s" when that right is removed from the access file',
+    (right, value, type, fields) => {
+      const fixture = new AccessFixture({ a: { [right]: value } });
+      const client = fixture.client('a');
+      expect(kindOf(client.request(type, ...fields))).toBe('result');
+      fixture.reload({ a: {} });
+      expect(messageOf(client.request(type, ...fields))).toContain(`lacks the right "${right}"`);
+    },
+  );
 
   test('a credential whose rights were removed can still extend and release its Redis adapter lock, but an unauthorized other one cannot', () => {
     const fixture = new AccessFixture(TEAMS);
@@ -319,14 +330,17 @@ describe('a lock of the Redis adapter', () => {
     expect(fixture.node('n1').table.redisEntry(NAME)).toMatchObject({ value: 'secret' });
   });
 
-  test.each(['oncall', ROOT])('the privileged credential %s can delete another credential’s Redis adapter lock, which writes an audit line', (who) => {
-    const fixture = new AccessFixture(SHARING);
-    fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
-    expect(fixture.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
-    expect(deletions(fixture)).toEqual([
-      expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/),
-    ]);
-  });
+  test.each(['oncall', ROOT])(
+    'the privileged credential %s can delete another credential’s Redis adapter lock, which writes an audit line',
+    (who) => {
+      const fixture = new AccessFixture(SHARING);
+      fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
+      expect(fixture.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
+      expect(deletions(fixture)).toEqual([
+        expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/),
+      ]);
+    },
+  );
 
   test('another credential can extend and release a Redis adapter lock if it knows the lock’s value', () => {
     const fixture = new AccessFixture(SHARING);
@@ -358,12 +372,15 @@ describe('authentication', () => {
   test.each([
     [null, 'result'],
     [` ${tokenOf('a')}\n`, 'LOCKD_UNAUTHORIZED'],
-  ])('an admin request with an admin certificate and the auth token %j gets %s, because a token takes precedence', (credentials, kind) => {
-    const connection = fixture.connect('n1', ONCALL, { credentials });
-    connection.send(['admin', 1, 'member-list', {}]);
-    fixture.turn();
-    expect(connection.received.map(kindOf)).toEqual(['welcome', kind]);
-  });
+  ])(
+    'an admin request with an admin certificate and the auth token %j gets %s, because a token takes precedence',
+    (credentials, kind) => {
+      const connection = fixture.connect('n1', ONCALL, { credentials });
+      connection.send(['admin', 1, 'member-list', {}]);
+      fixture.turn();
+      expect(connection.received.map(kindOf)).toEqual(['welcome', kind]);
+    },
+  );
 
   test('an auth token that is both in the access file and in --client-token keeps all rights, and causes a warning', () => {
     const both = new AccessFixture({ [ROOT]: { see: 'a/' } });

@@ -11,7 +11,7 @@ import { clientUrlOf } from '../../src/testing/simulated-node.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 
 const NAMES = ['n1', 'n2', 'n3'] as const;
-/** After this time, elections and the first writes of a cluster are over. */
+/** The virtual time that a new cluster gets for its election and its first writes. */
 const SETTLED_MS = 10_000;
 const TIMEOUT_MS = 60_000;
 
@@ -23,8 +23,8 @@ interface RunningNode {
 }
 
 /**
- * Three nodes and their clients on a simulated network in which every message takes one hop. Apart from timers, nothing
- * else takes time, so an operation's duration in hops is its number of sequential messages. Two hops are a round trip.
+ * Three nodes and their clients on a simulated network with a fixed one-way latency, called a hop. Apart from timers,
+ * nothing else takes time, so an operation's duration in hops is its number of sequential messages.
  */
 export class DistantNodes {
   readonly #hopMs: number;

@@ -42,10 +42,11 @@ function answer(query: Buffer, records: DnsServer['records']): Buffer {
   const addresses = query.readUInt16BE(at) === TYPE_A ? (known ?? []) : [];
   return Buffer.concat([
     query.subarray(0, 2),
-    // A response, with NXDOMAIN for an unknown name, and the counts of questions and answers.
+    // The rest of the DNS header: the response flags (NXDOMAIN for an unknown name), and the numbers of questions and
+    // answers.
     Buffer.from([0x81, known === undefined ? 0x83 : 0x80, 0, 1, 0, addresses.length, 0, 0, 0, 0]),
     query.subarray(HEADER_BYTES, at + 4),
-    // A pointer to the name, type A, class IN, a TTL of 0, and four bytes of address.
+    // One answer record per address: a pointer to the name, type A, class IN, a TTL of 0, and the four address bytes.
     ...addresses.map((address) =>
       Buffer.from([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, ...address.split('.').map(Number)]),
     ),

@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest';
 import type { EmbedOptions } from '../../src/index.ts';
 import { PACKAGE } from './embedded.ts';
 
-/** A process that has called `embed`. `worker.mjs` has its commands. */
+/** A child process that has called `embed`. The commands that it accepts are defined in `worker.mjs`. */
 export interface Worker {
   readonly child: ChildProcess;
   call<Result>(command: string, argument?: string): Promise<Result>;
@@ -13,7 +13,10 @@ export interface Worker {
   end(command: string, argument?: string): Promise<string>;
 }
 
-/** Starts a process that is killed at the end of the test, and rejects if `embed` does. `lockd` is the module that it imports. */
+/**
+ * Starts a child process that calls `embed`, and is killed at the end of the test. Rejects if `embed` rejects. `lockd`
+ * is the URL of the module to import.
+ */
 export async function startWorker(
   options: EmbedOptions,
   nodeOptions = '',

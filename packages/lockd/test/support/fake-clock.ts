@@ -26,12 +26,12 @@ export class FakeClock implements Clock {
     this.#endOfTurn.push(callback);
   }
 
-  /** Runs the current end-of-turn callbacks, but not those that they schedule. */
+  /** Runs the callbacks queued with `endOfTurn`, but not those that they queue. */
   endOneTurn(): void {
     for (const callback of this.#endOfTurn.splice(0)) callback();
   }
 
-  /** Runs end-of-turn callbacks until none is left. */
+  /** Runs the callbacks queued with `endOfTurn` until none is left. */
   endTurn(): void {
     while (this.#endOfTurn.length > 0) for (const callback of this.#endOfTurn.splice(0)) callback();
   }

@@ -67,13 +67,13 @@ export class FixtureConnection {
   }
 }
 
-/** A gateway with its own table and lease manager. It applies the fixture's log in `turn`. */
+/** One node of the fixture: a gateway with its own lock table and lease manager. `turn` applies the shared log. */
 export class FixtureNode {
   readonly clock = new FakeClock();
   readonly table: LockTable;
   readonly leases = new LeaseManager();
   readonly gateway: Gateway;
-  /** Its `reload` reads the fixture's `accessText`. */
+  /** The node's access file. Calling its `reload` reads the fixture's `accessText`. */
   readonly accessFile: AccessFile | undefined;
   readonly #fixture: GatewayFixture;
   readonly #name: NodeId;
@@ -96,7 +96,8 @@ export class FixtureNode {
       this.accessFile = new AccessFile({ path: 'access.json', clock, log, hasClientCa: true, read });
     const turns = new TurnSchedule(clock);
     const driver = {
-      // Only the real leader's proposals commit, even if another node has a stale view.
+      // Drop the proposal unless this node is the actual leader. A node with a stale view may consider itself the
+      // leader.
       propose: (bytes: Uint8Array, start: number, ends: Uint32Array) =>
         fixture.propose(bytes, start, fixture.leader === name ? ends : new Uint32Array()),
       requestRead: () => ({ type: 'round', round: fixture.round as ReadRound }) as const,
@@ -112,7 +113,7 @@ export class FixtureNode {
       },
       ...{ self: name, clock, table, leases, turns, driver },
       log,
-      // Each node has its own range of attempts.
+      // A shared counter stands in for randomness, so that request IDs of different nodes never collide.
       random: () => fixture.nextRandom++,
       metrics: this.metrics,
       electionTimeoutMs: 500,
@@ -148,7 +149,7 @@ export class FixtureNode {
       route: this.gateway.route,
       metrics: this.metrics,
     });
-    // Replays the existing log before the sink has any connection to notify.
+    // Replay the existing log before connecting the sink to the gateway, so that old entries notify no client.
     fixture.applyTo(table, this.#sink);
     this.#sink.sessions = this.gateway.sessions;
     this.#sink.keyed = this.gateway.keyed;
@@ -191,19 +192,19 @@ export class FixtureNode {
     else this.#held.push(action);
   }
 
-  /** Like SIGSTOP. */
+  /** Pauses the node like SIGSTOP: its actions are queued until `resume`. */
   stop(): void {
     this.#held ??= [];
   }
 
-  /** Like SIGCONT. */
+  /** Resumes the node like SIGCONT, and runs the queued actions. */
   resume(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const action of held) action();
   }
 
-  /** Advances the node's clock. A stopped node does that first when it resumes. */
+  /** Advances the node's clock. For a stopped node, the clock jumps when it resumes, before the queued actions run. */
   advance(ms: number): void {
     if (this.#held === undefined) this.clock.advance(ms);
     else this.#held.unshift(() => this.clock.advance(ms));
@@ -214,10 +215,13 @@ export class FixtureNode {
     return this.#held === undefined ? this.clock.waitMs : Number.POSITIVE_INFINITY;
   }
 
-  /** Proposes the commands of this turn, and then applies the whole log. */
+  /**
+   * Runs one iteration of the node's main loop: proposes pending commands, applies the whole log, and sends responses.
+   */
   turn(): void {
     this.clock.endTurn();
-    // Messages arrive synchronously here, possibly in the middle of a turn, where they schedule no further turn.
+    // Propose again, because peer messages arrive synchronously in this fixture. One that arrives during an iteration
+    // schedules no further iteration.
     this.gateway.propose();
     this.#sink.onApply(0, 0);
     this.#fixture.applyTo(this.table, this.#sink);
@@ -235,7 +239,7 @@ interface View {
 
 /** The gateways of several nodes, sharing one log in which every entry commits immediately. */
 export class GatewayFixture {
-  /** The entries after `beforeFirst`. */
+  /** The shared Raft log. Its first entry has the index `beforeFirst + 1`. */
   log: { readonly bytes: Uint8Array; readonly term: number }[] = [];
   beforeFirst = 0;
   clusterId = 'fixture';
@@ -245,12 +249,12 @@ export class GatewayFixture {
   isFounded = true;
   readonly names: readonly string[];
   readonly nodes = new Map<string, FixtureNode>();
-  /** Stale views of individual nodes. */
+  /** Overrides the leader and members that individual nodes see, to simulate stale views. */
   readonly views = new Map<string, Partial<View>>();
-  /** Bytes that each connected node has for the table. Nodes read them in `follow`. */
+  /** Each member's memory budget for the lock table, in bytes. A change takes effect with the node's next `follow`. */
   readonly budgets = new Map<string, number>();
   nextRandom = 1;
-  /** The current read round. */
+  /** The number of the heartbeat round that confirms linearizable reads. */
   round = 1;
   leader: NodeId | undefined;
   term = 1;
@@ -262,7 +266,7 @@ export class GatewayFixture {
   /** Whether the nodes are partitioned from each other. */
   isCut = false;
   givesLeaseGrace = true;
-  /** If set, nodes have no client addresses of the others. Otherwise a node's name is its address. */
+  /** If true, nodes do not know the members' client addresses. Otherwise a node's name is its address. */
   hidesAddresses = false;
 
   /** The content of every node's access file. */
@@ -353,7 +357,7 @@ export class GatewayFixture {
     }
   }
 
-  /** Runs enough turns on every node for all messages to be processed. */
+  /** Runs enough main loop iterations on every node for all messages to be processed. */
   turn(): void {
     for (let round = 0; round < 4; round++) for (const node of this.nodes.values()) node.do(() => node.turn());
   }

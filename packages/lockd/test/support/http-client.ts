@@ -14,7 +14,7 @@ export interface Reply {
   readonly body: Record<string, unknown>;
 }
 
-/** Pads a word to a valid key. */
+/** Pads a word to 16 characters, the minimum length of a lock's secret key. */
 export const keyOf = (word: string): string => word.padEnd(16, '.');
 
 /** A client of the HTTP API. It rejects every response that differs from docs/openapi.yaml. */
@@ -56,7 +56,7 @@ export class HttpClient {
     const type = payload === undefined ? {} : { 'content-type': 'application/json' };
     const options = { agent: false, ...this.#options, method, path, headers: { ...type, ...this.#options.headers } };
     const request = (this.url.startsWith('https') ? httpsRequest : httpRequest)(this.url, options);
-    // With a string, Node.js would encode the headers as UTF-8 too.
+    // Send a Buffer. With a string body, Node.js would encode the headers as UTF-8 instead of Latin-1.
     request.end(typeof payload === 'string' ? Buffer.from(payload) : payload);
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     request.on('error', () => {});

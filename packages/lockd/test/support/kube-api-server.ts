@@ -103,7 +103,7 @@ export class KubeApiServer {
     let failure: Error | undefined;
     const run = (program: string, flags: Record<string, string | number>): void => {
       const parameters = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-      // Without the environment, the programs cannot find a cluster that this test runs in.
+      // Pass only PATH, so that the programs cannot find a real Kubernetes cluster in which this test may be running.
       const child = spawn(program, parameters, { env: { PATH: process.env['PATH'] }, stdio: ['ignore', log, log] });
       child.on('error', (error) => (failure ??= error));
       child.on('exit', (code) => (failure ??= new Error(`${program} exited with ${code}`)));

@@ -6,7 +6,10 @@ import type { NodeConfiguration } from '../../src/index.ts';
 import { LockNode, type NodeEnvironment } from '../../src/node/lock-node.ts';
 import { StoppableClock } from './stoppable-clock.ts';
 
-/** A disk write that outlasts the election timeout deposes a leader, so several nodes get a longer one. */
+/**
+ * Clusters of several nodes get a longer election timeout, because a disk write that outlasts it would depose the
+ * leader.
+ */
 const TIMING = {
   alone: { electionTimeoutMs: 300, heartbeatMs: 50 },
   several: { electionTimeoutMs: 1000, heartbeatMs: 50 },
@@ -27,7 +30,7 @@ export class TestNodes {
     this.#environment = environment;
   }
 
-  /** All nodes run in the same `environment`. */
+  /** Starts `count` nodes that share `environment`, and waits for a leader. */
   static async start(
     count: number,
     more: Partial<NodeConfiguration> = {},
@@ -77,7 +80,7 @@ export class TestNodes {
     return await until('a leader', () => [...this.nodes.values()].find((node) => node.isServing));
   }
 
-  /** Waits for a follower that has the current leader, and returns it. */
+  /** Waits for a follower that knows the current leader, and returns it. */
   async follower(): Promise<LockNode> {
     const leader = await this.leader();
     return await until('a follower', () =>

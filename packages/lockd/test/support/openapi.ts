@@ -18,8 +18,8 @@ export const conformance = await validator.validate(
 );
 
 /**
- * The file allows further fields in responses. The tests do not, so that every new field gets documented. Like
- * generated clients, they also read an integer without a format as 32 bits.
+ * A `JSON.stringify` replacer that makes the OpenAPI schemas stricter. It forbids additional fields, so that every new
+ * field gets documented. It also limits an integer without a format to 32 bits, as generated clients do.
  */
 function closed(_key: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;

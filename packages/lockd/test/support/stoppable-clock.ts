@@ -1,16 +1,19 @@
 import { type Clock, realClock } from '../../src/support/clock.ts';
 
-/** Timers read the clock at least this often, so a much longer gap between two readings is a stall. */
+/**
+ * Timers read the clock at least this often, so a much longer gap between two readings means that the process has
+ * stalled.
+ */
 const READ_INTERVAL_MS = 50;
 const MAX_STEP_MS = 100;
 
-// A timer may outlive its test, and must not pick up the fake timers of a later one.
+// Capture the real functions, because a timer may outlive its test and must not use a later test's fake timers.
 const { setTimeout, clearTimeout, performance } = globalThis;
 
 /**
- * Real time for nodes that run in the test's process. It skips stalls of that process, so a busy machine causes no
- * election and no expiry. A test can also stop it. The nodes then act only on messages and writes, which can be counted
- * on any machine.
+ * A real-time clock for nodes that run in the test's process. It skips stalls of that process, so a busy machine causes
+ * no election and no expiry. A test can also stop the clock, so that the nodes react only to messages and disk writes,
+ * whose numbers do not depend on the machine's speed.
  */
 export class StoppableClock implements Clock {
   /** The number of calls to `endOfTurn`. */
@@ -55,7 +58,7 @@ export class StoppableClock implements Clock {
     this.#isStopped = true;
   }
 
-  /** Continues from the time at which it stopped. */
+  /** Resumes the clock from the time at which it was stopped. */
   go(): void {
     this.preciseMs();
     this.#isStopped = false;

@@ -2,7 +2,10 @@ import type { ClientMessage, RequestOf } from '@lockd/client/protocol';
 import { entryOf, type OperationMessage, toCommand as operationCommand } from '../../src/requests/request-table.ts';
 import { attachCommand, openCommand } from '../../src/requests/validation.ts';
 
-/** Validates a message as the dispatcher does, but without parsing it first, so its fields may have any type. */
+/**
+ * Converts a client message to a log command with the server's validation. The message is not parsed first, so its
+ * fields may have any type.
+ */
 export function toCommand(
   message: readonly unknown[],
   epoch: number,

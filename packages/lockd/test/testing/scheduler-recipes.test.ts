@@ -54,21 +54,24 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
     expect(sent).toEqual(TICKS);
   });
 
-  test.each(['before', 'after'])('the documented cron library recipe does not crash if its timer fires %s the client starts a graceful shutdown', async (when) => {
-    await using cluster = await testCluster();
-    const client = await cluster.connect();
-    const logged = vi.spyOn(console, 'error');
-    const cronJob = vi.spyOn(client, 'cronJob');
-    const running = client.cronJob('invoices', { key: 'earlier' }, () => cluster.sleep('5s'));
-    await cluster.advance(10);
-    start(client, TICKS[0] as string, () => {});
-    if (when === 'before') await vi.advanceTimersByTimeAsync(3000);
-    const closing = client.close({ drain: '20s' });
-    await vi.advanceTimersByTimeAsync(3000);
-    // An unhandled rejection would fail the test run.
-    await cluster.advanceUntil(closing);
-    expect(await running).toMatchObject({ ran: true });
-    expect(cronJob.mock.settledResults[1]).toMatchObject({ type: 'rejected', value: { code: 'LOCKD_CLOSED' } });
-    expect(logged).not.toHaveBeenCalled();
-  });
+  test.each(['before', 'after'])(
+    'the documented cron library recipe does not crash if its timer fires %s the client starts a graceful shutdown',
+    async (when) => {
+      await using cluster = await testCluster();
+      const client = await cluster.connect();
+      const logged = vi.spyOn(console, 'error');
+      const cronJob = vi.spyOn(client, 'cronJob');
+      const running = client.cronJob('invoices', { key: 'earlier' }, () => cluster.sleep('5s'));
+      await cluster.advance(10);
+      start(client, TICKS[0] as string, () => {});
+      if (when === 'before') await vi.advanceTimersByTimeAsync(3000);
+      const closing = client.close({ drain: '20s' });
+      await vi.advanceTimersByTimeAsync(3000);
+      // An unhandled rejection would fail the test run.
+      await cluster.advanceUntil(closing);
+      expect(await running).toMatchObject({ ran: true });
+      expect(cronJob.mock.settledResults[1]).toMatchObject({ type: 'rejected', value: { code: 'LOCKD_CLOSED' } });
+      expect(logged).not.toHaveBeenCalled();
+    },
+  );
 });

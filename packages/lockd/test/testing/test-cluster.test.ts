@@ -29,9 +29,12 @@ describe('the wall clock', () => {
     expect(times.map((time) => time.slice(8, 19))).toEqual(['01T03:00:05', '01T03:00:58', '02T03:00:30']);
   });
 
-  test.each(['2027-03-01T03:00', 'tomorrow', new Date(Number.NaN)])('testCluster() rejects the startDate %s', async (startDate) => {
-    await expect(testCluster({ startDate })).rejects.toThrow(/`startDate` must be a Date.*with an offset/);
-  });
+  test.each(['2027-03-01T03:00', 'tomorrow', new Date(Number.NaN)])(
+    'testCluster() rejects the startDate %s',
+    async (startDate) => {
+      await expect(testCluster({ startDate })).rejects.toThrow(/`startDate` must be a Date.*with an offset/);
+    },
+  );
 });
 
 describe('application code on a test cluster', () => {
@@ -259,18 +262,21 @@ describe('close() of a client whose body ignores its signal', () => {
   test.each([
     ['until it returns', 8000, 8000, 8000],
     ['at most until the session expires', 60_000, 15_000, 20_000],
-  ])("with `onDisconnect: 'release'`, close() keeps the lock of a running withLock() callback %s", async (_until, bodyMs, heldMs, freeAtMs) => {
-    const cluster = await start();
-    const mine = await cluster.connect({ onDisconnect: 'release', onReleaseError: () => {} });
-    const theirs = await cluster.connect();
-    void mine.withLock('report', () => cluster.sleep(bodyMs));
-    await cluster.advance(0);
-    void mine.close();
-    await cluster.advance(heldMs - 1);
-    expect(await theirs.tryLock('report')).toBeUndefined();
-    await cluster.advance(freeAtMs - heldMs + 1);
-    expect(await theirs.tryLock('report')).toBeDefined();
-  });
+  ])(
+    "with `onDisconnect: 'release'`, close() keeps the lock of a running withLock() callback %s",
+    async (_until, bodyMs, heldMs, freeAtMs) => {
+      const cluster = await start();
+      const mine = await cluster.connect({ onDisconnect: 'release', onReleaseError: () => {} });
+      const theirs = await cluster.connect();
+      void mine.withLock('report', () => cluster.sleep(bodyMs));
+      await cluster.advance(0);
+      void mine.close();
+      await cluster.advance(heldMs - 1);
+      expect(await theirs.tryLock('report')).toBeUndefined();
+      await cluster.advance(freeAtMs - heldMs + 1);
+      expect(await theirs.tryLock('report')).toBeDefined();
+    },
+  );
 });
 
 describe('the warning for a test that does not advance time', () => {
@@ -378,13 +384,16 @@ describe('a seed', () => {
     expect(await story(7)).toEqual(await story(7));
   });
 
-  test.each([1, 4, 5, 8])('a test cluster with the seed %i starts at the latest feature level, and at the default date', async (seed) => {
-    const cluster = await testCluster({ seed });
-    const client = await cluster.connect();
-    const { level, latestLevel } = await client.status();
-    expect([level, cluster.date.getTime()]).toEqual([latestLevel, 1_700_000_000_200]);
-    await cluster.close();
-  });
+  test.each([1, 4, 5, 8])(
+    'a test cluster with the seed %i starts at the latest feature level, and at the default date',
+    async (seed) => {
+      const cluster = await testCluster({ seed });
+      const client = await cluster.connect();
+      const { level, latestLevel } = await client.status();
+      expect([level, cluster.date.getTime()]).toEqual([latestLevel, 1_700_000_000_200]);
+      await cluster.close();
+    },
+  );
 
   test('test clusters with different seeds issue different fencing tokens', async () => {
     const tokens = new Set<string>();

@@ -86,15 +86,18 @@ test('HTTP clients and SDK clients share the same locks, wait queues and fencing
   expect((await http.extend(odd, 'k')).status).toBe(410);
 });
 
-test.each([1, 2])('at cluster feature level %i, HTTP lock requests get 501 with a hint to run finish-upgrade, and reads still work', async (clusterLevel) => {
-  const { http } = await start(1, { clusterLevel, electionTimeoutMs: 150, heartbeatMs: 20 });
-  for (const reply of await Promise.all([http.acquire('a', 'k'), http.extend('a', 'k'), http.release('a', 'k')]))
-    expect(reply).toMatchObject({
-      status: 501,
-      body: { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('finish-upgrade'), retryable: false },
-    });
-  expect((await http.inspect('a')).status).toBe(200);
-});
+test.each([1, 2])(
+  'at cluster feature level %i, HTTP lock requests get 501 with a hint to run finish-upgrade, and reads still work',
+  async (clusterLevel) => {
+    const { http } = await start(1, { clusterLevel, electionTimeoutMs: 150, heartbeatMs: 20 });
+    for (const reply of await Promise.all([http.acquire('a', 'k'), http.extend('a', 'k'), http.release('a', 'k')]))
+      expect(reply).toMatchObject({
+        status: 501,
+        body: { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('finish-upgrade'), retryable: false },
+      });
+    expect((await http.inspect('a')).status).toBe(200);
+  },
+);
 
 test('a node that has not been admitted to its cluster answers an HTTP acquire with 503 and that reason', async () => {
   const { nodes } = await start(2);
@@ -122,18 +125,21 @@ test('a node with auth tokens requires one for every HTTP API call, and then acc
   expect((await http.with({ headers: { authorization: utf8, host: 'any.example' } }).inspect('a')).status).toBe(200);
 });
 
-test.skipIf(!canSign)('a node with mTLS refuses an HTTP acquire without a client certificate signed by its CA', async () => {
-  const [authority, stranger] = [new TestAuthority(), new TestAuthority()];
-  onTestFinished(() => {
-    authority.remove();
-    stranger.remove();
-  });
-  const { http } = await start(1, { clientTls: authority.sign('node') });
-  const own = pemIn(authority.sign('client'));
-  for (const pem of [{}, pemIn(stranger.sign('client'))])
-    expect((await http.with({ ...pem, ca: own.ca }).acquire('a', 'k')).status).toBe(403);
-  expect((await http.with(own).acquire('a', 'k')).status).toBe(200);
-});
+test.skipIf(!canSign)(
+  'a node with mTLS refuses an HTTP acquire without a client certificate signed by its CA',
+  async () => {
+    const [authority, stranger] = [new TestAuthority(), new TestAuthority()];
+    onTestFinished(() => {
+      authority.remove();
+      stranger.remove();
+    });
+    const { http } = await start(1, { clientTls: authority.sign('node') });
+    const own = pemIn(authority.sign('client'));
+    for (const pem of [{}, pemIn(stranger.sign('client'))])
+      expect((await http.with({ ...pem, ca: own.ca }).acquire('a', 'k')).status).toBe(403);
+    expect((await http.with(own).acquire('a', 'k')).status).toBe(200);
+  },
+);
 
 test('a node with a shared secret refuses an HTTP client that lacks the certificate derived from the secret', async () => {
   const { http } = await start(1, { secret: 'a long and random secret of this test: 5f0c9a17e3b84d26' });
@@ -143,19 +149,24 @@ test('a node with a shared secret refuses an HTTP client that lacks the certific
   });
 });
 
-test.skipIf(!canSign)('a node with TLS answers an HTTP request that offers an HTTP/2 upgrade and then half-closes its connection', async () => {
-  const authority = new TestAuthority();
-  onTestFinished(() => authority.remove());
-  const files = authority.sign('node');
-  const { http } = await start(1, { clientTls: { cert: files.cert, key: files.key } });
-  const body = JSON.stringify({ name: 'a', key: keyOf('k'), leaseMs: 60_000 });
-  const headers = `Host: a\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
-  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
-    const socket = connectTls(Number(new URL(http.url).port), '127.0.0.1', { ca: pemIn(files).ca, maxVersion });
-    await once(socket, 'secureConnect');
-    expect(await text(socket.end(`POST /v1/acquire HTTP/1.1\r\n${headers}\r\n\r\n${body}`))).toMatch(/ 200 .*"token"/s);
-  }
-});
+test.skipIf(!canSign)(
+  'a node with TLS answers an HTTP request that offers an HTTP/2 upgrade and then half-closes its connection',
+  async () => {
+    const authority = new TestAuthority();
+    onTestFinished(() => authority.remove());
+    const files = authority.sign('node');
+    const { http } = await start(1, { clientTls: { cert: files.cert, key: files.key } });
+    const body = JSON.stringify({ name: 'a', key: keyOf('k'), leaseMs: 60_000 });
+    const headers = `Host: a\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+    for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+      const socket = connectTls(Number(new URL(http.url).port), '127.0.0.1', { ca: pemIn(files).ca, maxVersion });
+      await once(socket, 'secureConnect');
+      expect(await text(socket.end(`POST /v1/acquire HTTP/1.1\r\n${headers}\r\n\r\n${body}`))).toMatch(
+        / 200 .*"token"/s,
+      );
+    }
+  },
+);
 
 describe('a node without auth tokens', () => {
   const allowed = 'https://admin.example';

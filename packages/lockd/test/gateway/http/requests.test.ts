@@ -129,14 +129,17 @@ describe('a lock', () => {
     expect((await leader.extend('a', 'p2')).body['slot']).toBe(2);
   });
 
-  test.each(['a b+c&d=e%/?#', 'zürich 🔒', '\ufdd0', '\ufdd0d800'])('the HTTP API returns the text %j unchanged in a lock name and in metadata', async (name) => {
-    const { leader } = await setUp();
-    const metadata = { [name]: name, ['__proto__']: 'x', token: '5', metadata: 'm', toJSON: 'j' };
-    await leader.acquire(name, 'k', { metadata });
-    const { body } = await leader.inspect(name);
-    expect(body['name']).toBe(name);
-    expect(JSON.stringify(body['holders'])).toContain(JSON.stringify(metadata));
-  });
+  test.each(['a b+c&d=e%/?#', 'zürich 🔒', '\ufdd0', '\ufdd0d800'])(
+    'the HTTP API returns the text %j unchanged in a lock name and in metadata',
+    async (name) => {
+      const { leader } = await setUp();
+      const metadata = { [name]: name, ['__proto__']: 'x', token: '5', metadata: 'm', toJSON: 'j' };
+      await leader.acquire(name, 'k', { metadata });
+      const { body } = await leader.inspect(name);
+      expect(body['name']).toBe(name);
+      expect(JSON.stringify(body['holders'])).toContain(JSON.stringify(metadata));
+    },
+  );
 });
 
 describe('an HTTP wait', () => {
@@ -397,34 +400,40 @@ describe('a request', () => {
 });
 
 describe('a client that half-closes its connection', () => {
-  test.each(['leader', 'follower'] as const)('an HTTP client that half-closes its connection to a %s still gets every response that needs no waiting', async (node) => {
-    const { pauseUntilFin, [node]: client } = await setUp();
-    const responseTo = async (request: string): Promise<string> => {
-      const { socket, received } = rawConnection(client);
-      pauseUntilFin();
-      await once(socket.end(request), 'close');
-      return received();
-    };
-    expect(await responseTo(rawAcquire('k', { waitMs: 9000 }))).toMatch(/ 200 .*"token"/s);
-    const read = 'GET /v1/lock?name=a HTTP/1.1\r\nHost: a\r\n\r\n';
-    expect(await responseTo(rawAcquire('other') + read)).toMatch(/ 409 .* 200 .*"holderCount":1/s);
-  });
+  test.each(['leader', 'follower'] as const)(
+    'an HTTP client that half-closes its connection to a %s still gets every response that needs no waiting',
+    async (node) => {
+      const { pauseUntilFin, [node]: client } = await setUp();
+      const responseTo = async (request: string): Promise<string> => {
+        const { socket, received } = rawConnection(client);
+        pauseUntilFin();
+        await once(socket.end(request), 'close');
+        return received();
+      };
+      expect(await responseTo(rawAcquire('k', { waitMs: 9000 }))).toMatch(/ 200 .*"token"/s);
+      const read = 'GET /v1/lock?name=a HTTP/1.1\r\nHost: a\r\n\r\n';
+      expect(await responseTo(rawAcquire('other') + read)).toMatch(/ 409 .* 200 .*"holderCount":1/s);
+    },
+  );
 
-  test.each(['before', 'during'])('an HTTP client that half-closes its connection %s a wait for a lock gets 503, and is skipped but stays in the queue', async (when) => {
-    const { pauseUntilFin, waiters, leader, follower } = await setUp();
-    await leader.acquire('a', 'holder');
-    const { socket, received } = rawConnection(follower);
-    if (when === 'before') pauseUntilFin();
-    socket.write(rawAcquire('first', { waitMs: 9000 }));
-    if (when === 'during') await waiters(1);
-    await once(socket.end(), 'close');
-    expect(received()).toMatch(/ 503 .*keep the connection open.*"outcome":"unknown"/s);
-    const second = follower.acquire('a', 'second', { waitMs: 9000 });
-    await waiters(2);
-    await leader.release('a', 'holder');
-    expect((await second).status).toBe(200);
-    await waiters(1);
-  });
+  test.each(['before', 'during'])(
+    'an HTTP client that half-closes its connection %s a wait for a lock gets 503, and is skipped but stays in the queue',
+    async (when) => {
+      const { pauseUntilFin, waiters, leader, follower } = await setUp();
+      await leader.acquire('a', 'holder');
+      const { socket, received } = rawConnection(follower);
+      if (when === 'before') pauseUntilFin();
+      socket.write(rawAcquire('first', { waitMs: 9000 }));
+      if (when === 'during') await waiters(1);
+      await once(socket.end(), 'close');
+      expect(received()).toMatch(/ 503 .*keep the connection open.*"outcome":"unknown"/s);
+      const second = follower.acquire('a', 'second', { waitMs: 9000 });
+      await waiters(2);
+      await leader.release('a', 'holder');
+      expect((await second).status).toBe(200);
+      await waiters(1);
+    },
+  );
 });
 
 test('the OpenAPI file has no default values, which code generators turn into required fields, and types remaining times as int64', () => {
