@@ -204,7 +204,7 @@ export class Gateway {
       route: this.route,
       reads: this.#reads,
       memory: this.memory,
-      // Long enough for a failover with a split vote.
+      // Six election timeouts are long enough for a failover with a split vote.
       timeoutMs: electionTimeoutMs * 6,
       refusalOf: (responder, command, bytes) => this.#dispatcher.keyedRefusal(responder, command, bytes),
       onOverloaded,

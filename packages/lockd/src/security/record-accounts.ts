@@ -1,7 +1,7 @@
 import type { NameGroups } from '../lock-table/state/record-tally.ts';
 import type { Credential } from './credential.ts';
 
-/** The index of the account for lock names that no credential may use. */
+/** The index of the catch-all account in `RecordAccounts`, for lock names that no credential may use. */
 export const NO_CREDENTIAL = 0;
 
 /**

@@ -176,7 +176,7 @@ describe('keyed requests', () => {
   });
 
   test.each(['older', 'newer'])(
-    'of two waiting acquires with the same key, the disconnect of the %s does not keep the other from getting the lock',
+    'if an acquire is waiting on two connections and the %s one closes, the other still gets the lock',
     (which) => {
       const { fixture, leader, follower } = setUp();
       leader.acquire('first');

@@ -96,7 +96,7 @@ test('below cluster feature level 3, access to a countdown latch’s internal qu
   expect(kindOf(current.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('granted');
 });
 
-test('watchers with different rights get differently filtered results for the same change', () => {
+test('two watchers of a lock with different access rights each see only the lock names that they may see', () => {
   const { fixture, team, other } = setUp();
   const root = fixture.client(ROOT, 'n2');
   for (const client of [team, root]) client.request('watch', 'm/2', client.result<WatchResult>('watch', 'm/2').version);

@@ -44,7 +44,7 @@ test('a credential’s lock quota counts held, awaited, sessionless and Redis ad
 
   const { table } = fixture.node('n1');
   expect(restored(chunksOf(table.beginSnapshot())).namesUsedBy('a')).toBe(5);
-  // A recovered cluster has no holders, and reservations do not count toward any quota.
+  // Disaster recovery turns held locks into reservations without a holder, which do not count toward any quota.
   expect(rehearseRecovery(table).reservations).toBe(1);
   expect(recoveredState(table, table.index + 1, 1).namesUsedBy('a')).toBe(0);
 });

@@ -380,7 +380,7 @@ describe('a seed', () => {
     return told;
   }
 
-  test('test clusters with the same seed issue the same fencing tokens', async () => {
+  test('two test clusters with the same seed issue the same fencing tokens', async () => {
     expect(await story(7)).toEqual(await story(7));
   });
 
@@ -395,7 +395,7 @@ describe('a seed', () => {
     },
   );
 
-  test('test clusters with different seeds issue different fencing tokens', async () => {
+  test('different seeds make a test cluster issue different fencing tokens', async () => {
     const tokens = new Set<string>();
     for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) tokens.add(String(await story(seed)));
     expect(tokens.size).toBeGreaterThan(1);
