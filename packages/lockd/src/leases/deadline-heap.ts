@@ -9,14 +9,14 @@ const ENDED_KEPT = 1000;
 const CHECKED_AT_ONCE = 20_000;
 
 /**
- * Binary min-heap by `dueMs`. Adding an entry and taking the first one are O(log n). Entries that end early stay until
- * `cleanUp`.
+ * Binary min-heap of deadlines by `dueMs`. Adding an entry and taking the first entry are O(log n). Cancelled deadlines
+ * stay in the heap until `cleanUp`.
  */
 export class DeadlineHeap<Entry extends Timed> {
   #entries: Entry[] = [];
   /** A second heap, of the entries that `cleanUp` has yet to check. */
   #unchecked: Entry[] = [];
-  /** Estimated number of entries that have ended early and are still in the heap. */
+  /** Estimated number of cancelled deadlines that are still in the heap. */
   #endedCount = 0;
 
   get size(): number {
@@ -48,7 +48,10 @@ export class DeadlineHeap<Entry extends Timed> {
     this.#endedCount++;
   }
 
-  /** Drops the entries for which `isKept` returns false, as soon as they may be half of all. A large heap takes several calls. */
+  /**
+   * Drops the entries for which `isKept` returns false, once more than half of the deadlines may be cancelled. A large
+   * heap takes several calls.
+   */
   cleanUp(isKept: (entry: Entry) => boolean): void {
     if (this.#unchecked.length === 0) {
       if (this.#endedCount <= ENDED_KEPT || this.#endedCount * 2 <= this.#entries.length) return;

@@ -67,7 +67,8 @@ export class LeaseManager {
   #unvisited: Iterator<void> | undefined;
   #visitedAtMs = 0;
   /**
-   * One heap for each kind of deadline. Nearly all waits end early, and cleaning them up must not visit every session or record of `once`.
+   * One heap for each kind of deadline. Nearly all waits end before their timeout, and removing their deadlines must
+   * not scan those of every session or `once` record.
    */
   readonly #heaps: Readonly<Record<Deadline['kind'], DeadlineHeap<Deadline>>> = {
     session: new DeadlineHeap(),
@@ -260,7 +261,7 @@ export class LeaseManager {
     if (this.#term === undefined) return;
     if (this.#starts !== undefined && (kind === 'wait' || isExtendedKeyed(kind, handle, generation)))
       this.#starts.onUnstamped(session, handle, generation);
-    // A restarted lease leaves its earlier deadline in the heap.
+    // Extending a lease leaves its old deadline in the heap, so count that deadline as cancelled.
     if (kind === 'lease' && generation > 0) this.#heaps.lease.noteEnded();
     const keptMs = kind === 'lease' || kind === 'max-hold' ? withGrace(lengthMs) : lengthMs;
     this.#heaps[kind].add({ kind, dueMs: nowMs + keptMs, session, handle, key, generation });
@@ -335,7 +336,10 @@ export class LeaseManager {
     return this.takeAcks();
   }
 
-  /** Returns the acknowledgements that became possible since the last call. To be called after entries were applied. */
+  /**
+   * Returns the renewals that have become ready to acknowledge since the last call. Call this after applying log
+   * entries.
+   */
   takeAcks(): RenewalAck[] {
     if (this.#freed.length === 0 || this.#isTransferring) return [];
     const acks = this.#freed;

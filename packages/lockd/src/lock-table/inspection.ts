@@ -53,7 +53,7 @@ const WAITS_SHOWN = 20;
  * Any beyond that are only counted.
  */
 const MAX_SKIPPED = 200_000;
-/** Characters of metadata and identities that count as one step of work. */
+/** Number of characters of metadata and identities that count as one unit of a read's work budget. */
 const CHARACTERS_PER_STEP = 4;
 
 interface Room {
@@ -192,8 +192,9 @@ export function holdsOf(state: TableState, name: string, limit: number): LockReq
 }
 
 /**
- * Returns the first `limit` names after `after` that begin with `prefix`, ordered by UTF-16 code units, as they are at the last step. Each step visits a part
- * of all names. A sorted structure would avoid that, but it would cost every acquire and release.
+ * Returns the first `limit` locks after `after` whose names begin with `prefix`, ordered by UTF-16 code units, in their
+ * state at the end of the scan. It scans all locks, and yields between batches. A sorted index would avoid the scan,
+ * but slow down every acquire and release.
  */
 export function* listNames(
   state: TableState,
@@ -388,7 +389,10 @@ export function shownSince(
   return { since: state.times.timeOf(index) ?? wallMs };
 }
 
-/** Returns the state of a request, which answers `ask`. If the table has forgotten the request, it is `ended` for the reason `unknown`. */
+/**
+ * Returns the state of a request, for a client's `ask` message. If the table has forgotten the request, the state is
+ * `ended` with the reason `unknown`.
+ */
 export function requestState(state: TableState, session: number, handle: number): RequestState {
   const owner = state.sessions.get(session);
   if (owner === undefined || owner.isDead) return [handle, 'ended', 'session-ended'];

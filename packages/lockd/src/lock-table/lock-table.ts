@@ -369,7 +369,10 @@ export class LockTable {
     return this.#state.completions.get(latchKey(name))?.keys?.has(key) === true;
   }
 
-  /** True if there are completion records. Leaders count minutes while this is true, so that the next leader knows the records' age. */
+  /**
+   * Whether any job completion records exist. While they do, leaders record elapsed minutes in the log, so that the
+   * next leader knows the records' age.
+   */
   get hasCompletions(): boolean {
     return this.#state.completions.size > 0;
   }
@@ -389,7 +392,10 @@ export class LockTable {
     return this.#state.deadlockCandidates.size > 0 && this.#state.rules.detectsDeadlocks;
   }
 
-  /** Yields each deadlock among the requests up to the entry `upTo`, and undefined after each slice of work. Entries may be applied between the steps. */
+  /**
+   * Yields each deadlock among the requests up to the log index `upTo`. Also yields undefined regularly, so that the
+   * caller can pause the search and apply log entries.
+   */
   searchDeadlocks(upTo: number): Generator<Deadlock | undefined, void, void> {
     return searchDeadlocks(this.#state, upTo);
   }
@@ -519,12 +525,15 @@ export class LockTable {
     return inspectJobs(this.#state, name, wallMs, work);
   }
 
-  /** Returns the fencing token of the permits that this handle holds on the name, or undefined. */
+  /** Returns the fencing token of the permits that the given request holds on the semaphore `name`, or undefined. */
   permitToken(name: string, session: number, handle: number): number | undefined {
     return permitOf(this.#state, name, session, handle)?.token;
   }
 
-  /** Names with this prefix that follow `after`, ordered by UTF-16 code units. Run the generator to its end, a step at a time. */
+  /**
+   * Lists the locks with this prefix that follow `after`, ordered by UTF-16 code units. The generator yields between
+   * batches, and must be run to its end.
+   */
   list(
     prefix: string,
     limit: number,
@@ -535,7 +544,7 @@ export class LockTable {
     return listNames(this.#state, prefix, limit, after, wallMs, isVisible);
   }
 
-  /** Returns the names with the most waiters, or the oldest holds. Run the generator a step at a time. */
+  /** Returns the locks with the most waiters, or those held longest. The generator yields between batches. */
   rankNames(
     order: 'waiting' | 'age',
     limit: number,
@@ -608,13 +617,16 @@ export class LockTable {
     if (this.#state.copyOnWrite === undefined) this.#sum = new StateSum(this.#state);
   }
 
-  /** Begins a snapshot of the state as it is now. Read it in slices while `apply` continues. Only one can run at a time. */
+  /**
+   * Begins a snapshot of the current state. It can be read incrementally while `apply` continues. Only one snapshot can
+   * run at a time.
+   */
   beginSnapshot(sliceRecords?: number): TableSnapshotReader {
     this.dropSum();
     return new TableSnapshotReader(this.#state, sliceRecords);
   }
 
-  /** Begins to read a snapshot. Once that is complete, its content replaces the whole state in one step. */
+  /** Begins to restore a snapshot. Once it is completely written, its content replaces the whole state atomically. */
   beginRestore(): TableSnapshotWriter {
     return new TableSnapshotWriter(new Restoration(this.#state.limits), (state) => {
       this.dropSum();
@@ -623,7 +635,10 @@ export class LockTable {
     });
   }
 
-  /** Returns a new table that consists of the records that `select` yields. `select` must not change the state. Throws if the records fit no state. */
+  /**
+   * Returns a new table built from the snapshot records that `select` yields. `select` must not change the state.
+   * Throws if the records are inconsistent.
+   */
   derive(select: (state: TableState) => Iterable<StateRecord>): LockTable {
     const { limits } = this.#state;
     const restoration = new Restoration(limits);
@@ -680,12 +695,12 @@ export class LockTable {
     return this.#state.estimatedBytes;
   }
 
-  /** The part of `estimatedBytes` that unacknowledged answers take. */
+  /** The part of `estimatedBytes` that is used by responses which clients have not acknowledged. */
   get answerBytes(): number {
     return this.#state.footprint.answerBytes;
   }
 
-  /** The part of `estimatedBytes` that completions and latches take. */
+  /** The part of `estimatedBytes` that is used by job completion records and latches. */
   get recordBytes(): number {
     return this.#state.recordBytes;
   }
@@ -720,7 +735,10 @@ export class LockTable {
     return this.#state.times.timeOf(index);
   }
 
-  /** The sessions that hold the most locks. Entries may be applied between the steps. */
+  /**
+   * Lists sessions, by default those that hold the most locks. Log entries may be applied whenever the generator
+   * yields.
+   */
   listSessions(
     limit: number,
     wallMs: number,
@@ -758,7 +776,7 @@ export class LockTable {
     return this.#state.usages.get(credential)?.keyed.names ?? 0;
   }
 
-  /** Number of records that the running and waiting jobs of a credential may add. */
+  /** Number of completion records that the running and waiting jobs of a credential may add. */
   recordsReservedBy(credential: string): number {
     return this.#state.usages.get(credential)?.sessions.records ?? 0;
   }

@@ -23,7 +23,10 @@ function rankOf(entry: NameRecord | LockRequest, order: Exclude<LockOrder, 'name
   return holder === undefined || holder.isReservation ? Number.MAX_SAFE_INTEGER : holder.grantIndex;
 }
 
-/** Returns the first `limit` of the selected names in this order. Each step visits a part of all names, and entries may be applied between the steps. */
+/**
+ * Returns the first `limit` of the selected lock names in the given order. It scans all locks and yields between
+ * batches, when log entries may be applied.
+ */
 export function* rankNames(
   state: TableState,
   order: Exclude<LockOrder, 'name'>,

@@ -4,8 +4,8 @@ import type { TableState } from './state/state.ts';
 const STEPS_MAX = 20_000;
 
 /**
- * Returns the index of the entry that queued the oldest waiter, or undefined if there is none. With very many queues,
- * this is the oldest waiter in the oldest of them.
+ * Returns the log index at which the oldest waiter was queued, or undefined if nothing waits. With very many queues,
+ * only the oldest queues are searched.
  */
 export function oldestWaitIndex(state: TableState): number | undefined {
   let oldest: number | undefined;

@@ -35,7 +35,10 @@ const COMPARATORS: Readonly<Record<SessionOrder, (a: Ranked, b: Ranked) => numbe
   age: (a, b) => a.session.id - b.session.id,
 };
 
-/** Returns the first `limit` sessions, by default those that hold the most locks. Entries may be applied between the steps. */
+/**
+ * Returns the first `limit` sessions, by default those that hold the most locks. Log entries may be applied whenever
+ * the generator yields.
+ */
 export function* listSessions(
   state: TableState,
   limit: number,

@@ -1,4 +1,7 @@
-/** The parts of an inspection that explain a wait: what a holder waits for, what a waiter lacks, and where a semaphore's limit comes from. */
+/**
+ * Computes the fields of `inspect` that explain a wait: what a holder waits for, what blocks a waiter, and where a
+ * semaphore's limit comes from.
+ */
 import type { BlockedBy, SemaphoreInfo } from '@lockd/client/protocol';
 import { MODE } from './commands/definitions.ts';
 import { latchNameOf } from './state/latches.ts';

@@ -11,7 +11,7 @@ export interface ListQuery {
   readonly isVisible: NameFilter | undefined;
 }
 
-/** Answers a `list` in steps, each of which visits a part of all names. */
+/** Computes the response to a `list` request. It scans all locks, and yields between batches. */
 export function* searchLocks(
   table: LockTable,
   { prefix, limit, after, wallMs, isVisible }: ListQuery,

@@ -27,7 +27,7 @@ const MIB = 1024 * 1024;
 
 export interface MemoryUse {
   readonly tableBytes: number;
-  /** The part of `tableBytes` that completions and latches take. */
+  /** The part of `tableBytes` that is used by job completion records and latches. */
   readonly recordBytes: number;
   /** Estimated bytes of requests in flight in the cluster, assuming that every member has as many as this node. */
   readonly inFlightBytes: number;
@@ -56,8 +56,9 @@ export interface MemoryGuardDependencies {
 }
 
 /**
- * Bytes of a session's commands that are not applied yet, in two groups: up to `seq`, and up to `laterSeq`. With a
- * single counter, the bytes of a session that always has a command in flight would never be subtracted.
+ * Bytes of a session's commands that are not applied yet. They are counted in an older batch (up to `seq`) and a newer
+ * batch (up to `laterSeq`), and a batch is subtracted once it is fully answered. A single batch would never finish for
+ * a session that always has a command in flight.
  */
 interface Pending {
   seq: number;

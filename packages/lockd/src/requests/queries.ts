@@ -28,7 +28,10 @@ import type { Responder } from './responder.ts';
 /** Number of scan steps (see `ReadWork`) that cost as much as one response row. */
 export const STEPS_PER_ROW = 100;
 
-/** Computes the answer to a read in slices. Each slice yields its cost in rows, and the last one returns it. */
+/**
+ * Computes the response to a read incrementally. The generator yields the cost of each portion of work, in response
+ * rows, and returns the cost of the last portion.
+ */
 type Answering = Generator<number, number, void>;
 
 export interface QueryDependencies {

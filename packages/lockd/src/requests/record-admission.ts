@@ -20,7 +20,7 @@ import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
 import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVERY_MS } from './memory-guard.ts';
 
-/** Share of the memory budget that new records must leave free. */
+/** Fraction of the memory budget that new job records and latches must leave free. */
 const FREE_SHARE = 1 / 10;
 /** Fraction of the record limit that is kept free for jobs that a lagging follower admits. */
 const SPARE_SHARE = 1 / 200;
@@ -151,8 +151,8 @@ export class RecordAdmission {
   }
 
   /**
-   * Returns the number of records for which a command needs room, which is 0 for a further key of a latch. Returns undefined if the command adds nothing to
-   * the records, as for a job that is done.
+   * Returns the number of job or latch records for which a command needs room, which is 0 for another key on an
+   * existing latch. Returns undefined if the command adds nothing, as for a job that has already run.
    */
   recordsAddedBy(command: Command): number | undefined {
     const { table } = this.#dependencies;
@@ -271,7 +271,7 @@ export class RecordAdmission {
     return usage;
   }
 
-  /** Counts `records` as used while `isPending` returns true. */
+  /** Counts `records` job or latch records as used while `isPending` returns true. */
   notePending(credential: Credential | undefined, records: number, isPending: () => boolean): void {
     this.#inFlight.add(this.#turn, records, isPending);
     if (credential === undefined) return;

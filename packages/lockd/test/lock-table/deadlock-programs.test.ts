@@ -54,7 +54,7 @@ class Program {
     this.#calls = calls;
   }
 
-  /** Session and handle of the current wait. */
+  /** The session ID and request number of the program's waiting request, if any. */
   get wait(): string | undefined {
     return this.#waitsAs === undefined ? undefined : `${this.#client.id}/${this.#waitsAs}`;
   }

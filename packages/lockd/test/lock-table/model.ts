@@ -32,7 +32,7 @@ export interface ModelRequest {
   /** The grants that the caller of this request already holds. */
   readonly holding: readonly ModelRequest[];
   grantNumber: number;
-  /** For a re-entry: the request whose hold it shares. */
+  /** For a re-entry: the outer request, which holds the lock. */
   readonly root: ModelRequest | undefined;
   /** The owner has not confirmed the grant yet. If the grant ends before that, it leaves no reservation. */
   isUnconfirmed: boolean;
@@ -51,7 +51,7 @@ export interface ModelReservation {
   readonly of: ModelRequest;
   /** Whether the grant has ended, so that only the reservation is left. */
   isAlone: boolean;
-  /** The reservation ends when the owner of the grant has released all these handles. */
+  /** The reservation ends when the former holder has released all of these acquires. */
   readonly revoked?: Set<number>;
 }
 

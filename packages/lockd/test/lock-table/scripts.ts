@@ -69,7 +69,9 @@ interface OptionsDraw {
   readonly holding: readonly number[];
   readonly steal: boolean;
   readonly once: boolean;
-  /** If set with `once`, the job uses another key, and from cluster level 3 on also `skipIfRunning`. */
+  /**
+   * If set together with `once`, the job uses a different key, and from cluster level 3 on also sets `skipIfRunning`.
+   */
   readonly skips?: boolean;
   readonly confirms: boolean;
   readonly several: boolean;
@@ -350,7 +352,7 @@ export const story: fc.Arbitrary<Step[]> = fc
   .array(scene, { minLength: 2, maxLength: 8, size: 'max' })
   .map((scenes) => [0, 1, 2].map((nonce): Step => ({ do: 'open', nonce, flags: 0 })).concat(scenes.flat()));
 
-/** The table state that the script writer needs to generate meaningful commands. */
+/** The lock table state that `ScriptWriter` needs to generate meaningful commands. */
 export interface ScriptView {
   /** The cluster level. Commands of a later level are not generated. */
   readonly level: number;
@@ -374,7 +376,10 @@ interface Author {
 
 const NAMES = ['a', 'b', 'c', 'd'];
 
-/** Converts steps to commands, one at a time. Tracks the state that clients and leaders would track. */
+/**
+ * Converts the steps of a random test script to log commands, one at a time. Tracks the state that clients and leaders
+ * would track.
+ */
 export class ScriptWriter {
   index = 0;
   term = 1;

@@ -28,7 +28,10 @@ interface Entry {
   readonly term: number;
 }
 
-/** Returns the log of a script, with the `continueWork` entries that a leader would propose shortly afterwards. */
+/**
+ * Converts random test steps to a log, including the `continueWork` entries with which a leader would finish deferred
+ * work.
+ */
 function logOf(steps: readonly Step[], limits: TableLimits, level: number): Entry[] {
   const books = new LeaderBooks(tableAt(level, limits));
   const writer = books.writer();

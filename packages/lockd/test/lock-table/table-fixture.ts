@@ -115,7 +115,7 @@ export class TableFixture {
     return new Client(this, opened[1] as number, nonce);
   }
 
-  /** Runs all steps of a listing, and returns its result. */
+  /** Runs the lock table's incremental listing to its end, and returns the result. */
   list(prefix: string, limit: number, after?: string): NameInfo[] {
     const steps = this.table.list(prefix, limit, after);
     for (;;) {

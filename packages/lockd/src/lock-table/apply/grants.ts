@@ -552,7 +552,7 @@ function handlesByName(hold: LockRequest): ReadonlyMap<string, readonly number[]
   return handles;
 }
 
-/** Ends a grant but keeps its name reserved. `part` stays among the name's holders as a reservation. */
+/** Turns an ended grant into a reservation, which stays in the lock's holder list and keeps other requests out. */
 function becomeReservation(
   state: TableState,
   part: LockRequest,
@@ -671,7 +671,7 @@ function freePermit(part: LockRequest): void {
   sharing?.limits?.remove(limitOf(part), part.extra?.count ?? 1);
 }
 
-/** Removes `part` from the holders of its name, so that the next waiter can have it. */
+/** Removes a grant from its lock's holder list, so that the next waiter can be granted. */
 function removeFromHolders(state: TableState, part: LockRequest): void {
   if (part.isAlone) {
     state.names.delete(part.name);

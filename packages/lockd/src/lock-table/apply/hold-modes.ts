@@ -18,7 +18,7 @@ export function makeShared(state: TableState, holder: LockRequest): void {
   }
 }
 
-/** Sets the mode of a hold and of all its re-entries. */
+/** Sets the mode of a held lock and of all its re-entries. */
 export function setMode(state: TableState, part: LockRequest, mode: number): void {
   part.flags = (part.flags & ~FLAG.mode) | mode;
   for (const child of part.extra?.children ?? []) {

@@ -16,7 +16,10 @@ import type { TableState } from '../state/state.ts';
 /** Maximum number of waiters behind the head of a queue that are checked for overtaking. */
 const MAX_OVERTAKERS = 1000;
 
-/** Decides which waiters one caller may overtake. It caches its answers, so use it only while the table does not change. */
+/**
+ * Decides which waiters one caller may overtake. Results are cached, so an instance is valid only while the lock table
+ * does not change.
+ */
 export class Overtaking {
   readonly #state: TableState;
   readonly #session: Session;

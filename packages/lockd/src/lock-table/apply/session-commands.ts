@@ -6,7 +6,10 @@ import { reportRequest } from './acquire.ts';
 
 export const ENDING = 'an operator is ending this session: open a new one';
 
-/** Opens a session. Its id is the index of this entry. If a live session has the same nonce, the answer is that session. */
+/**
+ * Opens a session, whose id is the index of the current log entry. If a live session has the same nonce, responds with
+ * that session instead.
+ */
 export function open(state: TableState, command: CommandOf<'open'>): void {
   const nonce = command[COMMAND.open.nonce];
   const ttlMs = command[COMMAND.open.ttlMs];

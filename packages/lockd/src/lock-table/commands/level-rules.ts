@@ -7,7 +7,7 @@ const RULE_LEVELS = {
   limitPerRequest: 2,
   /** The `lockDelay` and `minHold` of a re-entry apply to the whole hold. */
   reentryExtendsDelays: 2,
-  /** A re-entry keeps the mode that it asked for, so a hold becomes shared when only shared re-entries are left. */
+  /** A re-entry keeps the mode that it requested, so a lock becomes shared when only shared re-entries are left. */
   reentryKeepsMode: 2,
   /** In a request's `holding` option, which lists the locks that its caller holds, only granted handles are stored. */
   holdingListsOnlyGrants: 2,
@@ -62,7 +62,7 @@ const RULE_LEVELS = {
   boundsReportedCycle: 3,
   /** A reported deadlock is verified with `PinnedHolds`, not with `verdictAtLevel2`. */
   verdictUsesPinnedHolds: 3,
-  /** New latch waiters queue under names that no lock can have. */
+  /** New latch waiters are queued under internal names that cannot collide with a lock's name. */
   latchQueuesHaveReservedNames: 3,
 } as const;
 

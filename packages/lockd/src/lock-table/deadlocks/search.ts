@@ -17,17 +17,23 @@ import { canBeServed, PinnedHolds } from './wait-graph.ts';
 
 /** The search yields to the event loop after about this many units of work (see `PinnedHolds.steps`). */
 const SLICE_STEPS = 5000;
-/** The search gives up after this many steps. It then reports nothing more. */
+/** The deadlock search gives up after this many units of work, and then reports no further deadlocks. */
 const MAX_STEPS = 10_000_000;
 /** Maximum number of waiting requests in a deadlock that can be broken. */
 const MAX_WAITS = 1000;
 
-/** The session and the handle of each wait in a deadlock, beginning with the wait to end. */
+/**
+ * A deadlock as a flat list with the session ID and the request number (handle) of each waiting request. The request to
+ * abort or grant comes first.
+ */
 export type Deadlock = readonly number[];
 
 type Steps<Result> = Generator<Deadlock | undefined, Result, void>;
 
-/** Yields each deadlock among the requests up to the entry `upTo`, and undefined at the end of each slice. */
+/**
+ * Yields each deadlock among the requests up to the log index `upTo`. Also yields undefined regularly, so that the
+ * caller can pause the search.
+ */
 export function* searchDeadlocks(state: TableState, upTo: number): Steps<void> {
   const refused = new Set<LockRequest>();
   for (const isOrdered of [false, true]) {

@@ -26,7 +26,7 @@ const NONE: readonly LockRequest[] = [];
 
 /** Tracks the locks that cannot be released because their holders are waiting for other locks. */
 export class PinnedHolds {
-  /** Work done so far: one step for each handle, name or holder that was examined. The caller bounds it. */
+  /** Units of work done so far: one for each request, lock or holder that was examined. The caller enforces a limit. */
   steps = 0;
   readonly #state: TableState;
   /** By held lock, the waits that prevent its release. Undefined for a lock that cannot block a waiter forever. */

@@ -26,7 +26,10 @@ export class FrozenState {
     return this.#pending.done === true && !this.#copyOnWrite.hasSaved;
   }
 
-  /** The next record. Undefined if this step found none, and at the end. */
+  /**
+   * Returns the next snapshot record. Returns undefined at the end, and if this call only skipped a record (see
+   * `isDone`).
+   */
   next(): StateRecord | undefined {
     const saved = this.#copyOnWrite.takeSaved();
     if (saved !== undefined) return saved;

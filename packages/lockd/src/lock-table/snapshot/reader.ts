@@ -3,11 +3,14 @@ import type { TableState } from '../state/state.ts';
 import { encodeBlock, SNAPSHOT_NAME, TRAILER, weightOf } from './format.ts';
 import { FrozenState } from './frozen-state.ts';
 
-/** A slice ends after about this many bytes, or after this many visited records. That takes some 2 ms. */
+/** A snapshot block ends after about this many bytes, or this many visited records. Encoding it takes about 2 ms. */
 const SLICE_BYTES = 64 * 1024;
 const SLICE_RECORDS = 2000;
 
-/** Encodes the state as it was when the reader was created, in slices, while the table keeps changing. Has the methods of `SnapshotReader` in @lockd/raft. */
+/**
+ * Encodes the state as it was when the reader was created, block by block, while the table keeps changing. Has the
+ * methods of `SnapshotReader` in @lockd/raft.
+ */
 export class TableSnapshotReader {
   readonly #frozen: FrozenState;
   readonly #sliceRecords: number;
@@ -15,7 +18,7 @@ export class TableSnapshotReader {
   #recordCount = 0;
   #phase: 'header' | 'records' | 'done' = 'header';
 
-  /** Tests pass a small `sliceRecords` to get smaller slices. */
+  /** Tests pass a small `sliceRecords` to get smaller blocks. */
   constructor(state: TableState, sliceRecords: number = SLICE_RECORDS) {
     this.#sliceRecords = sliceRecords;
     this.#level = state.level;

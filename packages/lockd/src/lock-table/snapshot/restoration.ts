@@ -124,13 +124,16 @@ export class Restoration {
     }
   }
 
-  /** Call this after all records were added. Links up to `count` of them to what they belong to. Returns true when nothing is left to link. */
+  /**
+   * Links up to `count` restored records to their sessions and locks. Returns true when all are linked. Call this after
+   * all records were added.
+   */
   settle(count: number): boolean {
     for (let joined = 0; joined < count; joined++) if (this.#remaining.next().done === true) return true;
     return false;
   }
 
-  /** Call this after all records were added. Links what is left and returns the state. */
+  /** Links the remaining records, and returns the restored state. Call this after all records were added. */
   finish(): TableState {
     while (!this.settle(Number.POSITIVE_INFINITY));
     return this.#state;

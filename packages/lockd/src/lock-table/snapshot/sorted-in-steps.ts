@@ -1,4 +1,4 @@
-/** Items that one step sorts or merges. */
+/** Number of items that are sorted or merged between two yields. */
 const STEP_ITEMS = 64;
 
 /** A stable merge sort that yields between short steps. Sorting a million items at once would block the node. May reorder `items`. */

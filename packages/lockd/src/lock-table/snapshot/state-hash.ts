@@ -71,11 +71,12 @@ function hex(value: number): string {
 const SLICE_LENGTH = 262_144;
 
 /**
- * Computes a hash of the state as it was when this object was created, in slices, while the table keeps changing. Equal replicas get equal hashes: the hashes
- * of the records are added up, because each replica reads the records in its own order.
+ * Computes a hash of the state as it was when this object was created, incrementally, while the table keeps changing.
+ * Equal replicas get equal hashes: the hashes of the records are added up, because each replica reads the records in
+ * its own order.
  */
 export class StateSum {
-  /** The hash describes the state after this entry. */
+  /** The log index of the state that is hashed. */
   readonly index: number;
   readonly #frozen: FrozenState;
   #high = 0;
@@ -86,7 +87,7 @@ export class StateSum {
     this.#frozen = new FrozenState(state);
   }
 
-  /** Visits up to `count` records. Returns the hash once all are added up. */
+  /** Hashes up to `count` more records. Returns the state hash once all records are included, and undefined before. */
   advance(count: number): string | undefined {
     let length = 0;
     for (let visited = 0; visited < count && length < SLICE_LENGTH; visited++) {

@@ -16,7 +16,10 @@ import {
 } from '../state/records.ts';
 import type { TableState } from '../state/state.ts';
 
-/** Decides which records a walk yields. For a snapshot, both methods return false if it has the record already, or if the record is newer. */
+/**
+ * Decides which records `walk` yields. For a snapshot, both methods return false if the record was already saved, or is
+ * newer than the snapshot.
+ */
 export interface Visits {
   take(record: { stamp: number }): boolean;
   takeNonce(endedAt: number): boolean;

@@ -60,7 +60,7 @@ function ringBytes(length: number): number {
  * unacknowledged operations. The caller must check the window, because a huge `seq` would make a huge ring.
  */
 export class AnswerWindow {
-  /** The client has acknowledged the answers to all operations up to this one. */
+  /** The client has acknowledged the responses to all operations up to this sequence number. */
   acked = 0;
   // Operation `seq` is at `seq % length`. Only operations in (acked, acked + length] are stored.
   #slots: (Answer | undefined)[] = [];
@@ -89,14 +89,14 @@ export class AnswerWindow {
     this.acked = upTo;
   }
 
-  /** Frees all answers. Call it when the session is deleted. */
+  /** Frees all stored responses. Call this when the session is deleted. */
   clear(): void {
     for (const answer of this.#slots) this.#count(-answerBytes(answer));
     this.#count(-ringBytes(this.#slots.length));
     this.#slots = [];
   }
 
-  /** Visits the answers by ascending `seq`. */
+  /** Visits the stored responses by ascending `seq`. */
   forEach(visit: (seq: number, answer: Answer) => void): void {
     const length = this.#slots.length;
     // Logs of the first release may have numbers up to 2^53 - 1. At 2^53 `seq++` changes nothing, so the loop would not end.

@@ -18,7 +18,7 @@ function nameIn(key: string): string {
   return key.slice(start, start + Number.parseInt(key, 10));
 }
 
-/** Returns the name in the key of a completion or a latch. */
+/** Extracts the lock or latch name from the key of a job completion record or latch record. */
 export function recordName(key: string): string {
   const prefix = latchKey('');
   return key.startsWith(prefix) ? key.slice(prefix.length) : nameIn(key);
@@ -89,7 +89,7 @@ function noteChange(state: TableState, { key }: Completion): void {
   state.changeListener?.changed(recordName(key));
 }
 
-/** Adds a completion to the list of its name, as the newest. */
+/** Adds a job completion record to the per-lock list that `inspect` reads, as its newest element. */
 export function link(state: TableState, completion: Completion): void {
   if (completion.keys !== undefined) return;
   const name = nameIn(completion.key);

@@ -11,9 +11,9 @@ import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../commands/def
 /** Running total of the parts of a state whose size varies. */
 export interface Footprint {
   bytes: number;
-  /** The part of `bytes` that unacknowledged answers take. */
+  /** The part of `bytes` that is used by responses which clients have not acknowledged. */
   answerBytes: number;
-  /** Number of records that running and waiting jobs may add: see `recordsOfRequest`. */
+  /** Number of completion records that running and waiting jobs may add (see `recordsOfRequest`). */
   reservedRecords: number;
 }
 

@@ -66,7 +66,7 @@ export class RequestExtra {
    */
   grantedStep = 0;
   countedStep = 0;
-  /** The longest `minHold` of a re-entry, and the step in which it began. */
+  /** The longest `minHold` of a re-entry, and the log's elapsed time (`TableState.steps`) when it began. */
   innerMinHoldMs = 0;
   innerStep = 0;
   /** For a reservation: the session whose grant was revoked, and whose client may still rely on it. The reservation ends when that client has acknowledged the revocation. */
@@ -103,7 +103,7 @@ export class RequestExtra {
    * For an acquire-all: one request object per name, in the order requested. Only the first is in `Session.requests`.
    */
   parts: readonly LockRequest[] | undefined = undefined;
-  /** For a waiting acquire-all: position of the part that was last found blocked. Only a hint, and not replicated. */
+  /** For a waiting acquire-all: position of the name that was last found blocked. Only a hint, and not replicated. */
   blockedPart = 0;
   /** For a re-entry: the outer request, which holds the lock. */
   root: LockRequest | undefined = undefined;
@@ -172,7 +172,10 @@ export class LockRequest {
     this.#tokenAbove = token === 0 ? undefined : token - this.#session.id;
   }
 
-  /** Index of the entry that granted the request. An upgrade restarts it, unless the request was granted as shared. 0 while waiting. */
+  /**
+   * Index of the log entry that granted the request. An upgrade replaces it with its own index, unless the request was
+   * granted as shared. 0 while waiting.
+   */
   get grantIndex(): number {
     return this.extra?.grantedAt || this.token;
   }

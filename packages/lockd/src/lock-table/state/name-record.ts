@@ -33,8 +33,8 @@ export class WaitQueue {
 /** Additional state of a shared lock or semaphore, which can have several holders. */
 export class SharingState {
   /**
-   * Limit from the name's first request or from `setLimit`. 0 means none. From cluster level 2 on each permit has a limit of its own, and this one applies only
-   * to permits that were asked for up to the entry `limitSetAt`.
+   * The semaphore limit from the first request or from `setLimit`. 0 means none. From cluster level 2 on each permit
+   * has its own limit, and this limit applies only to permits that were requested up to the log index `limitSetAt`.
    */
   limit: number;
   limitSetAt = 0;

@@ -131,7 +131,7 @@ type Tail<Name extends RecordName> = Definitions[Name] extends { readonly tail: 
 /** Any record, not yet checked. */
 export type StateRecord = readonly unknown[];
 
-/** The checked records with these names. */
+/** The tuple types of the validated snapshot records with these names. */
 export type RecordOf<Name extends RecordName> = {
   [Each in Name]: readonly [
     Definitions[Each]['kind'],
@@ -315,7 +315,7 @@ export function extraFrom(record: RecordOf<'request'>): RequestExtra | undefined
 
 type StoredPart = readonly [name: string, order: number, flags: number];
 
-/** Returns the parts of an acquire-all, or undefined if the request is for one name. */
+/** Returns the per-name data in the snapshot record of an acquire-all, or undefined if the request is for one name. */
 export function partsFrom(record: RecordOf<'request'>): readonly StoredPart[] | undefined {
   const parts = record[FIELD.request.parts];
   if (parts === undefined || (Array.isArray(parts) && parts.length === 0)) return undefined;

@@ -14,7 +14,7 @@ export class Session {
   readonly ttlMs: number;
   /** Bits of OPEN_FLAG. */
   readonly flags: number;
-  /** For display only: key, value, key, value. */
+  /** The session's metadata, as a flat list of keys and values. For display only. */
   readonly metadata: readonly string[];
   /** The client's `Identity`, as a flat list of keys and values. From cluster level 3 on. */
   identity: readonly string[] = NO_IDENTITY;
@@ -37,7 +37,7 @@ export class Session {
   /** Highest seq of this session in the log. */
   highestSeq = 0;
   readonly answers: AnswerWindow;
-  /** What the session holds and waits for, by handle. */
+  /** The session's granted and waiting lock requests, by request number (handle). */
   readonly requests: RequestMap;
   waitingCount = 0;
   /**

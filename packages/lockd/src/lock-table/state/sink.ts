@@ -19,11 +19,14 @@ export interface LockObserver {
   holdBegan(request: LockRequest): void;
   /** Called before anything changes. `reason` is undefined for a release. `isUnclean` means that the owner may still act as the holder. */
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void;
-  /** Called before an upgrade or a downgrade of the hold. */
+  /** Called before a held lock is upgraded or downgraded. */
   modeChanging?(request: LockRequest): void;
   /** Called before the holds of a session end because it was not renewed. */
   sessionExpiring?(session: Session): void;
-  /** Called before the request leaves its queues, whether for a grant or not. It has waited since the entry `Math.abs(request.order)`. */
+  /**
+   * Called before the request leaves its queues, whether for a grant or not. It has waited since the log index
+   * `Math.abs(request.order)`.
+   */
   waitEnded(request: LockRequest): void;
   /** Called when an acquire that does not wait is refused because the lock is taken. */
   foundBusy(name: string): void;
@@ -31,7 +34,10 @@ export interface LockObserver {
 
 /** Gets the names whose state may have changed. It must not read the table during a call, because the change may still be in progress. */
 export interface ChangeListener {
-  /** Covers the holders, waiters, reservations, limit, completions and latch of a name. It may be called several times, and without a change. */
+  /**
+   * Called when a name's holders, waiters, reservations, limit, job records or latch may have changed. Duplicate and
+   * spurious calls are possible.
+   */
   changed(name: string): void;
   /** Called when a snapshot or a reset has replaced the whole state. */
   replaced(): void;

@@ -40,12 +40,12 @@ export interface Completion {
   /** Keys that a latch has counted. */
   readonly keys: Set<string> | undefined;
   stamp: number;
-  /** Neighbors among the completions of the same name. Latches have none. */
+  /** Links in the list of the job completion records of the same lock. Latches are in no list. */
   older: Completion | undefined;
   newer: Completion | undefined;
 }
 
-/** The completions of one name, as a linked list. Only `inspect` uses it. */
+/** The job completion records of one lock, as a linked list. Only `inspect` uses it. */
 export interface CompletionList {
   newest: Completion;
   count: number;
@@ -76,7 +76,10 @@ export type WorkItem =
 
 /** A snapshot or state hash that is in progress while the table keeps changing. It needs a copy of each record before that record changes. */
 export interface CopyOnWrite {
-  /** A record with this stamp needs no copy: it was read or copied already, or it is newer than the snapshot. */
+  /**
+   * The snapshot's id. A record whose `stamp` equals it needs no copy: it was read or copied already, or is newer than
+   * the snapshot.
+   */
   readonly id: number;
   /** Whether the snapshot still needs the nonce of a session that ended at this index. */
   wantsNonce(endedAt: number): boolean;
@@ -152,7 +155,7 @@ export class TableState {
   /** How often a session was added to `returning` on this replica. */
   returnCount = 0;
   readonly footprint: Footprint = { bytes: 0, answerBytes: 0, reservedRecords: 0 };
-  /** Estimated heap bytes of completions and latches. */
+  /** Estimated heap bytes of job completion records and latches. */
   recordBytes = 0;
   /** Counts of job completion records per credential. Undefined unless the node has an access file. */
   recordTally: RecordTally | undefined = undefined;
@@ -183,7 +186,7 @@ export class TableState {
   heldCount = 0;
   waitingCount = 0;
 
-  /** Statistics of this replica only: repeated or late operations, void expiries, and unreadable entries. */
+  /** Statistics of this replica only: repeated or late operations, ignored expiries, and unreadable entries. */
   staleOperations = 0;
   refusedEnds = 0;
   unreadableCommands = 0;

@@ -15,16 +15,17 @@ export const STEP_MS = 2000;
 export const UNCERTAIN_STEPS = 2;
 
 /**
- * Milliseconds left of a lease that a client relies on. The clock of the leader that counted the steps may run fast by a twelfth. So only 6/7 of the counted
- * time is taken off, and the grace of the next leader (`withGrace`) covers the rest.
+ * Returns the remaining milliseconds of a lease that a client relies on. The clock of the leader that recorded the
+ * elapsed time may run fast by a twelfth. So only 6/7 of that time is deducted, and the next leader's grace period
+ * (`withGrace`) covers the rest.
  */
 export function restOfLeaseMs(state: TableState, lengthMs: number, since: number): number {
   return Math.ceil(lengthMs - ((lengthMs - restMs(state, lengthMs, since)) * 6) / 7);
 }
 
 /**
- * Returns the remaining milliseconds of a period of `lengthMs` that began in the time step `since`. The result is never
- * too small, but may be some seconds too large.
+ * Returns the remaining milliseconds of a period of `lengthMs` that began when the log's elapsed-time counter
+ * (`state.steps`) was `since`. The result is never too small, but may be some seconds too large.
  */
 export function restMs(state: TableState, lengthMs: number, since: number): number {
   const ageMs = Math.max(0, state.steps - since - UNCERTAIN_STEPS) * STEP_MS;
