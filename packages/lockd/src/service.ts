@@ -1,6 +1,7 @@
 /**
- * `lockd/service`: a node without listeners and data directory, for callers that bring their own network, disk and time. It also exports the simulator's
- * network. Its exports are frozen: what else the simulator needs goes into `simulator.ts`.
+ * `lockd/service`: a node without listeners or a data directory, for callers that supply their own network, disk and
+ * clock. It also exports the simulator's network. Add no exports here: anything else that the simulator needs goes into
+ * `simulator.ts`.
  */
 export { type BackupHeader, writeBackup } from './backup/backup-file.ts';
 export { BackupService } from './backup/backup-service.ts';

@@ -12,7 +12,7 @@ export interface CommandDeclaration<Arguments extends readonly string[] = readon
   /** A subcommand, such as `member add`, comes after the entry of its group. */
   readonly name: string;
   readonly summary: string;
-  /** Each is `<REQUIRED>` or `[OPTIONAL]`, optionally followed by a space and its help. */
+  /** Positional arguments. Each is `<REQUIRED>` or `[OPTIONAL]`, optionally followed by a space and its help text. */
   readonly arguments?: Arguments;
   readonly flags?: readonly Flag[];
   /** Replaces the generated usage line. */
@@ -54,7 +54,10 @@ function command<const Arguments extends readonly string[] = []>(
 const CONFIG = flag('--config <FILE>', 'JSON file with settings, named like these flags', {
   sources: ['flag', 'environment'],
 });
-/** For values that belong to one invocation. Variables such as LOCKD_KEY may be the user's own. */
+/**
+ * For flags that apply to one invocation, and are never read from the environment or a file. A variable such as
+ * LOCKD_KEY may have another purpose in the user's script.
+ */
 const FLAG_ONLY = { sources: ['flag'] } as const;
 const PREFIXES = { ...FLAG_ONLY, isRepeatable: true } as const;
 const OUTPUT = flag('-o, --output <FORMAT>', 'output format; json prints one object per line', { choices: OUTPUTS });
@@ -72,10 +75,10 @@ const MEMBER_CLIENT = flag('--client <URL>', 'URL at which clients reach the nod
 const MEMBER_TIMEOUT = flag('--timeout <SECONDS>', 'maximum time to wait for the node to catch up', { default: '600' });
 const MEMBER_FORCE = flag('--force', 'remove the member even if no quorum of the remaining members is reachable');
 const SECRET = flag('--secret <SECRET>', "the cluster's shared secret; prefer LOCKD_SECRET");
-// Kubernetes sets LOCKD_PORT for a Service named lockd.
+// Not read from the environment, because Kubernetes sets LOCKD_PORT for a Service named lockd.
 const PORT = flag('--port <PORT>', "with --peers: the application's `port`", { sources: ['flag', 'file'] });
 
-/** For clusters that require a secret, an auth token or TLS. */
+/** The flags for clusters that require a secret, an auth token or TLS. */
 const ACCESS = [
   SECRET,
   flag('--credentials <TOKEN>', 'auth token; prefer LOCKD_CREDENTIALS'),
@@ -87,7 +90,7 @@ const ACCESS = [
   CONFIG,
 ];
 
-/** For every command that connects to a cluster. */
+/** The flags of every command that connects to a cluster. */
 const CONNECTION = [
   flag('--endpoints <LIST>', 'comma-separated client addresses of the nodes, or dns:NAME[:PORT]', {
     default: DEFAULT_ENDPOINTS.join(','),

@@ -49,7 +49,8 @@ export async function main(argv: readonly string[]): Promise<number> {
   for (const declaration of COMMANDS) {
     const command = addCommand(program, declaration);
     const { load, parseOperands } = declaration;
-    // Without `--`, the other program's arguments arrive here. Accept them, so that `parseOperands` can explain the mistake.
+    // Without `--`, the parser sees the other program's arguments. Accept them, so that `parseOperands` can explain the
+    // mistake.
     if (parseOperands !== undefined) command.allowExcessArguments().allowUnknownOption(operands === undefined);
     if (load === undefined) continue;
     command.action(async () => {
@@ -106,7 +107,7 @@ function settingsOf(command: Command, { name, flags }: AnyCommand): Settings {
   const values = { ...command.parent?.opts(), ...command.opts<Record<string, unknown>>() };
   const given = Object.fromEntries(command.options.map((option) => [option.name(), values[option.attributeName()]]));
   const settings = new Settings(given, withoutLockVariables(process.env), FILE_KEYS, flags);
-  // A node writes these warnings to its log.
+  // `lockd start` writes these warnings to the node's log instead.
   if (name !== 'start')
     for (const { variable, meant } of settings.misspelt)
       printError(`lockd: ${variable} has no effect. Did you mean ${meant}?`);
@@ -139,7 +140,7 @@ function reportFailure(error: unknown, words: readonly string[]): number {
 /** Escapes user input, and omits the value of an unknown flag: `--client-tokn=…` may contain an auth token. */
 function printableUsageError(text: string, words: readonly string[]): string {
   const [, problem = '', suggestion = ''] = /^(.*?)(\n\(Did you mean [^\n]*\?\))?\n$/s.exec(text) ?? [];
-  // No flag has one dash and several letters.
+  // No flag has one dash and several letters, so such an argument is probably a lock name.
   const hint = /unknown option '-[^-][^']/.test(problem) ? '\n(Put -- before a name that starts with a dash.)' : '';
   const remedy = usageHint(problem, words);
   const help = remedy === undefined ? suggestion || hint : `\n${printable(remedy)}`;

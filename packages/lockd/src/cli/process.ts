@@ -4,8 +4,8 @@ import { printError } from './common/output.ts';
 import { main } from './main.ts';
 
 /**
- * Also handles errors thrown from a timer or a socket. The exit code shows supervisors that the shutdown was not
- * graceful.
+ * Prints an unexpected error, also one from a timer or a socket, and exits. The exit code tells supervisors that the
+ * shutdown was not graceful.
  */
 function exitWithBug(error: unknown): void {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -24,7 +24,10 @@ main(words).then((exitCode) => {
   process.stdout.write('', exit);
 }, exitWithBug);
 
-/** Output truncated by a full disk must not look complete. Nodes are exempt, because they only print a ready line. */
+/**
+ * Exits, with a failure code if stdout could not be written, so that truncated output does not look complete. `start`
+ * and `cluster` are exempt, because they only print a ready line.
+ */
 function exit(): never {
   const failure: NodeJS.ErrnoException | null = process.stdout.errored;
   const isNode = words[0] === 'start' || words[0] === 'cluster';

@@ -1,7 +1,7 @@
-/** Remedies for the usage errors of the parser. They never quote a value, which may be an auth token. */
+/** Hints for the usage errors of the argument parser. They never quote a value, which may be an auth token. */
 import { type AnyCommand, COMMANDS } from './command-table.ts';
 
-/** What people type for a command, and how to do that. The parser would suggest a command with a similar spelling. */
+/** Command names that users may guess, with a hint for each. The parser alone would only suggest similar spellings. */
 const OTHER_COMMANDS: readonly (readonly [RegExp, string])[] = [
   [/^(restore|import)$/, 'To restore a backup, use lockd recover.'],
   [/^(snapshot|dump|export|save)$/, 'To save the state, use lockd backup FILE.'],
@@ -18,7 +18,7 @@ const OTHER_COMMANDS: readonly (readonly [RegExp, string])[] = [
   [/^version$/, 'Use lockd --version.'],
 ];
 
-/** What people type for a flag, the flags that do that in some command, and what to write. */
+/** Flags that users may guess. Each row has a pattern, the real flag that a command must have, and the hint. */
 const OTHER_FLAGS: readonly (readonly [RegExp, string, string])[] = [
   [
     /^--(token|auth|auth-token|password|api-key)$/,
@@ -34,7 +34,7 @@ const OTHER_FLAGS: readonly (readonly [RegExp, string, string])[] = [
   [/^--(ttl|lease)$/, 'session-ttl', 'Use --session-ttl.'],
 ];
 
-/** What a surplus argument probably means, by command. */
+/** Hints for an unexpected extra argument, by command. */
 const SURPLUS: Readonly<Record<string, string>> = {
   sessions:
     'lockd sessions has no filter: pipe it into grep, or use lockd ls PREFIX. To end one, use lockd sessions end ID.',
@@ -82,7 +82,7 @@ function flagHint(given: string, command: AnyCommand | undefined): string | unde
   return OTHER_FLAGS.find(([pattern, meant]) => pattern.test(given) && has(command, meant))?.[2];
 }
 
-/** Whether two plain words follow the flag. */
+/** Whether a second word follows the flag's value, as when a value with spaces lacks quotes. */
 function hasSeveralWords(flag: string, words: readonly string[]): boolean {
   const at = words.indexOf(`--${flag}`);
   return at >= 0 && words[at + 2]?.startsWith('-') === false;

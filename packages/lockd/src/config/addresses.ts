@@ -48,7 +48,7 @@ export function isLoopback(host: string): boolean {
   return host.toLowerCase() === 'localhost' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }
 
-/** Removes the last dot of a host name. `db.` is the host `db`, looked up in no search domain. */
+/** Removes the trailing dot of a fully qualified host name: `db.` becomes `db`. */
 export function withoutLastDot(host: string): string {
   return host.replace(/\.$/, '');
 }

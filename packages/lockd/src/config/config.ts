@@ -2,7 +2,7 @@ import { printable, printableJson, withoutSecrets } from '@lockd/client/protocol
 import { formatHostPort, type HostPort, hostPortProblem, splitHostPort } from './addresses.ts';
 import { newPathProblem } from './new-path.ts';
 
-/** A setting of the node is invalid. It is thrown before any file or port is opened. */
+/** Thrown for an invalid setting of the node, before any file or port is opened. */
 export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
 
@@ -53,8 +53,8 @@ export function siteOf(text: string): string | undefined {
 }
 
 /**
- * Strips whitespace and quotes around an auth token. They come from copying, or from a Kubernetes secret made with
- * `echo` or from an env file.
+ * Strips whitespace and quotes around an auth token. They often come from copy and paste, or from a Kubernetes secret
+ * that was created with `echo` or from an env file.
  */
 export function bareToken(token: string): string {
   const bare = token.trim();
@@ -87,7 +87,7 @@ export function parseHostPort(text: string, what: string, use?: 'connect' | 'lis
 /** Parses `n1=HOST:PORT,n2=HOST:PORT,…` to addresses by name. Throws a {@link ConfigurationError} that names `flag`. */
 export function parseInitialCluster(text: string, flag = '--initial-cluster'): Map<string, string> {
   const members = new Map<string, string>();
-  // A pattern such as /\s*=/ would take quadratic time for a long run of spaces.
+  // Trim around `=` by splitting, because a pattern such as /\s*=/ takes quadratic time on a long run of spaces.
   const parts = text
     .split('=')
     .map((part) => part.trim())

@@ -6,19 +6,22 @@ export type Source = (typeof SOURCES)[number];
 export interface Flag {
   /** The long name without dashes, such as `data-dir`. */
   readonly name: string;
-  /** As in the help, such as `-w, --wait <TIME>`. A flag without `<VALUE>` is a switch. */
+  /** The flag as the help shows it, such as `-w, --wait <TIME>`. A flag without `<VALUE>` is a boolean switch. */
   readonly syntax: string;
   readonly help: string;
   /** The default, as the help shows it. */
   readonly default?: string;
-  /** The sources that are read. */
+  /** Where the setting may come from: the command line, the environment or the config file. */
   readonly sources: readonly Source[];
   readonly choices?: readonly string[];
   /** Further spellings on the command line, which the help omits. */
   readonly aliases?: readonly string[];
-  /** Whether the flag may be given several times. Its values, or those of an array in the file, become lines of one text. */
+  /**
+   * Whether the flag may be given several times. Its values, or those of an array in the config file, are joined with
+   * newlines.
+   */
   readonly isRepeatable?: boolean;
-  /** A secret must not be empty, and is never passed to a child process as an argument. */
+  /** Whether the value is a secret, which must not be empty and is never passed to a child process as an argument. */
   readonly isSecret?: boolean;
 }
 

@@ -115,11 +115,11 @@ export const DEFAULTS = {
 } as const;
 
 export interface NodeSetting<Value> {
-  /** How `lockd start` gets the setting. Each flag lists its sources. Empty if only `createNode` has the setting. */
+  /** The flags of `lockd start` for this setting. Empty if only `createNode` has the setting. */
   readonly flags: readonly Flag[];
   /** Whether `lockd cluster` has the flags too, and passes them to its nodes. */
   readonly isClusterFlag?: true;
-  /** What `createNode` accepts. */
+  /** The type that `createNode` accepts for this setting. */
   readonly type: ValueType;
   /** Builds the value from the flags. */
   read(flags: FlagReader): Value;
@@ -129,7 +129,7 @@ export interface NodeSetting<Value> {
 
 type NodeSettings = { readonly [Key in keyof Required<NodeConfiguration>]: NodeSetting<NodeConfiguration[Key]> };
 
-/** In the order of the help, and of validation. */
+/** All settings of a node, in the order in which the help lists them and in which they are validated. */
 export const NODE_SETTINGS: NodeSettings = {
   name: {
     flags: [flag('--name <NAME>', 'name of this node, unique in the cluster')],
@@ -417,7 +417,7 @@ export function readConfiguration(flags: FlagReader): NodeConfiguration {
 
 /** Throws a {@link ConfigurationError} for the first invalid setting. */
 export function checkConfiguration(configuration: NodeConfiguration): void {
-  // All types come first, because a check may read other settings.
+  // Check the types of all settings first, because one setting's `check` may read other settings.
   for (const [key, { type }] of ENTRIES)
     if (!type.accepts(configuration?.[key])) throw new ConfigurationError(`\`${key}\` must be ${type.expected}`);
   for (const [, setting] of ENTRIES) {
@@ -431,7 +431,7 @@ export function withOptionNames(message: string): string {
   return message.replaceAll(/(?<=^|[\s(])--([a-z]+(?:-[a-z]+)*)/g, (text, name: string) => {
     const [key, setting] = ENTRIES.find(([, { flags }]) => flags.some((each) => each.name === name)) ?? [];
     if (setting === undefined) return text;
-    // Several flags make up an object, whose fields are the last words of the flags.
+    // If several flags make up one object option, the last word of each flag is the name of its field.
     return setting.flags.length === 1 ? `\`${key}\`` : `\`${key}.${name.split('-').at(-1)}\``;
   });
 }
@@ -445,8 +445,8 @@ function readName(flags: FlagReader): string {
 }
 
 /**
- * A node that was set up before LOCKD_SECRET existed may inherit that variable from an application. So the variable
- * applies only if no other setting decides who may connect.
+ * Reads --secret. LOCKD_SECRET applies only if no other authentication setting is given, because a node that was set up
+ * before that variable existed may inherit it from an application.
  */
 function readSecret(flags: FlagReader): string | undefined {
   const { clientToken, clientTokens, clientTokenFiles, clientTls, peerTls, insecureListen, insecurePeerListen } =
@@ -478,7 +478,7 @@ function readTlsFiles(flags: FlagReader, prefix: 'client-tls' | 'peer-tls'): Tls
   );
 }
 
-/** An application may pass addresses without a port. The node would dial port 80 forever, without an error. */
+/** Validates the members' addresses. For an address without a port, the node would otherwise silently dial port 80. */
 function membersProblem(flagName: string, members: ReadonlyMap<string, string>): string | undefined {
   return [...members]
     .map(([name, address]) => addressProblem(`${flagName} ${name}`, address))

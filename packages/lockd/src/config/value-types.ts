@@ -10,7 +10,7 @@ export const STRING: ValueType = { expected: 'a string', accepts: isString };
 
 export const STRINGS: ValueType = { expected: 'an array of strings', accepts: (value) => isArrayOf(value, isString) };
 
-/** Optional. Numeric strings pass, because they may come from an environment variable. */
+/** An optional number. Numeric strings are accepted too, because they may come from an environment variable. */
 export const NUMBER: ValueType = {
   expected: 'a number',
   accepts(given) {
@@ -19,10 +19,12 @@ export const NUMBER: ValueType = {
   },
 };
 
-/** Booleans, and values from environment variables whose truthiness matches their meaning. That excludes 'false'. */
+/**
+ * Accepted values of a boolean option: those whose truthiness matches their meaning. The string 'false' is rejected.
+ */
 const BOOLEAN_VALUES: ReadonlySet<unknown> = new Set([undefined, null, true, false, 0, 1, '', '1', 'true']);
 
-/** Optional. */
+/** An optional boolean. */
 export const BOOLEAN: ValueType = { expected: 'true or false', accepts: (value) => BOOLEAN_VALUES.has(value) };
 
 export const ADDRESS: ValueType = {

@@ -10,15 +10,18 @@ import { KnownNodes } from './known-nodes.ts';
 import { endpointsOf, peersOf } from './target.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
-/** A node truncates longer reasons. */
+/** Maximum length of the reason for the audit log. Nodes truncate longer reasons. */
 const MAX_REASON_LENGTH = 200;
 const TOO_OLD =
   'the leader or the contacted node runs an earlier version that does not support this command: upgrade all nodes first';
 
-/** Embedded instances report their own remedy for a lost quorum. */
+/** Advice after a lost quorum of embedded instances, whose status contains the exact command to run. */
 export const EMBEDDED_REMEDY = 'For the remedy, run lockd status';
 
-/** Rejects with a {@link CommandFailure} if the endpoints cannot be resolved, or belong to several clusters. */
+/**
+ * Returns the nodes that a command should try. Rejects with a {@link CommandFailure} if the endpoints cannot be
+ * resolved, or belong to several clusters.
+ */
 export async function knownNodesOf(settings: Settings): Promise<KnownNodes> {
   const endpoints = await endpointsOf(settings);
   return new KnownNodes(endpoints, await toOneCluster(endpoints, accessOf(settings), realClock));
@@ -46,7 +49,8 @@ export async function askCluster(
     } catch (error) {
       throwIfDenied(error);
       reasons.push(`${withoutSecrets(url)}: ${reasonOf(error)}`);
-      // The request may have been carried out: a leader that is removed can be gone before it has answered.
+      // Mark the next attempt as a retry, because the request may have succeeded. For example, a leader that removes
+      // itself can stop before it answers.
       if (connection.hasOpened) request = { ...stated, repeated: true };
     } finally {
       connection.close();
@@ -67,7 +71,10 @@ export async function askCluster(
   );
 }
 
-/** Throws a {@link CommandFailure} if a node has refused a request for a missing right. Trying other nodes would only hide that. */
+/**
+ * Throws a {@link CommandFailure} if a node has refused a request because the credential lacks permission. Trying other
+ * nodes would only hide that error.
+ */
 export function throwIfDenied(error: unknown): void {
   const { code, isForRequest } = detailsOf(error);
   if (code === 'LOCKD_UNAUTHORIZED' && isForRequest === true)
@@ -115,7 +122,7 @@ export function statementOf(settings: Settings): Statement {
   };
 }
 
-/** In a container, the user id may have no name. */
+/** Returns the user's name, or the numeric user ID if it has no name, as can happen in a container. */
 function userName(): string {
   try {
     return userInfo().username;

@@ -7,19 +7,21 @@ import type { Access } from './access.ts';
 import { describeClusters } from './admin-client.ts';
 import { clusterStatusBy, clustersIn, normalUrl } from './cluster-status.ts';
 
-/** Shorter than the page's own timeout, so that the page gets the cause. */
+/** Shorter than the timeout of the dashboard page, so that the page receives the actual error. */
 const READ_TIMEOUT_MS = 4000;
 const RESOLVE_TIMEOUT_MS = 1500;
 
-/** Both are called again and again, because DNS records, auth token files and data directories change. */
+/**
+ * The cluster to read, and the credentials. Both functions are called repeatedly, because DNS records, auth token files
+ * and data directories can change.
+ */
 export interface ReaderTarget {
   readonly endpoints: () => Promise<readonly string[]>;
   readonly access: () => Access;
 }
 
 /**
- * Reads a cluster for as long as a command runs. It keeps one connection to each node, and reads from the leader if it
- * can reach it.
+ * Reads from a cluster on behalf of `lockd dashboard`. It keeps one connection to each node, and prefers the leader.
  */
 export class ClusterReader {
   readonly #target: ReaderTarget;
@@ -27,9 +29,12 @@ export class ClusterReader {
   readonly #connections = new Map<string, NodeConnection>();
   /** The connection that serves reads. */
   #preferred: NodeConnection | undefined;
-  /** The last known members. They keep the cluster reachable while its endpoints are not. */
+  /** Client URLs of the last known members. They keep the cluster reachable if the configured endpoints fail. */
   #memberUrls: readonly string[] = [];
-  /** The cluster of the endpoints. Members must belong to it, because an address such as 127.0.0.1 may lead elsewhere from here. */
+  /**
+   * Cluster ID of the endpoints. Members must report it too, because an advertised address such as 127.0.0.1 may lead
+   * to another cluster on this machine.
+   */
   #clusterId: string | undefined;
   #resolving: Promise<readonly string[]> | undefined;
   #polling: Promise<DashboardStatus> | undefined;
@@ -48,7 +53,7 @@ export class ClusterReader {
     return this.#polling;
   }
 
-  /** Sends a request that is safe to repeat. If the connection fails, repeats it once, on the node that is then the best. */
+  /** Sends a read-only request. If the connection fails, polls the nodes again, and retries once on the best node. */
   async read(build: (id: number) => ClientMessage): Promise<object | null> {
     for (let isLast = false; ; isLast = true) {
       if (this.#preferred?.isClosed !== false) await this.status();
@@ -107,7 +112,7 @@ export class ClusterReader {
     this.#preferred = this.#connections.get(best.url);
     const memberUrls = best.status.members.flatMap(({ client }) => client ?? []).map(normalUrl);
     if (endpoints.length > 0) this.#memberUrls = memberUrls.filter(allowedBeside(endpoints));
-    // One node may respond at two addresses.
+    // Remove duplicates, because one node may respond at two addresses.
     const others = new Map(rest.map(({ status }) => [`${status.name} ${status.pid}`, status]));
     others.delete(`${best.status.name} ${best.status.pid}`);
     return {
@@ -123,9 +128,9 @@ export class ClusterReader {
     };
   }
 
-  /** While DNS fails or hangs, the known members are enough. */
+  /** Resolves the endpoints. If DNS fails or hangs and members are already known, resolves to an empty list. */
   async #endpoints(): Promise<readonly string[]> {
-    // Lookups that hang must not pile up.
+    // Share one lookup, so that hung lookups do not pile up.
     this.#resolving ??= this.#target
       .endpoints()
       .then((urls) => urls.map(normalUrl))
@@ -137,7 +142,7 @@ export class ClusterReader {
   }
 }
 
-/** Sorts the leader first, and nodes that do not serve last. Names keep the choice stable. */
+/** Sorts the leader first, and nodes that do not serve last. Ties are broken by name, to keep the choice stable. */
 function byUsefulness(one: NodeStatus, other: NodeStatus): number {
   const compare = (rank: (status: NodeStatus) => number | boolean): number => Number(rank(other)) - Number(rank(one));
   return (

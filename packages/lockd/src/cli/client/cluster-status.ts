@@ -27,33 +27,36 @@ export interface StatusRow {
   readonly sessions: number | null;
   readonly held: number | null;
   readonly waiting: number | null;
-  /** Version of lockd. This field and the next two are null if the node runs the first release. */
+  /** The node's lockd version. `version`, `level` and `latestLevel` are null if the node runs 0.1. */
   readonly version: string | null;
-  /** The current cluster level, and the highest that this node supports. */
+  /** The current cluster (feature) level. `latestLevel` is the highest level that this node supports. */
   readonly level: number | null;
   readonly latestLevel: number | null;
   /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */
   readonly ready: boolean | null;
   readonly peers: readonly string[] | null;
-  /** Risks of a split brain. Null before 0.3.0. */
+  /** The node's warnings about a possible split brain. Null before 0.3.0. */
   readonly warnings: readonly string[] | null;
   /** Everything that is wrong with the node. Absent if it is unreachable, and before 0.4.0. */
   readonly conditions?: NodeStatus['conditions'];
-  /** Committed entries that the node has not stored yet. Null unless a leader from 0.3.0 on reports it. */
+  /** Number of committed entries that the node has not stored yet. Null unless the leader runs 0.3.0 or later. */
   readonly lag: number | null;
   /** Recent duration of a log write, recent delay of the event loop, and free disk space. Null before 0.3.0. */
   readonly syncMs: number | null;
   readonly eventLoopDelayMs: number | null;
   readonly freeBytes: number | null;
-  /** Recent round trip to the leader. For the leader itself, and without one, to the nearest quorum. Null before 0.3.0. */
+  /**
+   * Recent round-trip time to the leader. For the leader itself, or if there is no leader, the time to reach the
+   * nearest quorum. Null before 0.3.0.
+   */
   readonly roundTripMs: number | null;
   /** Recent round trips in milliseconds, by the name of the peer. Null before 0.3.0. */
   readonly roundTrips: Readonly<Record<string, number>> | null;
-  /** Set for an embedded instance whose cluster manages its members by itself. */
+  /** Set if the node is an instance started by `embed()`. */
   readonly instance?: true;
   /** Set if the node enforces an access file. */
   readonly accessFile?: NodeStatus['accessFile'];
-  /** Set if the node refused the connection. The output has the code only as part of `reason`. */
+  /** The error code, if the node refused the connection. It is not printed as a field, only as part of `reason`. */
   readonly errorCode?: ErrorCode;
 }
 
@@ -62,22 +65,25 @@ export interface ClusterStatus {
   readonly term: number | null;
   readonly clusterId: string | null;
   readonly nodes: readonly StatusRow[];
-  /** The command's own entry in the access file, and what the credentials use. Both are from the leader, if it responds. */
+  /**
+   * The access file entry of this command's credential, and in `usage` the quota usage of all credentials. Both come
+   * from the leader, if it responds.
+   */
   readonly credential?: NodeStatus['credential'];
   readonly usage?: NodeStatus['usage'];
 }
 
-/** A member, with the cluster of the node that named it. */
+/** A member, with the cluster ID of the node that listed it. */
 type NamedMember = Member & { readonly clusterId: string | null };
 
 /** Timeout for all nodes together, so that `lockd status` finishes within three seconds. */
 const TIMEOUT_MS = 2400;
-/** Minimum timeout for a member that is discovered late. */
+/** Minimum timeout for querying a member that is discovered shortly before the overall deadline. */
 const MIN_TIMEOUT_MS = 400;
 
 /**
- * Returns all members, reachable or not, with or without a leader. Never rejects. `areDefaults` means that the user
- * gave no endpoints. Unreachable ones are then omitted if another one responds.
+ * Returns the status of all members, reachable or not, with or without a leader. Never rejects. `areDefaults` means
+ * that the user gave no endpoints. Unreachable default endpoints are then omitted if another one responds.
  */
 export function clusterStatus(
   endpoints: readonly string[],
@@ -112,7 +118,7 @@ export async function clusterStatusBy(
     const named = members.flatMap((member) => (member.client === null ? [] : [normalUrl(member.client)]));
     const fresh = named.filter(allowedBeside([...given])).filter((address) => !asked.has(address));
     for (const address of fresh) asked.add(address);
-    // Do not wait for the other endpoints, because one of them may time out.
+    // Query these members at once, without waiting for the other endpoints, one of which may time out.
     await Promise.all([...new Set(fresh)].map(ask));
     return members;
   };
@@ -121,8 +127,8 @@ export async function clusterStatusBy(
   const clusterIds = [...answers.values()].flatMap((answer) =>
     answer.isReachable ? (answer.status.clusterId ?? []) : [],
   );
-  // Nodes of two clusters may have the same name. A node that does not know its cluster yet counts as one of the first
-  // cluster.
+  // Rows are keyed by cluster and name, because two clusters may use the same node names. A node without a cluster ID
+  // counts as part of the first cluster.
   const keyOf = (name: string, cluster: string | null): string => JSON.stringify([cluster ?? clusterIds[0], name]);
   const rows = new Map<string, StatusRow>();
   const copies: StatusRow[] = [];
@@ -135,7 +141,7 @@ export async function clusterStatusBy(
     const key = keyOf(status.name, status.clusterId);
     const row = reachableRow(status, address);
     const other = rows.get(key);
-    // A copy of a member's data directory has the member's name. Show both, so that neither hides the other.
+    // A node on a copy of a member's data directory has that member's name. Show both, so that neither hides the other.
     if (other !== undefined && isNotServing(other) !== isNotServing(row)) copies.push(isNotServing(row) ? row : other);
     if (other === undefined || !isNotServing(row)) rows.set(key, row);
     clusterId ??= status.clusterId;
@@ -156,8 +162,8 @@ export async function clusterStatusBy(
     const reason = `${whyUnreachable(member.client, answer)}${isRunning ? '; other members are still connected to it' : ''}`;
     rows.set(key, unreachableRow(member.name, member.client, reason, answer));
   }
-  // Only a given address can belong to a non-member. It may also be a second address of a member that is unreachable at
-  // its advertised one.
+  // An unreachable endpoint that matches no member gets its own row, unless it may be a second address of a member that
+  // is already shown as unreachable.
   const known = new Set([...rows.values()].map((row) => (row.client === null ? null : normalUrl(row.client))));
   const nonMembers = [...given].flatMap((address) => {
     const answer = answers.get(address);
@@ -170,7 +176,7 @@ export async function clusterStatusBy(
   );
   const areMissed = !areDefaults || rows.size === 0;
   if (areMissed && nonMembers.length > elsewhere.length) for (const row of nonMembers) rows.set(row.name, row);
-  // A given endpoint may hold a password, and the output may go to others.
+  // Redact the endpoints that the user gave, because they may contain a password and the output may be shared.
   const shown = (address: string): string => (given.has(address) ? withoutSecrets(address) : address);
   const lagOf = ({ name, clusterId: own }: StatusRow): number | null =>
     leader !== undefined && (own ?? leader.clusterId) === leader.clusterId
@@ -194,7 +200,7 @@ function whyUnreachable(client: string | null, answer: NodeAnswer | undefined): 
   if (client === null) return 'its client address is not known yet';
   if (answer === undefined)
     return 'not queried, because its address has no TLS: start it with --advertise-client wss://…';
-  // All nodes that listen on a wildcard address advertise 127.0.0.1.
+  // Another node may respond here, because every node that listens on a wildcard address advertises 127.0.0.1.
   return answer.isReachable
     ? `${answer.status.name} responds at that address: start this member with --advertise-client set to its own address`
     : answer.reason;

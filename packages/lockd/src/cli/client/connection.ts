@@ -27,8 +27,8 @@ export async function connectFor(settings: Settings, more: Partial<ConnectOption
 }
 
 /**
- * Connects a client for as long as `use` takes. Rejects with a {@link CommandFailure}. If the credential hides locks, a
- * note on stderr states that, unless `isRead` is false.
+ * Connects a client, runs `use`, and closes the client. Rejects with a {@link CommandFailure}. Unless `isRead` is
+ * false, prints a note to stderr if the credential cannot see all locks.
  */
 export async function withClient<Value>(
   settings: Settings,
@@ -51,7 +51,10 @@ export async function withClient<Value>(
   }
 }
 
-/** The SDK does not expose the `welcome`, so this takes a request of its own. Never rejects. */
+/**
+ * Prints a note if the credential cannot see all locks. That needs a separate connection, because the SDK does not
+ * expose the node's `welcome` message. Never rejects.
+ */
 async function noteFiltering(settings: Settings): Promise<void> {
   try {
     const { credentials, credentialsFile, tls } = accessOf(settings);

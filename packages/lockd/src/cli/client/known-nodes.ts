@@ -2,8 +2,9 @@ import { allowedBeside } from '@lockd/client/protocol';
 import type { Access, NodeConnection } from '../../support/node-connection.ts';
 
 /**
- * The nodes that a command tries one after another: its endpoints, and then the members that these have named. An endpoint may be
- * unable to answer, such as an embedded instance that runs no node. Members that are added during an iteration are included in it.
+ * The nodes that a command tries in turn: first its endpoints, then the members that those have listed. An endpoint may
+ * be unable to answer, such as an embedded instance that runs no node. An iteration includes members that are added
+ * while it runs.
  */
 export class KnownNodes implements Iterable<[url: string, access: Access]> {
   readonly #endpoints: readonly string[];
@@ -20,7 +21,10 @@ export class KnownNodes implements Iterable<[url: string, access: Access]> {
     return this.#nodes.entries();
   }
 
-  /** Adds the members that a node has named. They must belong to its cluster, because an address such as 127.0.0.1 may lead elsewhere from here. */
+  /**
+   * Adds the members that a node has listed. They must report that node's cluster ID, because an address such as
+   * 127.0.0.1 may lead to another cluster on this machine.
+   */
   addMembers(connection: NodeConnection): void {
     const access = { ...this.#access, clusterId: this.#access.clusterId ?? connection.clusterId };
     for (const url of connection.memberUrls.filter(allowedBeside(this.#endpoints)))

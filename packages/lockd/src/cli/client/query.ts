@@ -12,24 +12,24 @@ import { printError } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { knownNodesOf, throwIfDenied } from './admin-client.ts';
 
-/** Longer than a node waits for its peers or for a leader, with the default election timeout. */
+/** Request timeout. It is longer than a node waits for its peers or for a leader, with the default election timeout. */
 const TIMEOUT_MS = 10_000;
 
 /** Sends a request to the cluster, and resolves to its value. Rejects with a {@link CommandFailure}. */
 export type Query = <Value>(build: (id: number) => ClientMessage, isGood?: (value: Value) => boolean) => Promise<Value>;
 
 export interface QueryOptions {
-  /** What a node may be too old for, and the version that introduced it. */
+  /** The feature, and the version that introduced it, for the error message if a node is too old. */
   readonly feature?: string;
   readonly version?: string;
-  /** Gets the note that an answer is filtered, when it changes. Default: prints it. */
+  /** Receives the note that the credential cannot see all locks, whenever that note changes. Default: print it. */
   readonly onNote?: (note: string) => void;
 }
 
 /**
  * Returns a function for requests that any node can answer, and that are safe to repeat. It tries one node after
- * another, beginning with the last one that answered. A value that is not `isGood` is used only if no node has a better one.
- * If the credential hides locks, the first answer comes with a note on stderr.
+ * another, beginning with the last one that answered. A value that fails `isGood` is used only if no node returns one
+ * that passes. If the credential cannot see all locks, a note goes to stderr with the first answer.
  */
 export async function queryFor(
   settings: Settings,
@@ -71,7 +71,10 @@ export async function queryFor(
   };
 }
 
-/** Returns undefined if the credential hides nothing. The note does not depend on which locks exist. */
+/**
+ * Returns a note that lists the lock prefixes that the credential may see, or undefined if it may see all locks. The
+ * note does not depend on which locks exist.
+ */
 function filterNote(credential: CredentialInfo | undefined): string | undefined {
   if (!Array.isArray(credential?.prefixes) || credential.prefixes[0] === '') return undefined;
   const { name, prefixes, prefixCount } = credential;

@@ -22,14 +22,14 @@ export function peersOf(settings: Settings): { readonly peers: Peers; readonly p
     if (settings.precedence('endpoints') >= settings.precedence('peers')) return undefined;
   }
   if (given.trim() !== THIS_MACHINE && settings.text('secret') === undefined) {
-    // Older scripts may have their own variable of this name.
+    // Ignore LOCKD_PEERS without a secret, because older scripts may use that variable for their own purposes.
     if (settings.sourceOf('peers') === 'environment') return undefined;
     throw usage("--peers needs the application's secret: set LOCKD_SECRET");
   }
   return parsePeers(given, settings.text('port'), { peers: '--peers', port: '--port' });
 }
 
-/** Returns the unparsed secret if the command must use one. */
+/** Returns the unparsed shared secret if it applies to this command's connection, and otherwise undefined. */
 export function secretOf(settings: Settings): string | undefined {
   const peers = peersOf(settings)?.peers;
   if (peers !== undefined) return peers.type === 'this-machine' ? undefined : settings.text('secret');
@@ -62,7 +62,9 @@ export function localIdentityOf(settings: Settings): LocalIdentity | undefined {
   );
 }
 
-/** A command may connect many times, and warns only once. */
+/**
+ * Ensures that the warning about two data directories is printed only once, although a command may connect many times.
+ */
 let hasWarned = false;
 
 /** Returns the directory that `embed` would use in this environment. */
@@ -73,7 +75,7 @@ function applicationDirectory(peers: Peers, port: number): string {
   return dataDir;
 }
 
-/** Returns WebSocket URLs, and `dns:NAME:PORT` for names that are not resolved yet. Returns none for pods. */
+/** Returns the endpoints as WebSocket URLs or unresolved `dns:NAME:PORT`. Empty for `--peers kubernetes:…`. */
 export function givenEndpoints(settings: Settings): readonly string[] {
   const { peers, port } = peersOf(settings) ?? {};
   if (peers?.type === 'this-machine') return [`ws://127.0.0.1:${port}`];

@@ -20,10 +20,16 @@ import { sourceFailure } from './source-failure.ts';
 const PROGRESS_MS = 1000;
 /** The conventional file name for stdout. */
 const STDOUT = '-';
-/** Maximum number of requests for a snapshot. That is enough time for the largest lock table. */
+/**
+ * Maximum number of requests while a node is preparing its snapshot. Together they allow enough time for the largest
+ * lock table.
+ */
 const SNAPSHOT_TRIES = 60;
 
-/** `lockd backup FILE`: writes what the cluster has now. With --inspect it describes a file, and checks that it can be recovered. */
+/**
+ * `lockd backup FILE`: writes the cluster's current state to a file. With --inspect, it describes an existing file
+ * instead, and checks that it can be recovered.
+ */
 export async function backup(path: string | undefined, settings: Settings): Promise<number> {
   if (path === undefined || path === '') throw usage('the file name is missing, as in: lockd backup locks.backup');
   if (settings.flag('inspect')) return inspectBackup(path, settings);
@@ -60,7 +66,7 @@ export async function backup(path: string | undefined, settings: Settings): Prom
   throw new CommandFailure(`no node returned a backup (${reasons.join('; ')}). ${remedy}`, EXIT.unavailable);
 }
 
-/** Downloads a backup from one node. Rejects with a {@link CommandFailure} if another node would do no better. */
+/** Downloads a backup from one node. Rejects with a {@link CommandFailure} if retrying on another node cannot help. */
 async function download(connection: NodeConnection, path: string, settings: Settings): Promise<BackupHeader> {
   const asked = async (op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer> => {
     const answer = await connection.admin(op, args);
@@ -92,7 +98,7 @@ async function download(connection: NodeConnection, path: string, settings: Sett
       downloadedBytes += chunk.length;
       if (realClock.nowMs() - printedMs < PROGRESS_MS) continue;
       printedMs = realClock.nowMs();
-      // The snapshot is downloaded twice.
+      // Halve the count, because the snapshot is downloaded twice in order to remove the secrets from it.
       const bytes = Math.floor(downloadedBytes / 2);
       if (settings.isJson) printJson({ event: 'progress', bytes, byteLength });
       else printError(`${sizeOf(bytes)} of ${sizeOf(byteLength)}`);
@@ -109,7 +115,8 @@ async function download(connection: NodeConnection, path: string, settings: Sett
   } catch (error) {
     if (interruption !== undefined) throw new CommandFailure(`interrupted. ${outcome}`, exitCodeFor(interruption));
     const { code } = error as NodeJS.ErrnoException;
-    // Another node would start over, and stdout already has the first part.
+    // After a node's failure, the caller retries on another node. That is not possible with stdout, which already has
+    // part of the backup.
     if (code === undefined && !(error instanceof BackupFileError) && !isStdout) throw error;
     const reason = code === 'ENOSPC' ? 'the disk is full' : reasonOf(error);
     throw new CommandFailure(`${isStdout ? 'the backup' : path} cannot be written: ${reason}. ${outcome}`, EXIT.failed);
@@ -120,7 +127,7 @@ async function download(connection: NodeConnection, path: string, settings: Sett
   return header;
 }
 
-/** Rejects if the reader is gone, or the disk behind stdout is full. */
+/** Writes the chunks to stdout. Rejects if the pipe is closed, or the disk that stdout is redirected to is full. */
 async function writeToStdout(chunks: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const chunk of chunks)
     await new Promise<void>((resolve, reject) => {

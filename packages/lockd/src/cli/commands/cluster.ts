@@ -22,7 +22,7 @@ const READY_TIMEOUT_MS = 60_000;
 const KILL_AFTER_MS = 15_000;
 const MIN_BACKOFF_MS = 200;
 const MAX_BACKOFF_MS = 10_000;
-/** A node that ran for this long did not crash at startup. */
+/** If a node has run for this long, its restart backoff is reset. */
 const STABLE_AFTER_MS = 10_000;
 
 interface ClusterNode {
@@ -45,7 +45,10 @@ class ClusterRun {
   readonly #settings: Settings;
   /** Returns an auth token that this cluster accepts. */
   readonly #credentials: () => string | undefined;
-  /** An access file has only hashes, so this process adds an auth token to ask the nodes for their status. */
+  /**
+   * The auth token with which this process queries the nodes, if they have only an access file. That file contains only
+   * hashes, so this process generates its own token.
+   */
   readonly #ownToken: string | undefined;
   readonly #isJson: boolean;
   readonly #restarts: boolean;
@@ -142,7 +145,7 @@ class ClusterRun {
         ...passed,
       ],
       {
-        // Through this channel the node notices when this process is gone.
+        // The IPC channel lets the node detect that this process has exited.
         stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
         // Pass secrets in environment variables, because arguments are visible in the process list.
         env: { ...withoutSettings(withoutPreloads(process.env)), ...Object.fromEntries(secrets) },
@@ -164,7 +167,7 @@ class ClusterRun {
     }
     child.on('error', (error) => {
       this.#print({ event: 'node-failed', name: node.name, reason: error.message }, error.message);
-      // A process that could not be started never exits.
+      // A process that could not be spawned emits no `exit` event.
       if (child.pid === undefined) this.#onGone(node, this.#isAnnounced ? undefined : EXIT.failed);
     });
     child.on('exit', (code, signal) => this.#onExit(node, child, code, signal));
@@ -253,7 +256,7 @@ class ClusterRun {
     return undefined;
   }
 
-  /** Checks the members, because the data may belong to a cluster with more or fewer nodes than are started now. */
+  /** Checks that the stored cluster's members match the nodes being started, because --nodes may have changed. */
   #checkMembers({ leader, members }: NodeStatus, isLeader: boolean): void {
     const names = this.#nodes.map((node) => node.name);
     const whose = `the data in ${this.#dataDir} belongs to a cluster of ${members.map((member) => member.name).join(', ')}`;
@@ -307,7 +310,7 @@ function clientUrl(node: ClusterNode): string {
   return `ws://${HOST}:${node.clientPort}`;
 }
 
-/** Leaves out this command's own settings. Its nodes get theirs as flags. */
+/** Removes the LOCKD_ variables from a node's environment, because the nodes get their settings as flags. */
 function withoutSettings(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('LOCKD_')));
 }
@@ -330,8 +333,8 @@ function checkPort(port: number, node: string): Promise<void> {
 }
 
 /**
- * Returns the command with which this program can be started again. In a clone, `npx lockd` would fetch whatever the
- * registry has under that name.
+ * Returns the command line that runs this program, for printed examples. In a git clone it is not `npx lockd`, which
+ * would download a package from the registry.
  */
 function howThisWasStarted(): string {
   const script = process.argv[1] ?? '';

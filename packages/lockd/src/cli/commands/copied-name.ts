@@ -4,8 +4,8 @@ import { shellWord } from '../../support/shell-word.ts';
 import { printError } from '../common/output.ts';
 
 /**
- * Prints how to quote a name that was copied from escaped output. A shell turns `"a\tb"` into a name with a backslash,
- * which is a different lock. `info` describes the name as it was given.
+ * Prints a quoting hint if the user has copied a lock name from escaped output. A shell turns `"a\tb"` into a name with
+ * a backslash, which is a different lock. `info` describes the name as it was given.
  */
 export async function noteCopiedName(client: LockClient, info: NameInfo): Promise<void> {
   const original = unescaped(info.name);
@@ -21,7 +21,7 @@ function isInUse({ holderCount, waiterCount, reservationCount = 0 }: NameInfo): 
   return holderCount + waiterCount + reservationCount > 0;
 }
 
-/** Returns the name whose escaped form this is, or the name itself. */
+/** Undoes the JSON escapes in a name that was copied from output. Returns the name unchanged if they are invalid. */
 export function unescaped(name: string): string {
   try {
     return JSON.parse(`"${name}"`) as string;

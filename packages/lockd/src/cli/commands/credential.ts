@@ -7,7 +7,7 @@ import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 
-/** With it, an auth token cannot be mistaken for its hash, and secret scanners can find it. */
+/** The prefix keeps an auth token from being mistaken for its hash, and lets secret scanners find it. */
 const TOKEN_PREFIX = 'lockd_';
 
 /** `lockd credential NAME`: generates an auth token, and prints it with its entry for the access file. */
@@ -17,11 +17,11 @@ export function credential(name: string, settings: Settings): Promise<number> {
   const rights = PREFIX_RIGHTS.map((right) => [right, settings.all(right)] as const).filter(
     ([, prefixes]) => prefixes.length > 0,
   );
-  // In `--force --admin`, the parser takes the second flag for the prefix.
+  // Detect a missing value: in `--force --admin`, the parser would use `--admin` as the prefix.
   for (const [right, prefixes] of rights)
     if (prefixes.some((prefix) => /^-(?:-[a-z]|o$)/.test(prefix)))
       throw usage(`--${right} needs a prefix, such as billing/, or '' for all locks`);
-  // The access file's own messages for these mistakes are about JSON.
+  // Check for commas and wildcards here, because the access file parser's messages refer to JSON, not to flags.
   for (const [right, prefixes] of rights)
     for (const prefix of prefixes) {
       const each = prefix
@@ -43,7 +43,7 @@ export function credential(name: string, settings: Settings): Promise<number> {
   } catch (error) {
     throw error instanceof AccessFileError ? usage(error.problem) : error;
   }
-  // An unset shell variable gives the empty prefix too.
+  // Warn of an empty prefix, because it may come from an unset shell variable.
   for (const [right, prefixes] of rights)
     if (prefixes.includes('')) printError(`lockd: the prefix of --${right} is empty, so it matches every lock`);
   if (settings.isJson) printJson({ name, token, entry });

@@ -21,29 +21,37 @@ import { detailsOf } from '../../support/node-connection.ts';
 import type { ClusterReader } from '../client/cluster-reader.ts';
 
 export const DASHBOARD_LIMITS = {
-  /** The page's longest request has two lock names. */
+  /** Enough for the dashboard's largest request, which contains two lock names. */
   maxFrameBytes: 65_536,
   maxConnections: 64,
-  /** Further connections replace each other, so idle ones cannot lock the user out. */
+  /**
+   * Extra connections beyond `maxConnections`. New ones evict old ones, so idle connections cannot lock the user out.
+   */
   maxOverflow: 16,
-  /** For each connection. A view has at most three. */
+  /** Limit per connection. A dashboard view has at most three requests pending. */
   maxPendingRequests: 32,
   helloTimeoutMs: 5000,
 } as const;
 
-/** All that is forwarded. The command's credential may allow much more, so never add `admin` or a request of a session. */
+/**
+ * The only requests that are forwarded to the cluster. The command's credential may allow much more, so never add
+ * `admin` or a request that uses a session.
+ */
 const READS: ReadonlySet<ClientMessage[0]> = new Set(['status', 'inspect', 'list', 'sessions', 'top', 'history']);
 
 export interface DashboardOptions {
   /** 0 selects a free port. */
   readonly port: number;
-  /** What a page must send as its credentials. */
+  /** The random key that the dashboard page must send as its credentials. */
   readonly key: string;
   readonly reader: Pick<ClusterReader, 'status' | 'read'>;
   readonly clock: Clock;
 }
 
-/** Serves the page on loopback, and answers its reads. The page itself has no data, so only its WebSocket needs the key. */
+/**
+ * Serves the dashboard page on loopback, and forwards its read requests. The HTML contains no data, so only the
+ * WebSocket requires the key.
+ */
 export function serveDashboard(options: DashboardOptions): Promise<Listener> {
   return Listener.open({
     address: { host: '127.0.0.1', port: options.port },
@@ -66,8 +74,8 @@ function onRequest(request: IncomingMessage, response: ServerResponse, sender: S
 }
 
 /**
- * Returns why a request is refused, or undefined. The owner of a DNS name can point it at loopback, so the host must
- * be no such name. Its port is not checked, because a tunnel may have another one.
+ * Returns why a request is refused, or undefined. The Host header must be a loopback address, to prevent DNS rebinding.
+ * Its port is not checked, because a tunnel may use another port.
  */
 function senderProblem({ host = '', origin }: SocketRequest): string | undefined {
   if (!isLoopback(host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')))
@@ -100,7 +108,10 @@ function accept(socket: FrameSocket, sender: SocketRequest, options: DashboardOp
   if (problem !== undefined) connection.fail('LOCKD_PROTOCOL', problem);
 }
 
-/** Never rejects. An error is sent for the request only: the page takes an error of the connection for a wrong key. */
+/**
+ * Forwards a read request to the cluster. Never rejects. A failure is sent as an error of that request, because the
+ * page treats an error of the connection as a wrong key.
+ */
 async function forward(message: ClientMessage, to: Connection, reader: DashboardOptions['reader']): Promise<void> {
   const id = message[REQUEST.status.id] as number;
   if (to.requestCount >= DASHBOARD_LIMITS.maxPendingRequests) {
@@ -120,7 +131,7 @@ async function forward(message: ClientMessage, to: Connection, reader: Dashboard
   }
 }
 
-/** Takes the same time however much of `given` is right. */
+/** Compares in constant time, so that timing reveals nothing about the key. */
 function isKey(given: string, key: string): boolean {
   const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
   return timingSafeEqual(digest(given.trim()), digest(key));

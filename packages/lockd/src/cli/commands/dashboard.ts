@@ -18,14 +18,15 @@ export async function dashboard(settings: Settings): Promise<number> {
   const target = { endpoints: () => endpointsOf(settings), access: () => accessOf(settings) };
   const reader = new ClusterReader(target, realClock);
   try {
-    // Wrong settings end the command. Later failures are only shown on the page.
+    // Query the cluster once, so that wrong settings make the command fail. Later failures are only shown on the page.
     await reader.status();
     const key = randomBytes(KEY_BYTES).toString('hex');
     const listener = await serveDashboard({ port, key, reader, clock: realClock });
     const interrupted = new Promise((resolve) => {
       for (const signal of INTERRUPTIONS) process.once(signal, resolve);
     });
-    // The key is no part of the URL, because a click on a link passes the URL to the browser as an argument.
+    // The key is not in the URL, because clicking a link passes the URL to the browser as a command-line argument,
+    // which other users can see.
     const url = `http://127.0.0.1:${listener.address.port}/`;
     if (settings.isJson) printJson({ event: 'ready', url, key });
     else

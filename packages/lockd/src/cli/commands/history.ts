@@ -40,7 +40,7 @@ const CAUSES: Readonly<Record<HoldCause, string>> = {
   forced: 'lost: the permit was revoked',
 };
 
-/** What the user has asked for. */
+/** The locks and the period that the user has selected. */
 interface Selection {
   readonly name: string;
   readonly isPrefix: boolean;
@@ -68,7 +68,7 @@ export async function history(given: string | undefined, settings: Settings): Pr
     const fields = [canonicalName(each), selection.since ?? null, selection.until ?? null, limit] as const;
     return query<LockHistory>(
       (id) => (isSearch ? ['search-history', id, ...fields, isPrefix, isLostOnly] : ['history', id, ...fields]),
-      // A node that is cut off knows only its own records.
+      // Prefer an answer that covers most nodes, because a partitioned node has only its own history.
       ({ nodes, missingNodes }) => nodes.length > missingNodes.length,
     );
   };
@@ -108,7 +108,7 @@ function periodIn(settings: Settings): Pick<Selection, 'since' | 'until'> {
   const [at, since, until] = ['at', 'since', 'until'].map((flag) => {
     if (settings.sourceOf(flag) === undefined) return undefined;
     const text = settings.text(flag) ?? '';
-    // As in `--since 12h` and `--since 2026-01-31`.
+    // Also accept a duration, as in `--since 12h`, and a date without a time, as in `--since 2026-01-31`.
     const completed = flag === 'at' ? [] : [`${text} ago`, `${text} ${flag === 'since' ? '00:00' : '23:59'}`];
     const period = [text, ...completed].map((each) => periodOf(each, wallMs)).find((each) => each !== undefined);
     if (period === undefined) throw usage(`--${flag} ${text}: expected a time such as ${TIME_FORMS}`);
@@ -169,7 +169,7 @@ function periodText(period: Period): string {
     : `${localTime(period.since)} to ${endText(period)}`;
 }
 
-/** Omits the date if it is that of the start. */
+/** Formats the end of a period. Omits the date if the period starts on the same day. */
 function endText({ since, until }: Period): string {
   const [start, end] = [localTime(since), localTime(until)];
   return start.slice(0, 10) === end.slice(0, 10) ? end.slice(11) : end;

@@ -20,7 +20,7 @@ export async function init(settings: Settings): Promise<number> {
   if (secret === undefined) throw usage("--peers needs the application's secret: set LOCKD_SECRET");
   const tls = tlsFromSecret(secret);
   const replaces = settings.text('replaces')?.trim();
-  // An unset shell variable must not turn a recovery into a plain init, which does not pause.
+  // An unset shell variable must not turn a recovery into a plain init, which does not wait for old locks to expire.
   if (settings.sourceOf('replaces') !== undefined && (replaces ?? '') === '')
     throw usage('--replaces is empty: give the cluster ID that lockd status shows');
   settings.refuseEmpty('pause');

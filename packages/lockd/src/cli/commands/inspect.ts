@@ -63,7 +63,7 @@ function describe(info: NameInfo): readonly string[] {
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;
-    // `lockd release --holder` needs it.
+    // Show the ID of a permit's request, because `lockd release --holder` needs it.
     const handle = holder.mode === 'permit' ? [`handle ${holder.handle}`] : [];
     const expiry = holder.restMs === undefined ? '' : `, expires within ${durationText(holder.restMs)}`;
     const owner = ownerText(holder, ...handle, `fencing token ${holder.token}`);

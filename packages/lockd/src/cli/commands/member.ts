@@ -64,7 +64,7 @@ export async function addMember(name: string, settings: Settings): Promise<numbe
 
 /** `lockd member promote NAME [--wait [SECONDS]]` */
 export async function promoteMember(name: string, settings: Settings): Promise<number> {
-  // A number is meant for `lockd run`, which uses the same variable and file.
+  // Only `true` counts. A number in LOCKD_WAIT or the config file is meant for `lockd run --wait`.
   const answer = await promote(name, settings, settings.text('wait') === 'true');
   return conclude(settings, answer, `${name} is a voter.`);
 }
@@ -90,7 +90,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   const member = membersOf(before).find((candidate) => candidate.name === name);
   const peer = settings.text('peer') ?? member?.peer ?? undefined;
   if (peer === undefined) throw usage(`${name} is not a member, so its address is unknown: set --peer HOST:PORT`);
-  // Check this before the removal. If the cluster refused the addition afterwards, the member would be missing.
+  // Validate the addresses before the removal. If adding the member failed afterwards, the cluster would be one short.
   const addresses = addressesOf(settings, peer);
   const other = membersOf(before).find((candidate) => candidate.name !== name && candidate.peer === peer);
   if (other !== undefined) throw usage(`${peer} is the address of ${other.name}: each node needs its own address`);
@@ -144,7 +144,7 @@ async function promote(name: string, settings: Settings, waits: boolean): Promis
   }
 }
 
-/** Returns the addresses for peers and clients, as they were given. */
+/** Validates the new member's peer address and --client, and returns both. Throws a usage error if one is invalid. */
 function addressesOf(settings: Settings, peer: string): { readonly peer: string; readonly client: string | null } {
   const given = settings.text('client');
   const client = given === undefined ? null : clientUrl(given);
@@ -156,7 +156,7 @@ function addressesOf(settings: Settings, peer: string): { readonly peer: string;
   return { peer, client };
 }
 
-/** Escaped, because older nodes accepted addresses unchecked. */
+/** Formats an address for output. It is escaped, because older nodes stored addresses without validating them. */
 function shownAddress(address: string | null): string {
   return address === null ? '-' : printable(withoutSecrets(address), 'name');
 }

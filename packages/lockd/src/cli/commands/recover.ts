@@ -116,9 +116,12 @@ async function refuseUsed(dataDir: string): Promise<void> {
     );
 }
 
-/** The client addresses that nodes advertise may work only outside their containers, so they are not enough. */
+/**
+ * Returns the addresses to check for running nodes of the old cluster. They include peer addresses, because the
+ * advertised client addresses may work only from outside the nodes' containers.
+ */
 async function oldAddresses(source: RecoverySource, { members }: Target, settings: Settings): Promise<OldAddresses> {
-  // The default endpoints belong to `lockd cluster`, which is unrelated.
+  // Ignore the default endpoints, which belong to the unrelated development cluster of `lockd cluster`.
   const given = settings.text('endpoints') === undefined ? [] : await endpointsOf(settings);
   return {
     clients: new Set([...source.clientAddresses.values(), ...given]),
@@ -131,7 +134,7 @@ async function refuseIfRunning({ clients, peers }: OldAddresses, access: Access)
   const ask = async (url: string): Promise<readonly [string, NodeAnswer]> => {
     const answer = await askNode(url, { ...access, clusterId: undefined }, ANSWER_TIMEOUT_MS, realClock);
     if (answer.isReachable || answer.mayNeedTls !== true) return [withoutSecrets(url), answer];
-    // A load balancer without live nodes drops a plain connection just as a TLS port does.
+    // Try a TLS handshake to tell a node from a load balancer without live nodes. Both drop a plain connection.
     const { hostname, port } = new URL(url);
     return [withoutSecrets(url), { ...answer, mayBeNode: await speaksTls(`${hostname}:${port || 80}`) }];
   };
@@ -154,7 +157,7 @@ async function refuseIfRunning({ clients, peers }: OldAddresses, access: Access)
       living.push(`${name} at ${url}`);
     }
   }
-  // An empty node whose peer port needs TLS can report that it is empty only at its client port.
+  // If a peer port needs TLS, only the client port can show that the node is empty, and therefore harmless.
   for (const { name, address, isCertain } of atPeerPorts)
     if (!found.has(name) && (isCertain || !empty.has(name))) living.push(`${name} at ${address}`);
   if (living.length === 0) return;

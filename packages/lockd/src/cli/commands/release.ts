@@ -9,21 +9,23 @@ import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
-/** An unreachable holder with the default session TTL detects the loss within this time. */
+/**
+ * Default of --break. An unreachable holder with the default session TTL detects the loss of its lock within this time.
+ */
 const DEFAULT_BREAK_MS = 15_000;
 
-/** The error for a missing --holder lists at most this many. */
+/** The error for a missing --holder lists at most this many holders. */
 const HOLDERS_SHOWN = 20;
 
 /**
- * `lockd release NAME --force`: takes a lock from its holder. The name stays reserved for the break period. If nobody holds
- * the name, ends what keeps it reserved. For a semaphore, `--holder` selects one holder.
+ * `lockd release NAME --force`: takes a lock from its holder. Nobody can then acquire it for the time of --break. If
+ * the lock has no holder, ends its reservations, such as a `lockDelay`. For a semaphore, `--holder` selects one holder.
  */
 export async function release(name: string, settings: Settings): Promise<number> {
   if (!settings.flag('force'))
     throw usage(`--force is required to take a lock from its holder (lockd inspect NAME shows the holder)`);
   const breakMs = settings.duration('break') ?? DEFAULT_BREAK_MS;
-  // An unreachable holder measures its session by its own clock, which may run slower than the leader's.
+  // Add a margin for clock drift: an unreachable holder times its session by its own clock, which may run slow.
   const minHold = Math.max(breakMs, Math.min(withGrace(breakMs), LIMITS.maxDurationMs));
   const conclude = (words: string, from: readonly HolderInfo[] = [], freeInMs = 0): number => {
     if (from.some(({ isKeyed }) => isKeyed === true))

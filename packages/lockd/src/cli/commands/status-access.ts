@@ -33,7 +33,7 @@ export function accessWarnings(nodes: readonly StatusRow[]): string[] {
   if (hashes.size === 0) return [];
   const groups = [...hashes].map((hash) => `${hash} on ${names(({ accessFile }) => accessFile?.hash === hash)}`);
   const isOpen = ({ reachable, accessFile }: StatusRow): boolean => reachable && accessFile === undefined;
-  // Only nodes before 0.3.0 omit `ready`.
+  // A node without the `ready` field runs a version before 0.3.0, which does not support access files.
   const old = names((node) => isOpen(node) && node.ready === null);
   const open = names((node) => isOpen(node) && node.ready !== null);
   const stale = names(({ accessFile }) => accessFile?.isStale === true);

@@ -25,7 +25,7 @@ interface Replica {
   readonly matchIndex?: number;
 }
 
-/** A voter as the leader sees it, after the test write. */
+/** A voter, and whether it has stored the test write according to the leader. */
 interface Voter {
   readonly name: string;
   readonly hasStored: boolean;
@@ -48,8 +48,8 @@ export async function statusCheck(
 }
 
 /**
- * Writes to the log by opening a session, and returns which voters have stored that. An idle cluster writes nothing, so
- * a hung disk would not show otherwise. Works with nodes of every version.
+ * Writes to the log by opening a session, and returns which voters have stored that entry. An idle cluster writes
+ * nothing, so a hung disk would otherwise go unnoticed. Works with nodes of every version.
  */
 async function testWrite(settings: Settings): Promise<Voter[]> {
   await withClient(settings, () => Promise.resolve());
@@ -65,7 +65,8 @@ async function testWrite(settings: Settings): Promise<Voter[]> {
     const hasStored = ({ reachable, lag, matchIndex = lastIndex - lag }: Replica): boolean =>
       reachable && matchIndex >= wanted;
     const voters = (answer['members'] as readonly Replica[]).filter(({ role }) => role === 'voter');
-    // A leader before 0.3.0 does not report its own disk, but steps down if that hangs. Give it the time to do so.
+    // A leader before 0.3.0 does not report its own log position, but steps down if its disk hangs. In that case wait
+    // for the full timeout, to give it time to do so.
     const isExact = voters.every(({ matchIndex }) => matchIndex !== undefined);
     if (isLast || (isExact && voters.every(hasStored)))
       return voters.map((voter) => ({ name: voter.name, hasStored: hasStored(voter) }));
@@ -79,7 +80,7 @@ export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Ch
   const healthy: StatusRow[] = [];
   const problems: string[] = [];
   for (const { name, hasStored } of voters) {
-    // A copy of the data directory has a later row of the same name.
+    // Use the first row with this name. A later one is a node that runs on a copy of the data directory.
     const row = nodes.find((node) => node.name === name);
     const problem = problemOf(row, hasStored);
     if (problem !== undefined) problems.push(`${name} ${problem}`);
@@ -101,10 +102,10 @@ export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Ch
       );
 }
 
-/** Returns why nodes that run now could not start again. */
+/** Returns the reasons why running nodes would fail to restart. */
 function restartObstacles(nodes: readonly StatusRow[]): string[] {
   const reported = sharedConditions(nodes).filter(({ effect }) => effect === 'prevents-restart');
-  // Version 0.3 has no conditions, but reports this one fault.
+  // Version 0.3 reports no `conditions`, but does report an invalid access file.
   const old = nodes.filter(({ conditions, accessFile }) => conditions === undefined && accessFile?.isStale === true);
   return [
     ...reported.map(conditionText),
@@ -113,14 +114,16 @@ function restartObstacles(nodes: readonly StatusRow[]): string[] {
 }
 
 function problemOf(row: StatusRow | undefined, hasStored: boolean): string | undefined {
-  // The leader's view is not enough: a member that may be a copy stores entries, but does not vote.
+  // Also check the node's own status. A member whose directory may be a copy stores entries, but does not vote.
   if (row?.reachable !== true) return 'is unreachable';
   if (row.role !== 'leader' && row.role !== 'follower') return `is ${row.role}`;
   if (!hasStored) return 'has not stored the latest entries: it is catching up, or its disk is stalled';
   return row.ready === false ? 'is not ready' : undefined;
 }
 
-/** Nodes before 0.3.0 do not report their connections, and are assumed to have all. */
+/**
+ * Whether two nodes are connected. Nodes before 0.3.0 do not report their connections, and are assumed to be connected.
+ */
 function isLinked(a: StatusRow, b: StatusRow): boolean {
   return a === b || (a.peers?.includes(b.name) !== false && b.peers?.includes(a.name) !== false);
 }

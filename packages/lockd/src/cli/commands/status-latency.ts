@@ -2,12 +2,12 @@
 import { latencyText } from '../../support/duration-text.ts';
 import type { StatusRow } from '../client/cluster-status.ts';
 
-/** Latencies from this value on are pointed out. */
+/** `lockd status` reports a latency of this many milliseconds or more as slow. */
 const SLOW_MS = 50;
 
 /** Returns one sentence for each resource that is slow: CPU, disk or network. */
 export function describeSlowness(nodes: readonly StatusRow[]): string[] {
-  // A busy event loop also delays the completion of writes and the reading of frames, so only the excess counts.
+  // A busy event loop also inflates the measured disk and network latencies, so only the excess over its delay counts.
   const loopMs = (name: string): number => nodes.find((node) => node.name === name)?.eventLoopDelayMs ?? 0;
   const slowOn = (valueOf: (node: StatusRow) => number | null, allowanceOf: (name: string) => number): string[] =>
     nodes

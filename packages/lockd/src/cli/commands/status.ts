@@ -27,7 +27,7 @@ const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS V
 export async function showStatus(settings: Settings): Promise<number> {
   const areDefaults = (settings.text('endpoints') ?? peersOf(settings)) === undefined;
   const status = await clusterStatus(await endpointsOf(settings), accessOf(settings), realClock, areDefaults);
-  // Only the check needs the SDK, which takes time to load.
+  // Import on demand, because only --check needs the SDK, which is slow to load.
   const { check, exitCode } = settings.flag('check')
     ? await (await import('./status-check.ts')).statusCheck(status, settings)
     : { check: undefined, exitCode: statusExitCode(status) };
@@ -71,7 +71,7 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
   const sentences = [
     verdict,
     ...describeSlowness(status.nodes),
-    // Embedded instances need no operator for their members, and give their own remedies.
+    // Embedded instances manage their members and report their own advice, so omit the advice for standalone nodes.
     ...(status.nodes.some(({ instance }) => instance)
       ? [describeInstanceUpgrade(status.nodes)]
       : [describeQuorumLoss(status), describeLearners(status.nodes), describeUpgrade(status.nodes, status.leader)]),
@@ -80,10 +80,13 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
   return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence)), ...describeUsage(status)].join('\n')}\n`;
 }
 
-/** Returns the warnings and conditions of all nodes, each once, except for those that the NOTE column and the verdict have. */
+/**
+ * Returns the warnings and problems of all nodes without duplicates, except those that the NOTE column or the line
+ * about the leader already shows.
+ */
 function warningsOf({ nodes, leader }: ClusterStatus): string[] {
   const warnings = nodes.flatMap((node) => node.warnings ?? []);
-  // This comparison also covers nodes before 0.4.0, and can name the files' hashes.
+  // Compare the access files here, because that also covers nodes before 0.4.0, and can show the files' hashes.
   const compared = accessWarnings(nodes);
   const reports = nodes.map(({ name, reason, conditions }) => ({
     name,
@@ -119,7 +122,7 @@ export function describeLearners(nodes: readonly StatusRow[]): string | undefine
 
 /** Describes the progress of an upgrade and its next step. Returns undefined if none is in progress. */
 export function describeUpgrade(nodes: readonly StatusRow[], leader: string | null = null): string | undefined {
-  // A node that waits for its first cluster has no level yet.
+  // Skip nodes that have not joined a cluster yet, because they have no cluster level.
   const reachable = nodes.filter((node) => node.reachable && node.clusterId !== null);
   const pinned = reachable.filter(isPinned);
   const latest = Math.max(
@@ -142,7 +145,10 @@ export function describeUpgrade(nodes: readonly StatusRow[], leader: string | nu
   return 'All members are upgraded. You can roll back to the earlier version until a day after the last member was upgraded, or until you run lockd finish-upgrade.';
 }
 
-/** Embedded instances never raise their cluster level by themselves. */
+/**
+ * Recommends `lockd finish-upgrade` once all embedded instances are upgraded, because they never raise the cluster
+ * level automatically.
+ */
 function describeInstanceUpgrade(nodes: readonly StatusRow[]): string | undefined {
   const current = Math.max(0, ...nodes.filter(({ role }) => role === 'leader').map(({ level }) => level ?? 0));
   return current > 0 && nodes.every(({ reachable, latestLevel }) => !reachable || (latestLevel ?? 0) > current)
@@ -150,7 +156,7 @@ function describeInstanceUpgrade(nodes: readonly StatusRow[]): string | undefine
     : undefined;
 }
 
-/** Whether the node runs this version, with its level pinned by a setting. */
+/** Whether the node runs the same version as this command, but is held at an older level by --cluster-level. */
 function isPinned({ version, latestLevel }: StatusRow): boolean {
   return version === VERSION && latestLevel !== null && latestLevel < LATEST_LEVEL;
 }

@@ -59,7 +59,7 @@ export async function top(prefix: string | undefined, settings: Settings): Promi
   return EXIT.ok;
 }
 
-/** A live view outlasts an outage. */
+/** Returns the line to show for a failed refresh, so that the live view keeps running during an outage. */
 function describeFailure(error: unknown): readonly string[] {
   if (!(error instanceof CommandFailure)) throw error;
   return [`${error.message}; retrying`];

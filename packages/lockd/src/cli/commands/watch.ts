@@ -27,7 +27,7 @@ export async function watch(name: string, settings: Settings): Promise<number> {
         const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, zonedTime);
         if (settings.isJson) printJson(state);
         else print(`${isoTime(nowMs)}  ${[...runs, ...explain([state], nowMs)].join(' ')}`);
-        // A slow reader gets fewer states, instead of a growing buffer.
+        // Wait for stdout to drain, so that a slow reader skips states instead of causing an ever-growing buffer.
         if (!(await isWritten(stopped.signal))) break;
       }
     } catch (error) {

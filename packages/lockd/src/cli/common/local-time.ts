@@ -7,8 +7,8 @@ const TIME =
   /^(?:(?<date>\d{4}-\d\d-\d\d)[T ]+)?(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?<fraction>[.,]\d+)?)? *(?<zone>Z|UTC|(?:UTC)?[+-]\d\d:?\d\d)?$/i;
 
 /**
- * Returns the minute, second or millisecond that `text` names, or undefined if it is no valid time. A time without a date
- * is its latest occurrence up to `wallMs`.
+ * Parses a time, and returns the minute, second or millisecond that it names, or undefined if it is invalid. A time
+ * without a date means its latest occurrence up to `wallMs`.
  */
 export function periodOf(text: string, wallMs: number): Period | undefined {
   // Unix time in seconds, or in milliseconds as in JSON output.
@@ -29,7 +29,7 @@ export function periodOf(text: string, wallMs: number): Period | undefined {
   // Today's date in any zone is within a day of that in UTC.
   const days = date === undefined ? [1, 0, -1, -2].map((count) => dayOf(wallMs + count * DAY_MS)) : [date];
   const start = days.map(on).find((time) => date !== undefined || time <= wallMs) ?? Number.NaN;
-  // The parser turns February 30 into a day of March.
+  // Check the date by a round trip, because the date parser turns February 30 into a day in March.
   if (!(start >= 0) || (date !== undefined && dayOf(wallMsOf(date)) !== date)) return undefined;
   const since = start + Math.floor(1000 * Number(`0.${fraction?.slice(1) ?? 0}`));
   return { since, until: since + (second === undefined ? 59_999 : fraction === undefined ? 999 : 0) };

@@ -18,7 +18,10 @@ export function printError(line: string): void {
   process.stderr.write(`${printable(line)}\n`);
 }
 
-/** One line per row, with aligned columns. The first row is the header. A cell above `MAX_COLUMN_WIDTH` shifts only its own row. */
+/**
+ * Returns one line per row, with aligned columns. The first row is the header. A cell wider than `MAX_COLUMN_WIDTH`
+ * shifts only its own row.
+ */
 export function table(rows: readonly (readonly (string | number)[])[]): readonly string[] {
   const shown = rows.map((row) => row.map((cell) => printable(String(cell))));
   const widthOf = (cell = ''): number => (cell.length > MAX_COLUMN_WIDTH ? 0 : cell.length);

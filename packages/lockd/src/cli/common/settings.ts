@@ -31,7 +31,7 @@ export const OUTPUTS = ['text', 'json'] as const;
  * precedence.
  */
 export class Settings implements FlagReader {
-  /** Whether the output is for programs. */
+  /** Whether `--output json` is set. */
   readonly isJson: boolean;
   readonly misspelt: readonly MisspeltVariable[];
   readonly #declared: readonly Flag[];
@@ -40,8 +40,9 @@ export class Settings implements FlagReader {
   readonly #file: Readonly<Record<string, unknown>>;
 
   /**
-   * `flags` has the values from the command line, by long name without dashes. `known` has the keys that the file may
-   * contain; undefined allows all. `declared` has this command's flags, which restrict the sources.
+   * `flags` has the values from the command line, by long name without dashes. `known` lists the keys that the config
+   * file may contain, and undefined allows all. `declared` lists this command's flags, with the sources that each may
+   * come from.
    */
   constructor(
     flags: Readonly<Record<string, unknown>>,
@@ -72,7 +73,10 @@ export class Settings implements FlagReader {
     return this.#declared.some((flag) => flag.name === name);
   }
 
-  /** Of two mutually exclusive settings, the one with the higher precedence applies. Returns 0 if the setting is not set. */
+  /**
+   * Returns the rank of a setting's source, to choose between mutually exclusive settings. A flag ranks highest, and an
+   * unset setting is 0.
+   */
   precedence(name: string): number {
     const source = this.sourceOf(name);
     return source === undefined ? 0 : SOURCES.length - SOURCES.indexOf(source);
@@ -99,7 +103,8 @@ export class Settings implements FlagReader {
   }
 
   /**
-   * Throws if the setting is empty, because an unfilled environment variable would otherwise disable authentication.
+   * Like `text`, but throws if the value is empty. An empty environment variable would otherwise disable
+   * authentication.
    */
   secret(name: string): string | undefined {
     if (this.#given(name) === '')

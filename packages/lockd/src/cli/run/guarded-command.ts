@@ -11,7 +11,7 @@ import { Watchdog } from './watchdog.ts';
 /** Signals that `lockd run` passes on to the command. */
 export const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** Background processes that exit within this time are not reported. */
+/** Background processes that exit within this time after the command cause no warning. */
 const BACKGROUND_SILENCE_MS = 1000;
 /** Time for background processes to exit after SIGTERM. */
 const BACKGROUND_GRACE_MS = 5000;
@@ -46,7 +46,8 @@ export async function runGuarded(
   try {
     guarded = new GuardedCommand(client, lock, command);
   } catch (error) {
-    // Some failures cause no event, for example a path that leads through a file, or arguments that are too long.
+    // For some failures, `spawn` throws instead of emitting `error`: for example ENOTDIR, or arguments that are too
+    // long.
     return { exitCode: notStarted(command[0] as string, error as NodeJS.ErrnoException), wasSignaled: false };
   }
   const exitCode = await guarded.exited(options);
@@ -64,8 +65,8 @@ function notStarted(program: string, { code, message }: NodeJS.ErrnoException): 
 }
 
 /**
- * The command that runs while the lock is held. It gets SIGTERM when the session becomes suspect, and SIGKILL when the
- * lock is lost.
+ * The command that runs while the lock is held. It gets SIGTERM when no node has responded for half of the session TTL,
+ * and SIGKILL when the lock is lost.
  */
 class GuardedCommand {
   wasSignaled = false;
@@ -77,7 +78,7 @@ class GuardedCommand {
   readonly #group: ProcessGroup | undefined;
   #isSuspect = false;
   #isInterrupted = false;
-  /** Set when the lock is lost. Resolves when the message has been printed. */
+  /** Set when the lock is lost. Resolves when the command has been killed and the loss has been reported. */
   #killing: Promise<void> | undefined;
 
   constructor(client: LockClient, lock: HeldLock, [program, ...args]: readonly string[]) {
@@ -118,7 +119,7 @@ class GuardedCommand {
         this.#isInterrupted ||= !signal.startsWith('SIGUSR');
         void this.#pass(signal, group);
       });
-    // The lock is still held, so the command has time to exit gracefully.
+    // No node responds, but the lock is still held, so the command has time to exit gracefully.
     const stopListening = this.#client.on('suspect', ({ remainingMs }) => {
       this.#isSuspect = true;
       this.wasSignaled = true;
@@ -131,7 +132,7 @@ class GuardedCommand {
     else this.#lock.signal.addEventListener('abort', onLost, { once: true });
 
     const [code, signal] = (await once(this.#child, 'exit')) as [number | null, NodeJS.Signals | null];
-    // If this process was frozen, the watchdog has killed the command in time.
+    // If this process was frozen, the watchdog shell has killed the command. Report that as a lost lock.
     if (signal === 'SIGKILL' && !this.#lock.held) this.#kill(group);
     const isStoppedAsSuspect = this.#isSuspect && signal === 'SIGTERM';
     if (!close) await this.#awaitBackground(group);
@@ -157,8 +158,8 @@ class GuardedCommand {
   }
 
   /**
-   * Passes a signal to the command and everything that it has started. Returns whether it has reached all of them, and
-   * names the others to the user.
+   * Sends a signal to the command's process group. Returns whether it reached every process, and warns about those that
+   * it did not reach.
    */
   async #pass(signal: NodeJS.Signals, group: ProcessGroup): Promise<boolean> {
     group.signal(signal);
@@ -193,8 +194,8 @@ class GuardedCommand {
   }
 
   /**
-   * Waits until the group has exited, `withinMs` is over, the lock is lost, or a signal asks to stop. Returns the
-   * members that are left.
+   * Waits until the process group has exited, `withinMs` has passed, the lock is lost, or a signal asks to stop.
+   * Returns the processes that are left.
    */
   async #remaining(group: ProcessGroup, withinMs: number): Promise<readonly GroupMember[]> {
     const untilMs = realClock.nowMs() + withinMs;
@@ -209,18 +210,21 @@ class GuardedCommand {
     }
   }
 
-  /** Handles Ctrl-Z. The command has its own process group, and would keep running while its lock is not renewed. */
+  /**
+   * Makes Ctrl-Z suspend the command too. It has its own process group, and would otherwise keep running while its lock
+   * is not renewed.
+   */
   #stopTogether(): void {
     process.on('SIGTSTP', () => void this.#stop());
     process.on('SIGCONT', () => {
-      // If the lock was lost in the meantime, the command is killed while it is still stopped.
+      // Do not resume the command if the lock was lost in the meantime. It is then killed while still suspended.
       if (this.#lock.held) this.#group?.signal('SIGCONT');
     });
   }
 
   async #stop(): Promise<void> {
     const group = this.#group;
-    // If some processes cannot be stopped, this one must go on too, to renew the lock.
+    // If some processes cannot be suspended, resume them all, and keep this process running to renew the lock.
     if (group !== undefined && !(await this.#pass('SIGSTOP', group))) group.signal('SIGCONT');
     else process.kill(process.pid, 'SIGSTOP');
   }

@@ -25,21 +25,21 @@ export class ProcessGroup {
     this.#id = id;
   }
 
-  /** Signals every member that this user may signal. */
+  /** Sends a signal to every process of the group that this user may signal. */
   signal(signal: NodeJS.Signals): void {
     signalOutcome(-this.#id, signal);
   }
 
-  /** Returns all members that run or are stopped. */
+  /** Returns the processes of the group that are running or suspended. */
   async members(): Promise<readonly GroupMember[]> {
     if (signalOutcome(-this.#id, 0) === 'gone') return [];
     const processes = await allProcesses();
-    // The group exists, so it must keep the lock.
+    // The processes cannot be listed, but the group exists. Return a placeholder, so that the lock stays held.
     if (processes === undefined) return [{ pid: this.#id, command: 'the process group' }];
     return processes.filter(({ group, state }) => group === this.#id && !isDead(state));
   }
 
-  /** Returns the members that this user may not signal, for example processes started by `sudo`. */
+  /** Returns the processes of the group that this user may not signal, such as those started by `sudo`. */
   async foreignMembers(): Promise<readonly GroupMember[]> {
     return (await this.members()).filter(({ pid }) => signalOutcome(pid, 0) === 'denied');
   }
@@ -67,7 +67,10 @@ function isDead(state: string): boolean {
   return state.startsWith('Z') || state.startsWith('X');
 }
 
-/** Reads /proc on Linux, because small images have no `ps`. Resolves to undefined if `ps` times out. */
+/**
+ * Lists all processes. Reads /proc on Linux, because small images have no `ps`. Resolves to undefined if `ps` times
+ * out.
+ */
 function allProcesses(): Promise<readonly ProcessRow[] | undefined> {
   return process.platform === 'linux' ? processesOfProc() : processesOfPs();
 }
@@ -76,7 +79,7 @@ async function processesOfProc(): Promise<readonly ProcessRow[]> {
   const pids = (await readdir('/proc').catch(() => [])).filter((name) => /^\d+$/.test(name));
   const rows = await Promise.all(
     pids.map(async (pid) => {
-      // `123 (any name) S 1 120 …`. A process may end while the others are read.
+      // The format is `123 (any name) S 1 120 …`. The read fails if the process has exited in the meantime.
       const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
       const [, command = '', state = '', group = ''] = /^\d+ \((.*)\) (\S+) \d+ (\d+) /s.exec(text) ?? [];
       return { pid: Number(pid), command, state, group: Number(group) };

@@ -4,9 +4,9 @@ import { pause, realClock } from '../../support/clock.ts';
 import { ownerText } from '../../support/owner-text.ts';
 import { printError } from '../common/output.ts';
 
-/** Shorter waits print nothing. */
+/** The "waiting for" message is printed only after this time. */
 const SILENCE_MS = 1000;
-/** If the answer takes longer than this, the message is left out. */
+/** If querying the lock's holders takes longer than this, the message about them is omitted. */
 const ANSWER_MS = 1000;
 
 /** After a second, prints the lock's holders to stderr. Call the returned function when the wait is over. */
@@ -41,7 +41,7 @@ export async function describeQueue(client: LockClient, name: string): Promise<s
   ].join('');
 }
 
-/** Names a holder: host and process if it is `lockd run`. */
+/** Describes a holder by host, process ID and command if it is a `lockd run`, and otherwise by its session. */
 function holderName(holder: NameInfo['holders'][number]): string {
   const { host, pid, command } = holder.metadata ?? {};
   const names = [host, pid === undefined ? undefined : `pid ${pid}`]

@@ -12,10 +12,10 @@ import { type Settings, usage } from '../common/settings.ts';
 import { FORWARDED, type Outcome, runGuarded } from './guarded-command.ts';
 import { describeQueue, printWhileWaiting } from './queue-notice.ts';
 
-/** Nodes are probed only after this delay. A healthy cluster has opened a session by then. */
+/** With -n, check for unreachable nodes only after this delay. A healthy cluster has opened a session by then. */
 const PROBE_DELAY_MS = 500;
 const ANSWER_TIMEOUT_MS = 2000;
-/** Bounds of the time to find a node. Even with a short -w there must be time for an election. */
+/** Bounds of the connect timeout. Even with a short -w, there must be time for a leader election. */
 const SHORTEST_CONNECT_MS = 2000;
 const LONGEST_CONNECT_MS = 10_000;
 
@@ -70,7 +70,8 @@ export async function run(name: string, command: readonly string[], settings: Se
     try {
       return await acquireAndRun(client, request, interrupted.signal, (lock) => {
         stopPrinting?.();
-        // This adds the handlers that forward signals. In a moment without any handler, a signal would end this process.
+        // Install the handlers that forward signals before removing the old ones. Without any handler, a signal would
+        // end this process.
         const guarded = runGuarded(client, lock, command, { close: settings.flag('close') });
         for (const signal of FORWARDED) process.off(signal, onSignal);
         return guarded;
@@ -96,7 +97,7 @@ function requestOf(name: string, settings: Settings): Request {
   const conflictCode = settings.integer('conflict-exit-code') ?? EXIT.failed;
   if (conflictCode > 255) throw usage(`-E ${conflictCode}: expected an exit code from 0 to 255`);
 
-  // An unset shell variable must not turn a job into a plain lock.
+  // Reject empty values, so that an unset shell variable cannot turn a once-only job into a plain lock.
   settings.refuseEmpty('key', 'limit', 'min-hold');
   const key = settings.text('key');
   const limit = settings.integer('limit');
@@ -117,7 +118,10 @@ function requestOf(name: string, settings: Settings): Request {
   return { name, isShared, limit, key, minHoldMs, waitMs, conflictCode };
 }
 
-/** Resolves to the exit code. If the session expires during the wait, the request is repeated for the remaining time. */
+/**
+ * Acquires the lock, runs the command, and resolves to the exit code. If the session expires during the wait, the
+ * request is repeated for the remaining time.
+ */
 async function acquireAndRun(
   client: LockClient,
   request: Request,
@@ -141,7 +145,10 @@ async function acquireAndRun(
   }
 }
 
-/** Resolves to the exit code. Rejects with an SDK error only if the command was not started. */
+/**
+ * Makes one attempt to acquire the lock and run the command. Resolves to the exit code. Rejects with an SDK error only
+ * if the command was not started.
+ */
 async function attempt(client: LockClient, request: Request, signal: AbortSignal, guard: Guard): Promise<number> {
   const { name, key, limit, waitMs: wait, minHoldMs: minHold } = request;
   const options = { wait, minHold, signal, metadata: { host: hostname(), pid: String(process.pid) } };
@@ -158,10 +165,10 @@ async function attempt(client: LockClient, request: Request, signal: AbortSignal
     const { ran } = await client.cronJob(name, { ...options, key }, async (lock) => {
       outcome = await guard(lock);
       lock.assertHeld();
-      // A body that throws is not recorded.
+      // Throw, so that `cronJob` does not record the key as completed.
       if (outcome.exitCode !== EXIT.ok || outcome.wasSignaled) throw new Error('the command did not complete');
     });
-    // cron mails all output, and this is the normal result on all machines but one.
+    // Print only on a terminal, because cron mails all output, and this is the normal result on all machines but one.
     if (!ran && process.stderr.isTTY) printError(`lockd: ${job} has already completed`);
     return EXIT.ok;
   } catch (error) {
@@ -182,7 +189,7 @@ async function attempt(client: LockClient, request: Request, signal: AbortSignal
  * Rejects with a {@link CommandFailure} if no node answers at any endpoint. Otherwise never settles, because a node
  * that answers may soon have a leader.
  *
- * For commands that do not want to wait. The SDK itself keeps trying, because a node may be started.
+ * This lets `lockd run -n` fail fast. The SDK alone would keep trying, in case a node is started.
  */
 async function rejectIfUnreachable(settings: Settings): Promise<never> {
   await pause(PROBE_DELAY_MS);

@@ -3,9 +3,10 @@ import type { HeldLock } from '@lockd/client';
 import { realClock } from '../../support/clock.ts';
 
 /**
- * The first line of input is the process group. Each further line gives the seconds for which the lock is safe. If that
- * time passes without another line, `lockd run` is paused, and the group gets SIGKILL. At the end of input, `lockd run`
- * is dead: the group gets SIGTERM, and SIGKILL after 5 s. `done` stops the watchdog.
+ * The watchdog's shell script. The first line of input is the command's process group. Each further line gives the
+ * seconds for which the lock is safe. If that time passes without another line, `lockd run` is frozen, and the group
+ * gets SIGKILL. At the end of input, `lockd run` is dead: the group gets SIGTERM, and SIGKILL after 5 s. The line
+ * `done` stops the watchdog.
  */
 const SCRIPT = `
 timer=
@@ -31,7 +32,7 @@ done
 kill -KILL "-$group"
 stop_timer`;
 
-/** The remaining time is sent again when a quarter of it has passed, but not more often than this. */
+/** The lock's remaining time is sent to the watchdog again after a quarter of it, but not more often than this. */
 const SHORTEST_PAUSE_MS = 250;
 
 /**
@@ -45,8 +46,8 @@ export class Watchdog {
   #stopUpdates = (): void => {};
 
   /**
-   * Create the watchdog before the command starts. Then it is there even if `lockd run` is frozen right after `guard`.
-   * Before that, it does not know the command: if `lockd run` is frozen in that moment, nothing stops the command.
+   * Create the watchdog before the command starts, so that it is running even if `lockd run` freezes right after
+   * `guard`. If `lockd run` freezes between the start of the command and `guard`, nothing stops the command.
    */
   constructor(lock: HeldLock) {
     this.#lock = lock;
@@ -60,13 +61,13 @@ export class Watchdog {
     this.#shell.stdin?.on('error', () => {});
   }
 
-  /** Begins the watch. `group` is the process group of the command, which has just started. */
+  /** Starts to watch the process group of the command, which has just started. */
   guard(group: number): void {
     this.#shell.stdin?.write(`${group}\n`);
     this.#sendRemaining();
   }
 
-  /** Ends the watch, and leaves the group alone. */
+  /** Stops the watchdog without signaling the command. */
   dismiss(): void {
     this.#stopUpdates();
     this.#shell.stdin?.end('done\n');
