@@ -111,7 +111,7 @@ export function voterWarnings(members: readonly MemberView[]): string[] {
     if (voter.silentMs >= AUTOPILOT.failedAfterMs)
       return `voter ${voter.name} does not respond, and one more failure stops the cluster. Restart that instance, or start another one`;
     const trouble = voter.diskFullMs >= AUTOPILOT.failedAfterMs ? 'is full' : 'does not complete writes';
-    return `the disk of voter ${voter.name} ${trouble}, and no instance can take its place. Repair that disk, or start another instance`;
+    return `the disk of voter ${voter.name} ${trouble}, and no instance can replace that voter. Repair that disk, or start another instance`;
   });
   const machine = machineWithQuorum(voters);
   if (machine !== undefined)

@@ -44,7 +44,7 @@ export async function adoptDirectory(
       await pause(POLL_MS);
     }
   } catch (error) {
-    const message = `cannot take over the data of an earlier \`host\` as ${dataDir} (${(error as Error).message}): set \`dataDir\``;
+    const message = `cannot move the data directory of an earlier \`host\` to ${dataDir} (${(error as Error).message}): set \`dataDir\``;
     throw new NodeStartError('data-directory', message, error);
   }
 }
@@ -63,7 +63,7 @@ async function adopt(settings: Settings, unlockedMs: number): Promise<void> {
   const [only, ...others] = unused;
   if (others.length > 0) {
     warn(
-      `this instance begins with the empty directory ${dataDir}, because it cannot tell which of ${unused.join(', ')} it had at its earlier \`host\`. To keep that data, stop the instance, and set \`dataDir\` to that directory`,
+      `this instance starts with the empty directory ${dataDir}, because several directories may belong to its earlier \`host\`: ${unused.join(', ')}. To keep its data, stop the instance, and set \`dataDir\` to the correct one`,
     );
   } else if (only !== undefined && (await whileLocked(lockOf(only), () => rename(only, dataDir)))) {
     await syncDirectory(dirname(dataDir));

@@ -122,7 +122,7 @@ export class InPod {
   }
 
   #foreign(writer: string): NodeStartError {
-    const message = `${this.#settings.dataDir} was written by ${writer}, and could bring back a voter that was taken for stopped. With 'kubernetes:…', put \`dataDir\` on an emptyDir volume. With persistent volumes, use 'dns:NAME'`;
+    const message = `${this.#settings.dataDir} was written by ${writer}, and could restart a voter that the other pods assume has stopped. With 'kubernetes:…', put \`dataDir\` on an emptyDir volume. With persistent volumes, use 'dns:NAME'`;
     return new NodeStartError('data-directory', message, undefined);
   }
 }

@@ -80,7 +80,9 @@ function onRequest(request: IncomingMessage, response: ServerResponse, sender: S
 function senderProblem({ host = '', origin }: SocketRequest): string | undefined {
   if (!isLoopback(host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')))
     return 'open the dashboard at 127.0.0.1 or localhost. From another machine, forward its port';
-  return origin === undefined || origin === `http://${host}` ? undefined : 'other pages may not use the dashboard';
+  return origin === undefined || origin === `http://${host}`
+    ? undefined
+    : 'the dashboard does not accept cross-origin requests';
 }
 
 function accept(socket: FrameSocket, sender: SocketRequest, options: DashboardOptions): void {

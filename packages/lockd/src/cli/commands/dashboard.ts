@@ -35,7 +35,7 @@ export async function dashboard(settings: Settings): Promise<number> {
         '',
         `  ${key}`,
         '',
-        'The dashboard only reads. Press Ctrl-C to stop it.',
+        'The dashboard is read-only. Press Ctrl-C to stop it.',
       );
     await interrupted;
     await listener.close();

@@ -42,7 +42,7 @@ const TIMING = {
   terminatingMs: 30_000,
 } as const;
 
-const CREATING = 'the pods create one by themselves';
+const CREATING = 'the pods create one automatically';
 const FOUND_OUTSIDERS =
   'pods outside the selector have a cluster with the same secret and port, so this instance uses that cluster. If they belong to another application, give each application its own secret';
 
@@ -316,8 +316,9 @@ class PodPlatform implements Platform {
     if (isNext) this.#clearSinceMs = clearSinceMs;
     if (isNewcomer && this.#outsiders === undefined) await search();
     if (verdict.type === 'blocked') return this.#describeBlock(verdict.obstacles, plan);
-    if (active !== undefined) return `${active.name} is preparing a new cluster, and waits for earlier locks to expire`;
-    return plan.lost === undefined ? CREATING : 'unless it elects one soon, the pods replace it by themselves';
+    if (active !== undefined)
+      return `${active.name} is preparing a new cluster, and is waiting for earlier locks to expire`;
+    return plan.lost === undefined ? CREATING : 'unless it elects one soon, the pods replace it automatically';
   }
 
   async #initialize(plan: Plan): Promise<string | undefined> {
@@ -337,7 +338,7 @@ class PodPlatform implements Platform {
 
   #describeBlock(obstacles: readonly Obstacle[], { lost }: Plan): string {
     const flags = lost === undefined ? '--force' : `--replaces ${lost.id} --force`;
-    return `the pods cannot create a new one, because ${describeObstacles(obstacles)}. They go on once that has changed. Do not force-delete a pod whose machine may be running. If you are sure that no other cluster grants locks, run this in a pod: ${this.#initCommand} ${flags}`;
+    return `the pods cannot create a new one, because ${describeObstacles(obstacles)}. They retry automatically. Do not force-delete a pod whose machine may be running. If you are sure that no other cluster grants locks, run this in a pod: ${this.#initCommand} ${flags}`;
   }
 }
 

@@ -43,7 +43,7 @@ export function readServiceAccount(
   const claims = claimsOf(token);
   if (claims === undefined)
     throw new ConfigurationError(
-      `the token in ${mount} is not bound to a pod. Mount no Secret there, and set automountServiceAccountToken: true in the pod's spec`,
+      `the token in ${mount} is not bound to a pod. Do not mount a Secret there, and set automountServiceAccountToken: true in the pod's spec`,
     );
   return { server: { host, port }, directory, ...claims };
 }

@@ -105,7 +105,7 @@ function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): P
   if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason };
   return {
     state: 'pending',
-    reason: `no cluster was found, but discovery does not list this instance, so its answer may be out of date. After ${UNLISTED_AFTER_MS / 1000} s, this instance concludes that there is none. Check that \`peers\` includes instances that are not ready`,
+    reason: `no cluster was found, but discovery does not list this instance, so its answer may be out of date. After ${UNLISTED_AFTER_MS / 1000} s, this instance reports that no cluster exists. Check that \`peers\` includes instances that are not ready`,
   };
 }
 

@@ -51,7 +51,7 @@ export function verdictOn(cluster: ClusterRecord, own: Report, evidence: Evidenc
   const winner = reports.find((other) => isFork(own, other, secondLeader) && yieldsTo(own, other));
   if (winner === undefined) return undefined;
   const role = isTwin(own, winner)
-    ? `is the member ${own.name} too`
+    ? `also runs as member ${own.name}`
     : `leads cluster ${cluster.id} without this member`;
   return { cause: 'fork', reason: `a data directory was copied: the instance at ${addressOf(winner.client)} ${role}` };
 }
