@@ -40,7 +40,7 @@ const RIGHT = [
 ];
 
 describe('an address', () => {
-  test.each(WRONG)('the host %j is refused, with the reason', (host, named) => {
+  test.each(WRONG)('an address with the invalid host %j is rejected with the reason', (host, named) => {
     expect(hostPortProblem(`${host}:7101`)).toMatch(named);
     // In a URL, some of these characters end the host before the port.
     expect(clientUrlProblem(`ws://${host}:7101`)).toMatch(
@@ -48,20 +48,20 @@ describe('an address', () => {
     );
   });
 
-  test.each(RIGHT)('the host %s is accepted', (host) => {
+  test.each(RIGHT)('an address with the valid host %s is accepted', (host) => {
     expect(hostPortProblem(`${host}:7101`)).toBeUndefined();
     for (const url of [`ws://${host}:7101`, `wss://${host}`, `ws://${host}:7101/`, `wss://user:pw@${host}/lockd?a=b`])
       expect(clientUrlProblem(url)).toBeUndefined();
   });
 
   test.each(['', 'db', 'db:', ':1', 'db:65536', 'ws://db:1', 'db:1:2', 'db:1\n', ' db:1'])(
-    '%j is refused as HOST:PORT',
+    'the malformed address %j is rejected as HOST:PORT',
     (text) => {
       expect(hostPortProblem(text)).toBeDefined();
     },
   );
 
-  test('an IPv6 host requires brackets', () => {
+  test('an IPv6 host in a HOST:PORT address requires brackets', () => {
     expect(hostPortProblem('fd00::1:7101')).toMatch(/\[HOST\]:PORT/);
     expect(hostPortProblem('::1')).toMatch(/\[HOST\]:PORT/);
   });
@@ -77,23 +77,23 @@ describe('an address', () => {
     'ws://db/\nFORGED',
     'ws://db/#a',
     'ws://[db',
-  ])('%j is refused as a client URL', (text) => {
+  ])('the malformed address %j is rejected as a client URL', (text) => {
     expect(clientUrlProblem(text)).toMatch(/ws:\/\/|not an IPv6/);
   });
 
-  test('a listen address may be `node.1`, but none of the other invalid hosts', () => {
+  test('a listen address may have the host `node.1`, which is invalid in a URL, but no other invalid host', () => {
     expect(hostPortProblem('node.1:7101', 'listen')).toBeUndefined();
     for (const [host] of WRONG.filter(([wrong]) => wrong !== 'node.1' && !wrong.startsWith('[')))
       expect(hostPortProblem(`${host}:7101`, 'listen')).toBeDefined();
   });
 
-  test('is recognized as loopback in every spelling', () => {
+  test('isLoopback() recognizes every spelling of a loopback host, and no other host', () => {
     const own = ['localhost', 'LocalHost', '127.0.0.1', '127.8.8.8', '::1', '0:0:0:0:0:0:0:1'];
     const others = ['localhost.example', '0.0.0.0', '128.0.0.1', '::', '::2', '127.0.0.1.example', 'fe80::1%eth0'];
     expect([...own, ...others].filter(isLoopback)).toEqual(own);
   });
 
-  test('is normalized when it is parsed', () => {
+  test('parsing HOST:PORT expands short IPv4 forms such as 127.1, and keeps host names and IPv6 addresses unchanged', () => {
     const read = (text: string): string => formatHostPort(splitHostPort(text));
     expect(['[::1]:7101', 'db.internal.:1', '127.1:2', '0:3', '10.0.0.1.:4'].map(read)).toEqual([
       ...['[::1]:7101', 'db.internal.:1', '127.0.0.1:2', '0.0.0.0:3', '10.0.0.1:4'],

@@ -24,7 +24,7 @@ test.each([
   ['n1\nFORGED', String.raw`peer="n1\nFORGED" n=1`],
   ['n1 n=2', 'peer="n1 n=2" n=1'],
   ['', 'peer="" n=1'],
-])('an untrusted field value is escaped, and stays on one line: %j', (name, shown) => {
+])('the logger escapes the untrusted field value %j, and keeps the entry on one line', (name, shown) => {
   expect(logged('human', name)).toMatch(/^[^\n]*\n$/);
   expect(logged('human', name)).toContain(`refused ${shown}\n`);
   const json = logged('json', name);

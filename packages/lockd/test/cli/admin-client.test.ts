@@ -10,7 +10,9 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-/** Starts a fake node whose welcome lists one other member, and that calls `onRequest` for admin requests. */
+/**
+ * Starts a fake node that lists one other member in its `welcome` message, and calls `onRequest` for admin requests.
+ */
 async function fakeNode(
   port: number,
   other: string,
@@ -35,7 +37,7 @@ test.each([
     (socket: WebSocket) => socket.send(JSON.stringify([['result', 1, { ok: false, reason: 'no-leader' }]])),
     {},
   ],
-])('if the only given node %s, the request goes to the other members', async (_what, onRequest, more) => {
+])('an admin command is retried on the other members if its only endpoint %s', async (_what, onRequest, more) => {
   const [removed, left] = (await freePorts(2)) as [number, number];
   const other = `ws://127.0.0.1:${left}`;
   await fakeNode(removed, other, onRequest);
@@ -47,7 +49,7 @@ test.each([
   });
 });
 
-test('the error advises an upgrade if a node does not support the admin request', async () => {
+test('an admin command advises an upgrade if the node does not support the operation', async () => {
   const [port] = (await freePorts(1)) as [number];
   const refusal = { ok: false, reason: 'unknown-operation', message: 'this node knows no operation "finish-upgrade"' };
   await fakeNode(port, `ws://127.0.0.1:${port}`, (socket) => socket.send(JSON.stringify([['result', 1, refusal]])));

@@ -37,7 +37,7 @@ async function endpoint(onRead: () => void): Promise<string> {
   return `ws://127.0.0.1:${(server.address() as { port: number }).port}`;
 }
 
-test('an interrupted backup leaves no file, and exits with the code of the signal', async () => {
+test('lockd backup leaves no file if a signal interrupts it, and exits with 128 plus the signal number', async () => {
   let before: readonly string[] = [];
   const endpoints = await endpoint(() => {
     before = readdirSync(directory);
@@ -52,7 +52,7 @@ test('an interrupted backup leaves no file, and exits with the code of the signa
   expect(process.listenerCount('SIGHUP')).toBe(0);
 });
 
-test('backup accepts a suspicious file name, but prints a warning', async () => {
+test('lockd backup accepts a file name with an unexpanded variable or a control character, but prints a warning', async () => {
   const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   const endpoints = await endpoint(() => process.emit('SIGHUP', 'SIGHUP'));
   for (const name of ['locks.bak', '$(date).bak', 'locks.bak\r'])

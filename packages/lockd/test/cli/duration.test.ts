@@ -18,24 +18,24 @@ test.each([
   ['1m30s', 90_000],
   ['1.5h', 5_400_000],
   ['1d 12h', 129_600_000],
-])('the duration %s is parsed as %i ms', (text, ms) => {
+])('the CLI parses the duration %s as %i ms', (text, ms) => {
   expect(read(text)).toBe(ms);
 });
 
 test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!'])(
-  'the duration %s is refused',
+  'the CLI rejects the invalid duration %s',
   (text) => {
     expect(() => read(text)).toThrow(/^--wait .*: expected seconds, or a duration with units \(ms, s, m, h, d,/);
   },
 );
 
-test('a plain number means milliseconds for settings in milliseconds', () => {
+test('the CLI reads a number without a unit as milliseconds for a flag such as --heartbeat', () => {
   const settings = (heartbeat: string): Settings => new Settings({ heartbeat }, {});
   expect(settings('50').duration('heartbeat', 'milliseconds')).toBe(50);
   expect(settings('0.1 s').duration('heartbeat', 'milliseconds')).toBe(100);
   expect(() => settings('soon').duration('heartbeat', 'milliseconds')).toThrow(/expected milliseconds/);
 });
 
-test('an empty duration counts as not set', () => {
+test('the CLI treats an empty duration flag as not set', () => {
   expect(read('')).toBeUndefined();
 });

@@ -14,9 +14,12 @@ const commands: readonly (readonly [name: string, message: string, Command, flag
   ['run NAME --', 'no command', runNothing, {}],
 ];
 
-test.each(commands)('lockd %s "$NOT_SET" reports the missing argument', async (_name, message, command, flags) => {
-  await expect(command('', new Settings(flags, {}))).rejects.toMatchObject({
-    exitCode: 64,
-    message: expect.stringContaining(message) as string,
-  });
-});
+test.each(commands)(
+  'lockd %s reports a missing argument if it gets an empty string, as from an unset shell variable',
+  async (_name, message, command, flags) => {
+    await expect(command('', new Settings(flags, {}))).rejects.toMatchObject({
+      exitCode: 64,
+      message: expect.stringContaining(message) as string,
+    });
+  },
+);

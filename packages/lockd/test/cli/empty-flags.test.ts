@@ -7,7 +7,7 @@ const SECRET = 'a-shared-secret-for-tests-0123456789';
 test.each([
   ['--quota', () => ['credential', 'billing', '--use', 'billing/']],
   ['--pause', (port: number) => ['init', '--peers', `127.0.0.1:${port}`, '--secret', SECRET]],
-])('an empty %s is a usage error, because its default is less safe', async (flag, command) => {
+])('the CLI rejects an empty %s as a usage error, instead of using the less safe default', async (flag, command) => {
   const [port = 0] = await freePorts(1);
   const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());

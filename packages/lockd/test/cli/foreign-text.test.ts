@@ -33,7 +33,7 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-/** Answers every client with these messages. Resolves to `HOST:PORT`. */
+/** Starts a server that answers every client with these messages. Resolves to its `HOST:PORT`. */
 async function stranger(...messages: readonly (readonly unknown[])[]): Promise<string> {
   server = new WebSocketServer({ host: '127.0.0.1', port: 0, handleProtocols: () => jsonCodec.subprotocol });
   server.on('connection', (socket) => socket.send(JSON.stringify(messages)));
@@ -45,7 +45,7 @@ async function statusOf(settings: Settings): Promise<string> {
   return describeStatus(await clusterStatus(givenEndpoints(settings), accessOf(settings), realClock));
 }
 
-test('every command escapes names and metadata in text output, and keeps them unchanged in JSON', async () => {
+test('CLI commands escape control characters in lock names and metadata in text output, and preserve them in JSON output', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl: endpoints } = await cluster.leader();
   const client = await connect({ endpoints: [endpoints] });
@@ -79,7 +79,7 @@ test('every command escapes names and metadata in text output, and keeps them un
   await client.close();
 });
 
-test('commands suggest the real name if they are given an escaped name that was copied from the output', async () => {
+test('CLI commands show how to quote a lock name if the user passes its escaped form, copied from the output', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl: endpoints } = await cluster.leader();
   let notes = '';
@@ -106,7 +106,7 @@ test('commands suggest the real name if they are given an escaped name that was 
   expect(notes).toMatch(/no lock name starts with nightly\*: give the prefix without the */);
 });
 
-test('addresses that an older node accepted cannot forge a table row', async () => {
+test("lockd member list escapes control characters in a member's address, so that it cannot forge a table row", async () => {
   const odd = { name: 'b9', peer: '\u001bc:22399', client: 'ws://127.0.0.1:1/\nFORGED  voter, leads' };
   const member = { ...odd, role: 'learner', reachable: false, isLeader: false, lag: 0, progress: 1 };
   const endpoints = await stranger(['result', 1, { ok: true, members: [member, null, { name: 7 }] }]);
@@ -119,7 +119,7 @@ test.each([
   { peer: '127.0.0.1:1', client: 'ws://127.0.0.1:1/\nFORGED' },
   { peer: '\u001bc:1' },
   { peer: '127.0.0.256:1' },
-])('member add rejects the address %j without contacting a node', async (given) => {
+])('lockd member add rejects the invalid address %j without contacting a node', async (given) => {
   const endpoints = await stranger(['result', 1, { ok: true }]);
   await expect(addMember('b9', new Settings({ endpoints, ...given }, {}))).rejects.toMatchObject({
     exitCode: 64,
@@ -128,7 +128,7 @@ test.each([
 });
 
 describe('a server that is not a node', () => {
-  test('cannot send escape sequences to the terminal through its errors', async () => {
+  test("the CLI escapes terminal control sequences in a server's error message", async () => {
     const endpoints = await stranger(['error', 0, 0, 'LOCKD_UNAUTHORIZED', '\u001b]0;owned\u0007\nFORGED', 'x', false]);
     const settings = new Settings({ endpoints }, {});
     const status = await statusOf(settings);
@@ -138,7 +138,7 @@ describe('a server that is not a node', () => {
   });
 
   test.each([null, 7, {}, { members: 7 }, { name: 'x', members: [null] }])(
-    'is reported as such if it responds with %j',
+    'the CLI reports that a server is not a lockd node if it responds with %j',
     async (odd) => {
       const endpoints = await stranger(['welcome', odd], ['result', 1, odd]);
       const settings = new Settings({ endpoints }, {});
@@ -150,7 +150,7 @@ describe('a server that is not a node', () => {
 
 describe('the password of an endpoint', () => {
   test.each(['ws://user:SECRET@', 'user:SECRET@', 'ws://user:SECRET%40@'])(
-    'the password in %s does not appear in the output of any command',
+    'the password in the endpoint prefix %s does not appear in the output of CLI commands',
     async (login) => {
       const address = await stranger(['error', 0, 0, 'LOCKD_UNAUTHORIZED', 'no', 'not-applied', false, null]);
       const settings = new Settings({ endpoints: `${login}${address}` }, {});
@@ -168,7 +168,7 @@ describe('the password of an endpoint', () => {
     'ws://user:SECRET,SECRET@127.0.0.1:1',
     'ftp://user:SECRET@127.0.0.1:1',
     'ws://127.0.0.1:99999/?token=SECRET',
-  ])('is not in the error about %s', (endpoints) => {
+  ])('the error for the invalid endpoint %s does not contain its password or token', (endpoints) => {
     expect(() => givenEndpoints(new Settings({ endpoints }, {}))).toThrow(/^--endpoints(?!.*SECRET)/);
   });
 });

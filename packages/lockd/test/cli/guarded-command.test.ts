@@ -29,7 +29,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-test('run warns that it cannot stop a process of another user, on a signal and on loss of the lock', async () => {
+test("lockd run warns that it cannot stop another user's process, both on a signal and when the lock is lost", async () => {
   const loss = new AbortController();
   const lock = { name: 'x', token: 7, held: true, remaining: 60_000, signal: loss.signal } as HeldLock;
   const client = { on: () => () => undefined } as unknown as LockClient;

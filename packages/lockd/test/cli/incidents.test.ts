@@ -54,7 +54,7 @@ async function json<Row>(...args: string[]): Promise<Row[]> {
     .map((line) => JSON.parse(line) as Row);
 }
 
-test('sessions shows the client that leaks locks, and sessions end frees them', async () => {
+test('lockd sessions shows a client that leaks locks, and lockd sessions end frees those locks', async () => {
   const [quiet, leaker] = [await client('quiet', { identity: false }), await client('leaker', { sessionTtl: '8s' })];
   await quiet.acquire('one');
   const leaked = await Promise.all(Array.from({ length: 300 }, (_, place) => leaker.acquire(`leak:${place}`)));
@@ -83,7 +83,7 @@ test('sessions shows the client that leaks locks, and sessions end frees them', 
   );
 });
 
-test('top shows the hottest locks and prefixes, including a stuck queue', async () => {
+test('lockd top shows the locks and name prefixes with the most waiting or grants, including a lock that is never released', async () => {
   const [holder, crowd] = [await client('holder'), await client('crowd')];
   await holder.acquire('stuck');
   for (let count = 0; count < 200; count++) crowd.acquire('stuck').catch(() => {});
@@ -100,7 +100,7 @@ test('top shows the hottest locks and prefixes, including a stuck queue', async 
   await crowd.close();
 });
 
-test('a pattern, a pasted name or a leading dash gets a hint, and a long cell does not widen other rows', async () => {
+test('lockd top and history print a hint for a wildcard, an escaped name or a leading dash, and a long cell does not widen other rows', async () => {
   const odd = await client('odd'.repeat(500));
   await Promise.all([odd.acquire('odd\tname'), odd.acquire(`odd${'x'.repeat(400)}`)]);
   expect((await lockd('top', 'odd*'))[1]).toContain('give the part before the *');
@@ -115,7 +115,7 @@ test('a pattern, a pasted name or a leading dash gets a hint, and a long cell do
   await odd.close();
 });
 
-test('history shows who held a lock at a time, after a failover and a restart of every node', async () => {
+test('lockd history shows who held a lock at a given time, even after a failover and a restart of every node', async () => {
   const [ann, bob] = [await client('ann'), await client('bob')];
   await ann.withLock('report', () => {});
   const at = await ann.withLock('report', async () => {

@@ -5,7 +5,7 @@ import { describeLearners } from '../../src/cli/commands/status.ts';
 const described = (...roles: StatusRow['role'][]): string | undefined =>
   describeLearners(roles.map((role, position) => ({ name: `n${position + 1}`, role }) as StatusRow));
 
-test('lockd status lists learners, and reports if the cluster depends on one node', () => {
+test('lockd status lists the learners, and warns if the cluster depends on a single voter', () => {
   expect(described('leader', 'follower', null)).toBeUndefined();
   expect(described('leader', 'follower', 'learner')).toBe(
     'n3 has no vote. To promote a learner, run: lockd member promote n3 --wait',

@@ -9,7 +9,7 @@ let server: WebSocketServer | undefined;
 afterEach(() => server?.close());
 
 test.each([{ peer: 'host3' }, { peer: 'host2:7201' }, { client: 'ws://[host3' }])(
-  'member replace removes no member if the new address is invalid or taken: %j',
+  'lockd member replace removes no member if the new address is invalid or in use: %j',
   async (given) => {
     const [port] = (await freePorts(1)) as [number];
     const asked: unknown[] = [];
@@ -29,7 +29,7 @@ test.each([{ peer: 'host3' }, { peer: 'host2:7201' }, { client: 'ws://[host3' }]
   },
 );
 
-test('member promote ignores a wait time that is set for lockd run', async () => {
+test('lockd member promote ignores a LOCKD_WAIT duration, which is meant for lockd run', async () => {
   const [port] = (await freePorts(1)) as [number];
   server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
   server.on('connection', (socket) => socket.send(JSON.stringify([['result', 1, { ok: true }]])));
@@ -37,7 +37,7 @@ test('member promote ignores a wait time that is set for lockd run', async () =>
   expect(await promoteMember('n3', settings)).toBe(0);
 });
 
-test('removing the third voter warns that the cluster tolerates no more failures', async () => {
+test('lockd member remove warns that the cluster tolerates no failure if only two voters remain', async () => {
   const [port] = (await freePorts(1)) as [number];
   server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
   const voters = ['n1', 'n2', 'n4'];

@@ -11,12 +11,12 @@ test.each([
   ['LOCKD_CLIENT_TOKENS', 'LOCKD_CLIENT_TOKEN'],
   ['LOCKD_CLIENT_TOKEN_FILES', 'LOCKD_CLIENT_TOKEN_FILE'],
   ['LOCKD_TLS_CA_FILE', 'LOCKD_TLS_CA'],
-])('%s is reported as a misspelling of %s', (variable, meant) => {
+])('the CLI reports the environment variable %s as a misspelling of %s', (variable, meant) => {
   expect(misspeltVariables({ [variable]: 'x' }, SETTINGS)).toEqual([{ variable, meant }]);
   expect(misspeltVariables({ [variable]: 'x', [meant]: 'y' }, SETTINGS)).toEqual([]);
 });
 
-test('variables of Kubernetes, other commands and users are not reported as misspelled', () => {
+test('the CLI does not report environment variables of Kubernetes, other commands or the user as misspelled settings', () => {
   const others = ['LOCKD_SERVICE_HOST', 'LOCKD_PORT', 'LOCKD_PORT_7101_TCP', 'LOCKD_WAIT', 'LOCKD_NAMESPACE', 'NAMES'];
   expect(misspeltVariables(Object.fromEntries(others.map((name) => [name, 'x'])), SETTINGS)).toEqual([]);
 });

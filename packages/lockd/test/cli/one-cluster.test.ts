@@ -50,7 +50,7 @@ async function cluster(clusterId: string): Promise<{ readonly client: string; re
 
 const anybody = { credentials: undefined, tls: undefined };
 
-test('status shows the nodes of both clusters despite equal names, and fails', async () => {
+test('lockd status shows all nodes and fails if its endpoints belong to two clusters, even if the node names are equal', async () => {
   const [red, blue] = [await cluster('red'), await cluster('blue')];
   const status = await clusterStatus([red.client, blue.client], anybody, realClock);
   expect(new Set(status.nodes.map((node) => node.clusterId))).toEqual(new Set(['blue', 'red']));
@@ -60,7 +60,7 @@ test('status shows the nodes of both clusters despite equal names, and fails', a
   expect([meant.clusterId, statusExitCode(meant)]).toEqual(['blue', 0]);
 });
 
-test('admin requests change neither cluster unless --cluster-id selects one', async () => {
+test('an admin command whose endpoints belong to two clusters changes neither, unless --cluster-id selects one', async () => {
   const [red, blue] = [await cluster('red'), await cluster('blue')];
   const flags = { endpoints: `${red.client},${blue.client}` };
   await expect(askCluster(new Settings(flags, {}), 'member-remove')).rejects.toMatchObject({ exitCode: 69 });

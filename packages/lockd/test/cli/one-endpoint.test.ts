@@ -28,7 +28,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Returns the exit code and all output. */
+/** Runs a CLI command in this process, and returns its exit code and all output. */
 async function lockd(...args: string[]): Promise<[number, string]> {
   const written: string[] = [];
   for (const stream of [process.stdout, process.stderr])
@@ -57,23 +57,29 @@ async function instanceWithoutNode(more: Partial<NodeStatus> = {}): Promise<stri
   return `ws://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test.each(COMMANDS)('%s works through an instance that runs no node', async (...command) => {
-  expect(await lockd(...command, '--endpoints', await instanceWithoutNode())).toEqual([0, expect.any(String)]);
-});
+test.each(COMMANDS)(
+  'lockd %s works if its only endpoint is an embedded instance that is not a cluster member',
+  async (...command) => {
+    expect(await lockd(...command, '--endpoints', await instanceWithoutNode())).toEqual([0, expect.any(String)]);
+  },
+);
 
-test.each(COMMANDS)("%s does not use another cluster that runs at a member's address", async (...command) => {
-  const endpoint = await instanceWithoutNode({ clusterId: 'production' });
-  const [code] = await lockd(...command, '--endpoints', endpoint);
-  expect(code).toBe(69);
-});
+test.each(COMMANDS)(
+  "lockd %s fails instead of using another cluster that runs at a member's advertised address",
+  async (...command) => {
+    const endpoint = await instanceWithoutNode({ clusterId: 'production' });
+    const [code] = await lockd(...command, '--endpoints', endpoint);
+    expect(code).toBe(69);
+  },
+);
 
-test('history includes the members whose cluster level is pinned', async () => {
+test('lockd history includes the records of nodes that run with an older --cluster-level', async () => {
   const [, output] = await lockd('history', 'job', '-o', 'json', '--endpoints', (await cluster.leader()).clientUrl);
   expect(JSON.parse(output) as LockHistory).toMatchObject({ nodes: ['n1', 'n2', 'n3'], missingNodes: [] });
 });
 
 test.each([['status'], ['finish-upgrade'], ['backup', join(directory, 'file')]])(
-  'if %s reaches no instance with --peers, it gives no advice for standalone nodes',
+  'if lockd %s --peers reaches no embedded instance, the error gives no advice that applies only to standalone nodes',
   async (...command) => {
     const [port] = await freePorts(1);
     const [code, output] = await lockd(...command, '--peers', `127.0.0.1:${port}`, '--secret', 's'.repeat(32));
@@ -82,7 +88,7 @@ test.each([['status'], ['finish-upgrade'], ['backup', join(directory, 'file')]])
   },
 );
 
-test('a repeated query, as in a live top, continues at another member when its only endpoint has stopped', async () => {
+test('a repeated query, as in lockd top, continues on another member when its only endpoint stops', async () => {
   const follower = await cluster.follower();
   const query = await queryFor(new Settings({ endpoints: follower.clientUrl }, {}));
   const read = () => query((id) => ['top', id, '', 'wait', 1]);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ProcessGroup } from '../../src/cli/run/process-group.ts';
 
-test('if ps hangs, it is killed, and a group that exists counts as running', async () => {
+test("lockd run kills a hung ps, and assumes that the command's process group is still running", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-ps-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   writeFileSync(join(directory, 'ps'), '#!/bin/sh\nexec sleep 60\n', { mode: 0o755 });

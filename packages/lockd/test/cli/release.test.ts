@@ -15,7 +15,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
-test('a forced release notifies the holders, and grants the lock to the next waiter after the break period', async () => {
+test('lockd release --force notifies the holders, and the next waiter gets the lock after the --break period', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const [holder, waiter] = [await connect({ endpoints: [clientUrl] }), await connect({ endpoints: [clientUrl] })];
@@ -39,13 +39,13 @@ test('a forced release notifies the holders, and grants the lock to the next wai
   expect(await release('report', settings)).toBe(0);
   expect(shared.map(({ held }) => held)).toEqual([false, false]);
 
-  // The maximum break.
+  // Seven days is the longest --break that is accepted.
   const kept = await holder.acquire('archive');
   expect(await release('archive', new Settings({ endpoints: clientUrl, force: true, break: '168h' }, {}))).toBe(0);
   expect(kept.held).toBe(false);
 });
 
-test('why reports the break of a forced release and its author, and does not suggest removing it', async () => {
+test('after lockd release --force, lockd why reports who forced it and the remaining --break time, and advises waiting', async () => {
   cluster = await TestNodes.start(1);
   const leader = await cluster.leader();
   const { clientUrl } = leader;
@@ -61,7 +61,7 @@ test('why reports the break of a forced release and its author, and does not sug
   expect(sentence).not.toMatch(/minHold|--force/);
 });
 
-test('release --force removes the reservation of a lock without holders', async () => {
+test('lockd release --force frees a lock that has no holder but is still reserved by minHold', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -71,7 +71,7 @@ test('release --force removes the reservation of a lock without holders', async 
   expect(await client.tryAcquire('report')).toMatchObject({ ok: true });
 });
 
-test('release requires --force, and --holder for a semaphore', async () => {
+test('lockd release requires --force, and also --holder for a semaphore', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -87,7 +87,7 @@ test('release requires --force, and --holder for a semaphore', async () => {
   expect([lock.held, permit.held]).toEqual([true, true]);
 });
 
-test('the JSON output of release lists the former holders', async () => {
+test('the JSON output of lockd release lists the former holders', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -105,7 +105,10 @@ test('the JSON output of release lists the former holders', async () => {
   ]);
 });
 
-/** Starts a node at the latest level. `lockd` runs a command against it, and returns its exit code and all output. */
+/**
+ * Starts a node at the latest cluster level. The returned `lockd` runs a command against it, and resolves to the exit
+ * code and all output.
+ */
 async function setUp(): Promise<{ client: LockClient; lockd: (...args: string[]) => Promise<[number, string]> }> {
   cluster = await TestNodes.start(1);
   const leader = await cluster.leader();
@@ -122,7 +125,7 @@ async function setUp(): Promise<{ client: LockClient; lockd: (...args: string[])
   };
 }
 
-test('release --holder revokes the permit of exactly one holder, and why reports the break', async () => {
+test('lockd release --holder revokes the permit of exactly one holder, and lockd why reports the forced release', async () => {
   const { client, lockd } = await setUp();
   const semaphore = client.semaphore('api', { limit: 2 });
   const [stuck, other] = [await semaphore.acquire(), await semaphore.acquire()];
@@ -137,7 +140,7 @@ test('release --holder revokes the permit of exactly one holder, and why reports
   expect((await lockd('why', 'api'))[1]).toMatch(/A permit is in the break after a forced release .*reason=hangs/);
 });
 
-test('release --holder does not report a holder as absent if inspect lists only some holders', async () => {
+test('lockd release --holder explains that it can select only among the 1000 oldest holders of a semaphore', async () => {
   const { client, lockd } = await setUp();
   const semaphore = client.semaphore('api', { limit: 2000 });
   await Promise.all(Array.from({ length: 1000 }, () => semaphore.acquire()));
@@ -148,7 +151,7 @@ test('release --holder does not report a holder as absent if inspect lists only 
   ]);
 });
 
-test('inspect and why show completed keys and latches, and reset removes them', async () => {
+test('lockd inspect and why show completed job keys and latch counts, and lockd reset removes them', async () => {
   const { client, lockd } = await setUp();
   await client.cronJob('invoices', { key: '2026-12' }, () => {});
   await client.latch('invoices', { count: 2 }).countDown('europe');

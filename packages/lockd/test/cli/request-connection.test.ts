@@ -17,7 +17,7 @@ function setUp() {
   return { socket, sent, clock, onLost, connection, reply };
 }
 
-test('a control connection sends early requests after the hello, and matches results that arrive out of order', async () => {
+test('a connection to an embedded instance queues requests until its handshake is sent, and matches out-of-order responses by ID', async () => {
   const { socket, sent, connection, reply } = setUp();
   const answers = Promise.all([connection.request('report'), connection.request('reserve')]);
   expect([sent, connection.hasOpened]).toEqual([[], false]);
@@ -31,7 +31,7 @@ test('a control connection sends early requests after the hello, and matches res
   expect(await answers).toEqual([{ ok: true }, { ok: false }]);
 });
 
-test('an error for one request rejects only that request, and an error for the connection rejects all', async () => {
+test('on a connection to an embedded instance, a request error rejects only that request, and a connection error rejects all', async () => {
   const { socket, connection, reply } = setUp();
   socket.emit('open');
   const [first, second] = [connection.request('report'), connection.request('report')];
@@ -47,7 +47,7 @@ test('an error for one request rejects only that request, and an error for the c
   await expect(connection.request('report')).rejects.toMatchObject(failure);
 });
 
-test('a request timeout closes the connection without calling onLost', async () => {
+test('a request timeout closes the connection to an embedded instance without reporting the connection as lost', async () => {
   const { socket, clock, onLost, connection } = setUp();
   socket.emit('open');
   const answers = Promise.allSettled([connection.request('report', {}, 100), connection.request('report', {}, 900)]);
@@ -57,9 +57,12 @@ test('a request timeout closes the connection without calling onLost', async () 
   expect([connection.isClosed, onLost.mock.calls]).toEqual([true, []]);
 });
 
-test.each([true, false])('onLost is called only if the connection was open (open: %s)', (isOpen) => {
-  const { socket, onLost } = setUp();
-  if (isOpen) socket.emit('open');
-  socket.emit('error', new Error('reset'));
-  expect(onLost).toHaveBeenCalledTimes(isOpen ? 1 : 0);
-});
+test.each([true, false])(
+  'a socket error reports the connection to an embedded instance as lost only if it had opened (opened: %s)',
+  (isOpen) => {
+    const { socket, onLost } = setUp();
+    if (isOpen) socket.emit('open');
+    socket.emit('error', new Error('reset'));
+    expect(onLost).toHaveBeenCalledTimes(isOpen ? 1 : 0);
+  },
+);

@@ -13,7 +13,9 @@ vi.mock('../../src/cli/client/connection.ts', () => ({
 
 const HOUR_MS = 3_600_000;
 
-/** Returns a recovered cluster in which two keyed locks had two of the three permits of `pool`. */
+/**
+ * Returns the lock table after a recovery from a cluster in which keyed locks held two of the three permits of `pool`.
+ */
 function recovered(): TableFixture {
   const [lost, next] = [new TableFixture(), new TableFixture()];
   for (const key of ['a', 'b']) lost.apply([OP.keyedAcquire, key, 1, ['pool'], 0, HOUR_MS, MODE.permit, 3, []]);
@@ -24,7 +26,7 @@ function why(fixture: TableFixture): string {
   return explain([fixture.table.inspect('pool') ?? expect.unreachable()], 0).join(' ');
 }
 
-test('why names the recovered keyed permits that fill a semaphore together with its holder', () => {
+test('lockd why lists the semaphore permits that stay reserved for keyed locks after lockd recover', () => {
   const fixture = recovered();
   fixture.open('holder').acquire('pool', 0, { permits: 3 });
   expect(why(fixture)).toContain(
@@ -32,7 +34,7 @@ test('why names the recovered keyed permits that fill a semaphore together with 
   );
 });
 
-test('why names the lockDelay of a shared lock that has another holder', () => {
+test('lockd why reports the lockDelay of an expired shared holder while another client still holds the lock', () => {
   const fixture = new TableFixture();
   const [dead, alive] = [fixture.open('dead'), fixture.open('alive')];
   for (const each of [dead, alive]) each.acquire('pool', 0, { mode: 'shared', lockDelayMs: HOUR_MS });
@@ -42,7 +44,7 @@ test('why names the lockDelay of a shared lock that has another holder', () => {
   );
 });
 
-test('release --force warns that the holder of a recovered keyed lock may still be working', async () => {
+test('lockd release --force warns that the holder of a keyed lock from before lockd recover may still be working', async () => {
   client.inspect.mockReturnValue(recovered().table.inspect('pool'));
   const stdout = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   await release('pool', new Settings({ force: true }, {}));

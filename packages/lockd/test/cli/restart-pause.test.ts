@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RestartBackoff } from '../../src/cli/commands/cluster.ts';
 
-test('restarts back off for a crash-looping node, and reset after a long run', () => {
+test('lockd cluster --restart backs off for a crash-looping node, and resets the delay after a long run', () => {
   const pause = new RestartBackoff();
   let nowMs = 0;
   let starts = 0;

@@ -10,7 +10,7 @@ import { flag } from '../../src/config/flag.ts';
 import { checkConfiguration, type NodeConfiguration } from '../../src/config/settings.ts';
 
 describe('settings', () => {
-  test('the flag takes precedence, then the environment variable, then the file', () => {
+  test('a CLI flag takes precedence over the environment variable, which takes precedence over the config file', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, JSON.stringify({ name: 'file', 'data-dir': 'file', heartbeat: 50, restart: true }));
@@ -23,7 +23,7 @@ describe('settings', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('a setting is read only from the sources that it declares', () => {
+  test('a CLI setting that is declared as flag-only ignores its environment variable', () => {
     const environment = { LOCKD_FORCE: 'true', LOCKD_LEARNER: 'true' };
     const declared = [flag('--force', '', { sources: ['flag'] }), flag('--learner', '')];
     const settings = new Settings({}, environment, undefined, declared);
@@ -88,17 +88,20 @@ describe('settings', () => {
     [' \n', /lockd\.json: the file is empty: write a JSON object/],
     ['{"client-token": "hunter2 na\uFFFDve"}', /not UTF-8 text/],
     ['\uFFFD\uFFFD{\0"\0n\0a\0m\0e\0"\0', /not UTF-8 text/],
-  ])('the error for the file %j does not quote it, because it may contain an auth token', (text, message) => {
-    const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
-    const config = join(directory, 'lockd.json');
-    writeFileSync(config, text);
-    const read = (): Settings => new Settings({ config }, {}, new Set(['client-token', 'name']));
-    expect(read).toThrow(message);
-    expect(read).not.toThrow(/hunter2/);
-    rmSync(directory, { recursive: true });
-  });
+  ])(
+    'the error for the invalid config file %j does not quote its content, which may include an auth token',
+    (text, message) => {
+      const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
+      const config = join(directory, 'lockd.json');
+      writeFileSync(config, text);
+      const read = (): Settings => new Settings({ config }, {}, new Set(['client-token', 'name']));
+      expect(read).toThrow(message);
+      expect(read).not.toThrow(/hunter2/);
+      rmSync(directory, { recursive: true });
+    },
+  );
 
-  test('rejects a new data directory whose name is probably a mistake', () => {
+  test('--data-dir rejects a new path that contains an unexpanded ~ or variable, quotes or invisible characters', () => {
     for (const [path, message] of [
       ['~/lockd', /"~\/lockd".*use an absolute path/],
       ['"/nonexistent/lockd"', /remove it/],
@@ -121,7 +124,7 @@ describe('settings', () => {
     rmSync(used, { recursive: true });
   });
 
-  test('strips the quotes that an env file leaves around a value', () => {
+  test("the CLI strips the quotes that an env file leaves around a variable's value, except for commands and auth tokens", () => {
     const variables = {
       LOCKD_NAME: '"n1"',
       LOCKD_HEARTBEAT: "'50'\r",
@@ -139,19 +142,19 @@ describe('settings', () => {
     ['LOCKD_CONFIG', '{"client-token": "SECRET"}'],
     ['LOCKD_TLS_KEY', '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----\n'],
     ['LOCKD_CREDENTIALS_FILE', 'SECRET0123456789abcdef'],
-  ])('%s expects a path, and the error does not repeat file contents', (variable, text) => {
+  ])("if %s contains a file's content instead of its path, the error does not print that content", (variable, text) => {
     const access = (): unknown => accessOf(new Settings({}, { [variable]: text }));
     expect(access).toThrow(/^--[a-z-]+:? there is no such file.*give the path/);
     expect(access).not.toThrow(/SECRET/);
   });
 
-  test('rejects an empty secret', () => {
+  test('the CLI rejects an empty LOCKD_CLIENT_TOKEN instead of disabling authentication', () => {
     const settings = new Settings({}, { LOCKD_CLIENT_TOKEN: '' });
     expect(() => settings.secret('client-token')).toThrow(/LOCKD_CLIENT_TOKEN\) is empty/);
     expect(new Settings({}, {}).secret('client-token')).toBeUndefined();
   });
 
-  test('an auth token may contain a comma, while token files are split at commas', () => {
+  test('--client-token may contain a comma, while --client-token-file is split into paths at commas', () => {
     const settings = new Settings(
       { 'client-token': 'a,b' },
       { LOCKD_SECOND_CLIENT_TOKEN: 'c,d', LOCKD_CLIENT_TOKEN_FILE: '/run/old, /run/new' },
@@ -164,7 +167,7 @@ describe('settings', () => {
     expect(() => tokenSettings(new Settings({}, { LOCKD_CLIENT_TOKEN_FILE: '' }))).toThrow(/_FILE\) is empty/);
   });
 
-  test('for credentials, either flag takes precedence over either environment variable', () => {
+  test('--credentials and --credentials-file each take precedence over both of their environment variables', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const file = join(directory, 'token');
     writeFileSync(file, 'from a file\n');
@@ -181,7 +184,7 @@ describe('settings', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('errors name the setting and what is expected', () => {
+  test('the error for a missing or invalid CLI setting names the flag and the expected value', () => {
     expect(() => new Settings({}, {}).required('name', 'n1')).toThrow(/--name.*LOCKD_NAME.*--name n1/);
     expect(() => new Settings({ heartbeat: 'soon' }, {}).integer('heartbeat')).toThrow(/--heartbeat soon/);
     expect(() => new Settings({ 'log-format': 'xml' }, {}).oneOf('log-format', ['human', 'json'])).toThrow(
@@ -231,23 +234,23 @@ describe('node configuration', () => {
     ['peer TLS without a CA', { peerTls: { cert: 'n1.pem', key: 'n1.key' } }, /--peer-tls-ca is missing/],
     ['an allowed origin with a path', { allowOrigins: ['https://admin.example/a'] }, /--allow-origin .*without a path/],
     ['an empty token', { listenClient: { host: '0.0.0.0', port: 1 }, clientToken: '' }, /--client-token is empty/],
-    ['a token that is a line end', { clientToken: '\r\n' }, /--client-token is empty/],
+    ['an auth token that is only a newline', { clientToken: '\r\n' }, /--client-token is empty/],
     ['an empty list of tokens', { clientTokens: [] }, /--second-client-token is empty/],
     ['an empty second token', { clientToken: 'first', clientTokens: [''] }, /--second-client-token.*empty/],
-    ['a token of spaces', { clientToken: '  ' }, /--client-token is empty/],
-    ['a second token that is a line end', { clientTokens: ['\n'] }, /--second-client-token.*empty/],
+    ['an auth token that is only spaces', { clientToken: '  ' }, /--client-token is empty/],
+    ['a second auth token that is only a newline', { clientTokens: ['\n'] }, /--second-client-token.*empty/],
     ['an empty list of token files', { clientTokenFiles: [] }, /--client-token-file lists no file/],
     [
       'a member without a port',
       { initialCluster: new Map([...good.initialCluster, ['n2', '10.0.0.2']]) },
       /--initial-cluster n2 "10.0.0.2": expected HOST:PORT/,
     ],
-  ])('%s is refused', (_what, wrong, message) => {
+  ])("a node's configuration is rejected if it has %s", (_what, wrong, message) => {
     expect(() => checkConfiguration(good)).not.toThrow();
     expect(() => checkConfiguration({ ...good, ...wrong })).toThrow(message);
   });
 
-  test('converts a client address to a WebSocket URL', () => {
+  test('clientUrl() converts HOST:PORT and HTTP URLs to WebSocket URLs', () => {
     const typed = ['10.0.0.1:7101', ' ws://a ', 'HTTP://a:1/', 'https://a', 'ftp://a'];
     expect(typed.map((address) => clientUrl(address))).toEqual([
       ...['ws://10.0.0.1:7101', 'ws://a', 'ws://a:1/', 'wss://a', 'ftp://a'],
@@ -255,7 +258,7 @@ describe('node configuration', () => {
     expect(clientUrl('a:1', 'wss')).toBe('wss://a:1');
   });
 
-  test('normalizes origins as browsers do', () => {
+  test('an --allow-origin value is normalized to the form that browsers send, and anything but an origin is rejected', () => {
     for (const typed of ['https://admin.example', 'https://Admin.Example/', 'HTTPS://admin.example:443'])
       expect(siteOf(typed)).toBe('https://admin.example');
     for (const wrong of [

@@ -20,7 +20,7 @@ test.each<[string, Given[], RegExp]>([
   ['two voters', [{}, {}], /^Do not stop/],
   ['four voters, one down', [{}, {}, {}, { reachable: false }], /^Do not stop/],
   ['a hung disk that no node has detected', [{}, { hasStored: false }, {}], /^Do not stop.*n2 has not stored/],
-  ['a voter that may be a copy', [{}, {}, { role: 'joining' }], /^Do not stop.*n3 is joining/],
+  ['a voter whose data directory may be a copy', [{}, {}, { role: 'joining' }], /^Do not stop.*n3 is joining/],
   ['a voter that still applies its log', [{}, {}, { ready: false }], /^Do not stop.*n3 is not ready/],
   [
     'a node of 0.3.0 whose access file is invalid',
@@ -28,19 +28,19 @@ test.each<[string, Given[], RegExp]>([
     /^Do not stop.*n3: the access file/,
   ],
   [
-    'a condition with an unknown effect',
+    'a node that reports a problem of an unknown kind',
     [{}, {}, { conditions: [{ code: 'new', effect: 'new', message: 'new' }] }],
     /^One node may stop/,
   ],
   ['followers that reach only the leader', [{}, { peers: ['n1'] }, { peers: ['n1'] }], /^Do not stop.*without n1/],
-])('status --check decides whether a node may stop, given %s', (_what, nodes, expected) => {
+])('lockd status --check decides whether it is safe to stop a node, given %s', (_what, nodes, expected) => {
   const rows = rowsOf(nodes);
   const { ok, message } = judge(rows, rows as unknown as StatusRow[]);
   expect(message).toMatch(expected);
   expect(ok).toBe(message.startsWith('One node may stop'));
 });
 
-test('status suggests lockd recover only if an existing cluster has lost its quorum', () => {
+test('lockd status suggests lockd recover only if an existing cluster has lost its quorum', () => {
   const nodes = rowsOf([{}, { role: 'joining' }, { role: 'joining' }]) as unknown as StatusRow[];
   const namesRecover = (leader: string | null, clusterId: string | null): boolean =>
     describeStatus({ leader, term: 1, clusterId, nodes }).includes('lockd recover');
@@ -53,7 +53,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
-test('status --check exits with code 0 for a healthy cluster, and with 1 after a node has stopped', async () => {
+test('lockd status --check exits with code 0 for a healthy cluster, and with 1 after a node has stopped', async () => {
   cluster = await TestNodes.start(3);
   const leader = await cluster.leader();
   let written = '';

@@ -28,7 +28,7 @@ async function delayingProxy(port: number, target: number, delay: { readonly ms:
   onTestFinished(() => void server.close());
 }
 
-test('status distinguishes a slow disk from a slow network', async () => {
+test('lockd status distinguishes a slow disk from a slow network', async () => {
   const cluster = await TestNodes.start(3);
   onTestFinished(() => cluster.stop());
   onTestFinished(() => void vi.restoreAllMocks());
@@ -73,7 +73,7 @@ test('status distinguishes a slow disk from a slow network', async () => {
   expect(nodes[2]?.roundTripMs).toBeGreaterThan(nodes[2]?.syncMs as number);
 }, 60_000);
 
-test('status attributes a delayed event loop to the CPU, not to the disk or the network', () => {
+test('lockd status attributes a delayed event loop to the CPU, not to the disk or the network', () => {
   const nodes = [
     { name: 'n1', eventLoopDelayMs: 0, syncMs: 1, roundTrips: { n2: 210 } },
     { name: 'n2', eventLoopDelayMs: 200, syncMs: 230, roundTrips: { n1: 190 } },
@@ -81,7 +81,7 @@ test('status attributes a delayed event loop to the CPU, not to the disk or the 
   expect(describeSlowness(nodes)).toEqual(['Busy CPU: the event loop is delayed by 200 ms on n2.']);
 });
 
-test('status shows dashes for a node that reports no measurements', () => {
+test('lockd status shows dashes for a node that reports no latency measurements', () => {
   const unknown = { version: null, lag: null, syncMs: null, roundTripMs: null, roundTrips: null, reason: null };
   const nodes = [{ name: 'n1', reachable: true, client: 'ws://a', ...unknown }] as unknown as StatusRow[];
   expect(describeStatus({ leader: 'n1', term: 1, clusterId: 'c', nodes })).toMatch(/ws:\/\/a +- +- +- +-\n/);

@@ -8,7 +8,7 @@ import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 
-/** Without credentials. */
+/** Connection settings without an auth token or TLS. */
 const ANYBODY = { credentials: undefined, tls: undefined };
 
 const servers: WebSocketServer[] = [];
@@ -37,7 +37,7 @@ async function fakeNode(
 const nodesOf = async (...endpoints: string[]): Promise<[string, boolean][]> =>
   (await clusterStatus(endpoints, ANYBODY, realClock)).nodes.map((node) => [node.name, node.reachable]);
 
-test('a member queried at a second address has one row, reachable or not', async () => {
+test('lockd status shows one row for a member that is also queried at a second address, whether or not it is reachable', async () => {
   const [here, gone, inside] = (await freePorts(3)) as [number, number, number];
   const members = [
     // As behind a NAT, the advertised addresses are unreachable from here.
@@ -51,7 +51,7 @@ test('a member queried at a second address has one row, reachable or not', async
   ];
   expect(await nodesOf(`ws://127.0.0.1:${here}`)).toEqual(both);
   expect(await nodesOf(`ws://127.0.0.1:${here}`, `ws://localhost:${gone}`)).toEqual(both);
-  // Every member is accounted for, so this unreachable endpoint gets its own row.
+  // Every member already has a row for its own endpoint, so this unreachable endpoint gets an extra row.
   const stranger = `ws://localhost:${inside}`;
   expect(await nodesOf(`ws://127.0.0.1:${here}`, `ws://127.0.0.1:${gone}`, stranger)).toEqual([
     ...both,
@@ -59,7 +59,7 @@ test('a member queried at a second address has one row, reachable or not', async
   ]);
 });
 
-test('a member and a copy of it have separate rows, whichever is queried', async () => {
+test('lockd status shows separate rows for a member and for a node that runs on a copy of its data', async () => {
   const [member, copy] = (await freePorts(2)) as [number, number];
   const members = [{ name: 'n1', client: `ws://127.0.0.1:${member}`, role: 'voter' }] as const;
   await fakeNode('n1', member, members);
@@ -74,7 +74,7 @@ test('a member and a copy of it have separate rows, whichever is queried', async
   }
 });
 
-test('unreachable default endpoints are omitted if another one responds', async () => {
+test('lockd status omits unreachable default endpoints if another default endpoint responds', async () => {
   const [here, gone] = (await freePorts(2)) as [number, number];
   const guess = [`ws://127.0.0.1:${here}`, `ws://127.0.0.1:${gone}`];
   const seen = async () => (await clusterStatus(guess, ANYBODY, realClock, true)).nodes.map(({ name }) => name);
@@ -83,7 +83,7 @@ test('unreachable default endpoints are omitted if another one responds', async 
   expect(await seen()).toEqual(['n1']);
 });
 
-test('status queries discovered members without waiting for an unresponsive endpoint', async () => {
+test('lockd status queries discovered members without waiting for an unresponsive endpoint', async () => {
   const silent = createServer().listen(0, '127.0.0.1');
   const alsoSilent = createServer().listen(0, '127.0.0.1');
   await Promise.all([once(silent, 'listening'), once(alsoSilent, 'listening')]);
@@ -110,7 +110,7 @@ test('status queries discovered members without waiting for an unresponsive endp
   alsoSilent.close();
 });
 
-test('status reports a member whose address is used by another node, and suggests --advertise-client', async () => {
+test("lockd status suggests --advertise-client if another node responds at a member's address", async () => {
   const [port] = (await freePorts(1)) as [number];
   // As if the nodes listened on 0.0.0.0 without --advertise-client, so that all report the same address.
   const client = `ws://127.0.0.1:${port}`;
@@ -124,7 +124,7 @@ test('status reports a member whose address is used by another node, and suggest
   });
 });
 
-test('status does not report a missing leader if only a minority is reachable', async () => {
+test('lockd status does not claim that the cluster has no leader if it reaches only a minority of the nodes', async () => {
   const [here, gone] = (await freePorts(2)) as [number, number];
   const verdict = async (port: number): Promise<string> =>
     describeStatus(await clusterStatus([`ws://127.0.0.1:${port}`], ANYBODY, realClock));
@@ -140,7 +140,7 @@ test('status does not report a missing leader if only a minority is reachable', 
   expect(await verdict(here)).toMatch(/locks cannot be granted or renewed/);
 });
 
-test('with only wss:// endpoints, credentials are not sent to members without TLS', () => {
+test('if all endpoints use wss://, the CLI does not contact discovered members without TLS, which would expose its credentials', () => {
   const named = ['ws://10.0.0.1:7101', 'wss://n2.example'];
   expect(named.filter(allowedBeside(['wss://lockd.example']))).toEqual(['wss://n2.example']);
   expect(named.filter(allowedBeside(['wss://lockd.example', 'ws://127.0.0.1:7101']))).toEqual(named);

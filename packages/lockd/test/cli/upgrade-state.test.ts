@@ -13,29 +13,29 @@ const described = (...nodes: Partial<StatusRow>[]): string | undefined =>
   describeUpgrade(nodes.map((node, position) => ({ name: `n${position + 1}`, ...node }) as StatusRow));
 
 describe('the upgrade note of lockd status', () => {
-  test('is absent if all members run one version, reachable or not', () => {
+  test('lockd status shows no upgrade note if all reachable members run the same version', () => {
     expect(described(FIRST_RELEASE, FIRST_RELEASE, SILENT)).toBeUndefined();
     expect(described(FINISHED, FINISHED, SILENT)).toBeUndefined();
     expect(described(SILENT, SILENT)).toBeUndefined();
   });
 
-  test('is absent before bootstrap', () => {
+  test('lockd status shows no upgrade note before the cluster is bootstrapped', () => {
     const waiting = { ...LATER, clusterId: null };
     expect(described(waiting, waiting, SILENT)).toBeUndefined();
     expect(described(waiting, waiting, waiting)).toBeUndefined();
   });
 
-  test('lists members with an earlier version, unreachable members, and the last step', () => {
+  test('during an upgrade, lockd status lists outdated or unreachable members, and finally suggests lockd finish-upgrade', () => {
     expect(described(LATER, FIRST_RELEASE, FIRST_RELEASE)).toMatch(/n2, n3 run an earlier version/);
     expect(described(LATER, LATER, SILENT)).toMatch(/n3 cannot be reached.*lockd member remove/);
     expect(described(LATER, LATER, LATER)).toMatch(/lockd finish-upgrade/);
   });
 
-  test('does not suggest removing an unreachable member that others are connected to', () => {
+  test('during an upgrade, lockd status does not suggest removing an unreachable member that other members are connected to', () => {
     expect(described(LATER, { ...LATER, peers: ['n1', 'n3'] }, SILENT)).toMatch(/version of n3 is not known/);
   });
 
-  test('reports a pinned cluster level, even if all members pin it', () => {
+  test('lockd status reports members that --cluster-level holds at an old level, even if that applies to all members', () => {
     const held = { ...LATER, version: VERSION, latestLevel: 1 };
     expect(described(LATER, held, LATER)).toMatch(/--cluster-level pins n2 at level 1\. .* restart it without/);
     expect(described(held, held, held)).toMatch(/--cluster-level pins n1, n2, n3 at level 1/);

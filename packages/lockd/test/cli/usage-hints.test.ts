@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { runMain } from '../support/run-main.ts';
 
-test('verify reports on stderr that its directory does not exist', async () => {
+test('lockd verify reports on stderr that the data directory does not exist', async () => {
   expect(await runMain('verify', '--data-dir', 'no such directory')).toMatchObject({
     code: 0,
     stderr: expect.stringContaining('does not exist'),
@@ -32,7 +32,7 @@ test.each([
   ['credential x --use a/,b/', '--use a/ --use b/'],
   ['credential x --use a/*', "--use '' for all locks"],
   ['statsu', 'Did you mean status?'],
-])('lockd %s exits with 64, and names the remedy', async (line, remedy) => {
+])('the mistaken command line "lockd %s" exits with code 64, and prints a hint', async (line, remedy) => {
   const { code, stdout, stderr } = await runMain(...line.split(' '));
   expect([code, stdout, stderr]).toEqual([64, '', expect.stringContaining(remedy)]);
   expect(stderr).not.toMatch(/hunter2|mean (history|top)|uXXXX/);

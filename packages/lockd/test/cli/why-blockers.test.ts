@@ -43,7 +43,7 @@ async function setUp(options: TestConnectOptions = {}) {
   };
 }
 
-test('why reports the acquireAll that blocks a free lock, the other lock that it needs, and that lock’s holder', async () => {
+test('lockd why explains that a free lock is blocked by a queued acquireAll(), and names the other lock that it waits for', async () => {
   const { one, two, operator, start, whyOf, timeoutOf } = await setUp();
   await one.acquire('account:9');
   await start(
@@ -68,7 +68,7 @@ test('why reports the acquireAll that blocks a free lock, the other lock that it
   expect(explain([hidden], 0).join(' ')).toContain('another of them, which your credential may not see');
 });
 
-test('why reports the holder, reservation or setLimit call that imposes a lower limit on a semaphore', async () => {
+test('lockd why names the holder, reservation or setLimit() call that imposes a lower limit on a semaphore', async () => {
   const { one, two, operator, whyOf, timeoutOf } = await setUp();
   const pool = one.semaphore('pool', { limit: 10 });
   await pool.acquire();
@@ -85,7 +85,7 @@ test('why reports the holder, reservation or setLimit call that imposes a lower 
   expect(await whyOf('pool')).toContain('The limit of 3 comes from a call of setLimit.');
 });
 
-test('why reports the waiter that blocks later requests for free permits or a shared lock', async () => {
+test('lockd why reports the first waiter that blocks later requests although permits or shared access are available', async () => {
   const { one, two, start, whyOf } = await setUp();
   const [pool, same] = [one.semaphore('pool', { limit: 3 }), two.semaphore('pool', { limit: 3 })];
   await start(
@@ -101,7 +101,7 @@ test('why reports the waiter that blocks later requests for free permits or a sh
   expect(await whyOf('file')).toContain('That request needs the lock in exclusive mode');
 });
 
-test('why reports the waiters of a latch, and the latch that a holder waits for', async () => {
+test("lockd why lists the clients that wait for a countdown latch, and the latch that a lock's holder waits for", async () => {
   const { one, two, start, whyOf } = await setUp();
   await start(() => one.withLock('report', () => one.latch('import', { count: 3 }).wait()));
   expect(await whyOf('import')).toMatch(
@@ -112,7 +112,7 @@ test('why reports the waiters of a latch, and the latch that a holder waits for'
   expect(await whyOf('report')).toContain('is itself waiting for the latch import to count 3');
 });
 
-test('why does not treat a standby in an election as a blocking wait', async () => {
+test("lockd why does not report a deadlock because a lock's holder is also a standby in a leader election", async () => {
   const { one, two, start, whyOf } = await setUp();
   await start(
     () => one.election('scheduler').run(forever),
@@ -152,7 +152,7 @@ test.each<[string, boolean, { holds?: Take; third?: Take; waits?: Take; options?
   ['a keyed wait', false, { waits: (client) => client.keyed.acquire('a', { lease: '1m', wait: '1m' }) }],
   ['trackHolding: false', false, { options: { trackHolding: false } }],
 ])(
-  'why classifies a cycle with %s (deadlock: %s)',
+  'lockd why determines whether a wait cycle that involves %s is a deadlock (deadlock: %s)',
   async (_case, isDeadlock, { holds = lock('a'), third, waits = lock('a'), options }) => {
     const { cluster, one, two, operator, start, whyOf } = await setUp(options);
     await start(
@@ -172,7 +172,7 @@ test.each([
   [7, true],
   [8, false],
 ])(
-  'a cycle is reported as a deadlock only if a second read finds the same waits (handle %i: %s)',
+  'lockd why reports a cycle as a deadlock only if a second read finds the same waiting requests (request ID %i, deadlock: %s)',
   async (handle, isDeadlock) => {
     let index = 0;
     const inspect = async (name: string): Promise<NameInfo> => {

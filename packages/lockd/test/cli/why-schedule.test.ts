@@ -15,7 +15,7 @@ const started = (minute: number, host = 'web-1', attempt = 1): TickRecord => ({
   ...{ next: at(minute + 1), pid: 7 },
 });
 
-/** The lock table of a minutely schedule, whose lock is held. */
+/** A lock table with the run records of a job that is scheduled every minute. The job's lock is held. */
 class Minutely {
   readonly fixture = new TableFixture();
   readonly #client = this.fixture.open('a');
@@ -61,7 +61,7 @@ function told(info: NameInfo, minute: number): string {
 }
 
 describe('the report of a schedule', () => {
-  test('names the latest run, its host and the next tick, instead of the keys', () => {
+  test('for a scheduled job, lockd why shows the latest run, its host and the next due time, instead of raw completion keys', () => {
     const { free } = new Minutely().run(3);
     expect(told(free, 2.5)).toBe(
       'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Records last 100 intervals, at most 366 days.',
@@ -69,17 +69,17 @@ describe('the report of a schedule', () => {
     expect(explain([free], 0)).toEqual(['job is free.']);
   });
 
-  test('reports a missed tick', () => {
+  test('lockd why reports a missed run of a scheduled job', () => {
     const { free } = new Minutely().run(1).record(5, { type: 'missed' });
     expect(told(free, 5.5)).toMatch(/^job is a schedule. Its latest run, due at 00:05 .* was missed: .* catchUp/);
   });
 
-  test('ignores a tick that a wrong clock has recorded in the future', () => {
+  test('lockd why ignores a scheduled run that a wrong clock has recorded with a future time', () => {
     const { held } = new Minutely().record(600, started(600), { type: 'finished' }).record(2, started(2));
     expect(told(held, 2.5)).toMatch(/latest run, due at 00:02 .* is running on .* next tick is due at 00:03/);
   });
 
-  test('includes failures from hundreds of records ago in a response of bounded size, also after a restore', () => {
+  test('lockd why reports failures of a scheduled job from hundreds of runs ago, with a response of bounded size', () => {
     const job = new Minutely().run(300, [1, 2, 3, 4, 5, 6, 40]);
     const { free } = job;
     expect(told(free, 299.5)).toMatch(/7 recorded ticks have failed\. .* due at 00:40 .* threw an error on web-40 /);
@@ -90,14 +90,14 @@ describe('the report of a schedule', () => {
     expect(restored(chunksOf(table.beginSnapshot())).inspectJobs('job', 0)).toEqual(table.inspectJobs('job', 0));
   });
 
-  test('drops a failure when its record is gone', () => {
+  test('lockd why stops reporting a failed scheduled run once its record is removed', () => {
     const job = new Minutely().run(50, [1, 2]);
     job.remove(2, { type: 'failed' });
     expect(told(job.free, 49.5)).toMatch(/1 recorded tick has failed\. .* The latest failure, due at 00:01/);
   });
 
   test.each([0, 1, 2])(
-    'never shows a failed tick as another outcome, wherever the records are truncated (%i)',
+    'lockd why never shows a failed scheduled run with another outcome, wherever the record list is truncated (%i extra records)',
     (extra) => {
       const all = Array.from({ length: 20 }, (_, minute) => minute);
       const job = new Minutely().run(20, all);
@@ -107,7 +107,7 @@ describe('the report of a schedule', () => {
     },
   );
 
-  test('from a node of 0.3 states that earlier failures are unknown, unless it has all records', () => {
+  test('with a 0.3 node that returns only recent records, lockd why states that earlier failures of a schedule are unknown', () => {
     const old = (info: NameInfo): NameInfo =>
       JSON.parse(JSON.stringify({ ...info, failureCount: undefined, failureRecords: undefined }));
     const text = told(old(new Minutely().run(50, [1, 45]).free), 49.5);
@@ -116,7 +116,7 @@ describe('the report of a schedule', () => {
     expect(told(old(new Minutely().run(3).free), 2.5)).toContain('No recorded tick has failed.');
   });
 
-  test('shows a started tick as running only while its process holds the lock', () => {
+  test('lockd why shows a scheduled run as running only while the process that started it holds the lock', () => {
     const { held, free } = new Minutely().record(0, started(0));
     const heldBy = (pid: number): NameInfo => ({
       ...held,
@@ -126,12 +126,12 @@ describe('the report of a schedule', () => {
     for (const info of [heldBy(8), free]) expect(told(info, 0.5)).toContain('was interrupted on web-1');
   });
 
-  test('names every host of a tick that crashed', () => {
+  test('lockd why names every host on which a scheduled run crashed', () => {
     const job = new Minutely().record(0, started(0), started(0, 'web-2', 2), { type: 'crashed' }, { type: 'finished' });
     expect(told(job.free, 0.5)).toMatch(/too often, last on web-2 \(pid 7\), after an attempt on web-1 .* 1 recorded/);
   });
 
-  test('reports an overdue tick, but not one that was skipped', () => {
+  test('lockd why reports a scheduled run as overdue if it has not started, but not if it was skipped', () => {
     const job = new Minutely().run(1);
     expect(told(job.free, 1.5)).not.toContain('has not started');
     expect(told(job.free, 10)).toContain('The tick due at 00:01 (9 min ago) has not started.');
@@ -140,7 +140,7 @@ describe('the report of a schedule', () => {
     );
   });
 
-  test('is absent for a cronJob whose keys are times', () => {
+  test('lockd why does not mistake a cronJob() whose keys are timestamps for a schedule()', () => {
     const { free } = new Minutely().record(0, { type: 'finished' });
     expect([scheduleOf(free, 0), free.failureCount]).toEqual([undefined, undefined]);
     expect(explain([free], 0)[1]).toContain('Jobs with these keys have completed');

@@ -30,7 +30,7 @@ const held = (name: string, session: number, waitsFor?: string, isCertain = true
 });
 
 describe('lockd why', () => {
-  test('reports when a keyed lock expires, and a recovered one that never does', () => {
+  test('lockd why reports when a keyed lock expires, and that one restored by lockd recover may be reserved without expiry', () => {
     const holders = [{ session: 7, handle: 0, token: 7, mode: 'exclusive', isKeyed: true, restMs: 5000 }] as const;
     expect(explain([{ ...nothing, holders, holderCount: 1 }], 0)).toEqual([
       'report is held by keyed lock 7. Unless it is extended or released, it expires within 5 s.',
@@ -42,7 +42,7 @@ describe('lockd why', () => {
     );
   });
 
-  test('reports the holder, its hold time and the first waiter', () => {
+  test('lockd why reports the holder, how long it has held the lock, and the first waiter', () => {
     const waiters = [{ session: 9, handle: 1, mode: 'exclusive', position: 1, since: 40 * MINUTE_MS }] as const;
     const info = { ...held('report', 7), waiters, waiterCount: 3 };
     expect(explain([info], 41 * MINUTE_MS)).toEqual([
@@ -51,7 +51,7 @@ describe('lockd why', () => {
     ]);
   });
 
-  test('reports the reservation of a lock without holders', () => {
+  test('lockd why reports a minHold reservation of a lock without holders, with a shell-quoted command to remove it', () => {
     const reservations = [{ why: 'minHold', mode: 'exclusive', token: 5, restMs: 50 * MINUTE_MS }] as const;
     expect(explain([{ ...nothing, reservations, reservationCount: 1 }], 0)).toEqual([
       'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release --force report removes the reservation. Do that only if the former holder has stopped working.',
@@ -69,7 +69,7 @@ describe('lockd why', () => {
     expect(explain([nothing], 0)).toEqual(['report is free.']);
   });
 
-  test('follows holders that are waiting, and reports a deadlock', () => {
+  test('lockd why follows the chain of holders that wait for other locks, and reports a deadlock', () => {
     const sentences = explain([held('a', 1, 'b'), held('b', 2, 'a')], MINUTE_MS, true);
     expect(sentences).toContain('The holder of a is itself waiting for b.');
     expect(sentences.at(-1)).toContain('This is a deadlock');
@@ -77,14 +77,18 @@ describe('lockd why', () => {
 
   test.each<[string, NameInfo[], RegExp]>([
     ['tasks of one process queue for one lock', [held('a', 1, 'a', false)], /^The holder of a also has a request/],
-    ['a body waits for its own lock', [held('a', 1, 'a')], /^This is a deadlock/],
+    ['a withLock() callback waits for its own lock', [held('a', 1, 'a')], /^This is a deadlock/],
     [
       'a wait may belong to another task',
       [held('a', 1, 'b'), held('b', 2, 'a', false)],
       /^These waits lead back to a,/,
     ],
-    ['only the way to the cycle is uncertain', [held('a', 1, 'b', false), held('b', 2, 'b')], /^This is a deadlock/],
-  ])('reports a deadlock only if it is certain: %s', async (_case, infos, last) => {
+    [
+      'only a wait outside the cycle is uncertain',
+      [held('a', 1, 'b', false), held('b', 2, 'b')],
+      /^This is a deadlock/,
+    ],
+  ])('lockd why reports a deadlock only if it is certain, in the case that %s', async (_case, infos, last) => {
     const { names, isDeadlock } = await chainFrom(
       'a',
       async (name) => infos.find((info) => info.name === name) ?? nothing,
@@ -102,7 +106,7 @@ describe('lockd why and ls on a running cluster', () => {
     await cluster?.stop();
   });
 
-  test('why follows the chain, and ls prints every name', async () => {
+  test('on a running cluster, lockd why follows a holder to the lock that it waits for, and lockd ls prints all of 2500 locks', async () => {
     cluster = await TestNodes.start(1);
     const { clientUrl } = await cluster.leader();
     client = await connect({ endpoints: [clientUrl] });

@@ -8,7 +8,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const node = (name: string): NodeId => name as NodeId;
 
-/** A leader or follower whose proposals commit immediately, unless `holdsBack` is set. */
+/** A fake Raft leader or follower whose proposals commit immediately, unless `holdsBack` is set. */
 class FakeCluster {
   self = node('n1');
   role: RaftStatus['role'] = 'leader';
@@ -151,13 +151,16 @@ describe('admin operations on the leader', () => {
     ['member-remove', {}, 'invalid'],
     ['transfer-leader', { name: 'n9' }, 'unknown-member'],
     ['member-dance', { name: 'n2' }, 'unknown-operation'],
-  ])('%s with %j is refused immediately as %s, and changes nothing', (op, args, reason) => {
-    const { value } = ask(op, args);
-    expect(value).toMatchObject({ ok: false, reason });
-    expect(cluster.voters).toEqual(['n1', 'n2', 'n3']);
-  });
+  ])(
+    'the leader rejects the admin request %s with %j at once with the reason %s, and changes no voter',
+    (op, args, reason) => {
+      const { value } = ask(op, args);
+      expect(value).toMatchObject({ ok: false, reason });
+      expect(cluster.voters).toEqual(['n1', 'n2', 'n3']);
+    },
+  );
 
-  test('an address change that Raft refuses as overloaded is retried, and the voter keeps its vote', () => {
+  test("the leader retries a voter's address change that Raft rejected as overloaded, and does not demote the voter", () => {
     const accepts = cluster.proposeAddress.bind(cluster);
     cluster.proposeAddress = () => ({ type: 'refused', reason: 'overloaded', leader: cluster.self });
     const answer = ask('member-add', { name: 'n2', peer: 'elsewhere:7201' });
@@ -169,7 +172,7 @@ describe('admin operations on the leader', () => {
     expect(cluster.peerAddressOf(node('n2'))).toBe('elsewhere:7201');
   });
 
-  test('clients get the new client address of a member although its peer address is unchanged', () => {
+  test('adding an existing member again updates its client address even if its peer address is unchanged', () => {
     cluster.addresses.set(node('n2'), { peer: 'n2:7201', client: 'ws://n2:7101', isGiven: true });
     const answer = ask('member-add', { name: 'n2', peer: 'n2:7201', client: 'ws://elsewhere:7101' });
     clock.advance(100);
@@ -177,7 +180,7 @@ describe('admin operations on the leader', () => {
     expect(cluster.addressOf(node('n2'))?.client).toBe('ws://elsewhere:7101');
   });
 
-  test('member-add refuses an address that is too long for the log', () => {
+  test('the leader refuses to add a member whose address is longer than 1024 characters', () => {
     for (const address of [{ peer: `${'x'.repeat(1024)}:1` }, { peer: 'host4:7201', client: 'x'.repeat(1025) }]) {
       expect(ask('member-add', { name: 'n4', ...address }).value).toMatchObject({ ok: false, reason: 'invalid' });
     }
@@ -202,7 +205,7 @@ describe('admin operations on the leader', () => {
     expect(cluster.voters).toContain('n4');
   });
 
-  test('a removal that would leave no reachable majority is refused unless it is forced', () => {
+  test('removing a member is refused without --force if the remaining reachable voters would not be a majority', () => {
     clock.advance(5000);
     cluster.heard('n2', cluster.lastIndex);
     // n3 is unreachable, so only one of the two remaining voters would be available.
@@ -215,7 +218,7 @@ describe('admin operations on the leader', () => {
     expect(forced.value).toMatchObject({ ok: true });
   });
 
-  test('a new leader waits for the first responses of its followers before it reports `quorum-at-risk`', () => {
+  test("a new leader waits for its followers' first responses before it refuses a removal as a risk to the quorum", () => {
     cluster.heard('n2', cluster.lastIndex);
     cluster.heard('n3', 0, 'probe');
     const answer = ask('member-remove', { name: 'n2' });
@@ -245,7 +248,7 @@ describe('admin operations on the leader', () => {
     expect(ask('member-remove', { name: 'n1' }).value).toMatchObject({ reason: 'last-voter' });
   });
 
-  test('a removal is answered when it is confirmed, not when it is applied', () => {
+  test('the leader answers a member removal only when the new configuration is confirmed, not when it is merely applied', () => {
     cluster.isConfirmed = false;
     const answer = ask('member-remove', { name: 'n3' });
     clock.advance(1000);
@@ -255,7 +258,7 @@ describe('admin operations on the leader', () => {
     expect(answer.value).toMatchObject({ ok: true });
   });
 
-  test('a leader that is to be removed transfers leadership and forwards the request', () => {
+  test('a leader that is asked to remove itself transfers leadership, and forwards the request to the new leader', () => {
     const answer = ask('member-remove', { name: 'n1' });
     clock.advance(50);
     expect(cluster.transferred.length).toBeGreaterThan(0);
@@ -270,7 +273,7 @@ describe('admin operations on the leader', () => {
     expect(request).toMatchObject({ op: 'member-remove', args: { name: 'n1', repeated: true } });
   });
 
-  test('a request waits while another configuration change is pending, and fails with `change-pending` at the timeout', () => {
+  test('a membership change waits while another one is pending, and fails with `change-pending` at the timeout', () => {
     cluster.answers = 'change-pending';
     const answer = ask('member-add', { name: 'n4', peer: 'host4:7201' });
     clock.advance(14_000);
@@ -279,14 +282,14 @@ describe('admin operations on the leader', () => {
     expect(answer.value).toMatchObject({ ok: false, reason: 'change-pending' });
   });
 
-  test('a change that is in the log and not committed in time is reported as unknown', () => {
+  test('a membership change that is appended but not committed in time is reported with an unknown outcome', () => {
     cluster.holdsBack = true;
     const answer = ask('member-remove', { name: 'n3' });
     clock.advance(16_000);
     expect(answer.value).toMatchObject({ ok: false, reason: 'unknown' });
   });
 
-  test('a transfer is answered with the new leader', () => {
+  test("a leadership transfer request is answered with the new leader's name once that leader is known", () => {
     const answer = ask('transfer-leader', { name: 'n2' });
     expect(cluster.transferred).toEqual(['n2']);
     cluster.role = 'follower';
@@ -298,17 +301,20 @@ describe('admin operations on the leader', () => {
     expect(answer.value).toMatchObject({ ok: true, leader: 'n2', from: 'n1' });
   });
 
-  test('a transfer that does not complete is reported as failed', () => {
+  test('a leadership transfer that does not complete is reported as failed', () => {
     const answer = ask('transfer-leader', { name: 'n2' });
     clock.advance(1000);
     expect(answer.value).toMatchObject({ ok: false, reason: 'transfer-failed' });
   });
 
-  test.each(['frobnicate', 'constructor', 'toString', '__proto__'])('the unknown operation %s is refused', (op) => {
-    expect(ask(op, { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'unknown-operation' });
-  });
+  test.each(['frobnicate', 'constructor', 'toString', '__proto__'])(
+    'the leader rejects the unknown admin operation %s',
+    (op) => {
+      expect(ask(op, { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'unknown-operation' });
+    },
+  );
 
-  test('the list shows the progress of each member', () => {
+  test("the member list shows a learner's replication progress and lag", () => {
     cluster.learners = [node('n4')];
     cluster.heard('n4', 2500, 'snapshot');
     const { value } = ask('member-list');
@@ -317,7 +323,7 @@ describe('admin operations on the leader', () => {
     expect(members.find(({ name }) => name === 'n4')).toMatchObject({ role: 'learner', progress: 0.25, lag: 7500 });
   });
 
-  test('progress and lag count from the first entry, also if its index has 16 digits', () => {
+  test("a member's replication progress and lag count from the log's first entry, even if that has a 16-digit index", () => {
     const baseIndex = 1_798_168_695_488_611;
     cluster.lastIndex = baseIndex + 2000;
     cluster.progress.set(node('n2'), { matchIndex: baseIndex + 500, baseIndex } as MemberProgress);
@@ -329,7 +335,7 @@ describe('admin operations on the leader', () => {
     ]);
   });
 
-  test('a stalled voter is listed as such, is not made leader, and does not count for the quorum', () => {
+  test("a voter with a stalled disk is listed as stalled, cannot receive leadership, and does not count in a removal's quorum check", () => {
     cluster.progress.set(node('n2'), { ...cluster.progressOf(node('n2')), stalledMs: 2000 } as MemberProgress);
     expect(ask('member-list').value?.['members']).toMatchObject(
       [false, true, false].map((isStalled) => ({ isStalled })),
@@ -351,14 +357,14 @@ describe('admin operations on a follower', () => {
     return payload.id;
   }
 
-  test('a request is forwarded to the leader, and the response is relayed back', () => {
+  test('a follower forwards an admin request to the leader, and relays the response', () => {
     const answer = ask('member-list');
     expect(sent[0]).toMatchObject({ to: 'n2', payload: { type: 'admin' } });
     operations.onPayload(node('n2'), { type: 'admin-answer', id: idOf(0), json: '{"ok":true,"leader":"n2"}' });
     expect(answer.value).toEqual({ ok: true, leader: 'n2' });
   });
 
-  test('only known arguments are forwarded to the leader', () => {
+  test('a follower drops unknown arguments of an admin request before it forwards the request to the leader', () => {
     let deep: unknown[] = [];
     for (let depth = 0; depth < 100_000; depth++) deep = [deep];
     ask('member-remove', { name: 'n3', force: true, deep, peer: deep });
@@ -369,7 +375,7 @@ describe('admin operations on a follower', () => {
     });
   });
 
-  test('a request is forwarded again to the next leader if the link to the first one fails', () => {
+  test('a follower forwards an admin request to the next leader if its connection to the first leader fails', () => {
     const answer = ask('member-remove', { name: 'n3' });
     operations.onPeerDown(node('n2'));
     cluster.leader = node('n3');
@@ -379,12 +385,12 @@ describe('admin operations on a follower', () => {
     expect(answer.value).toEqual({ ok: true });
   });
 
-  test('a follower responds to a forwarded request with `askLeader`', () => {
+  test('a follower that receives a forwarded admin request tells the sender to retry with the leader', () => {
     operations.onPayload(node('n3'), { type: 'admin', id: 7, json: '{"op":"member-list","args":{}}' });
     expect(sent).toEqual([{ to: 'n3', payload: { type: 'admin-answer', id: 7, json: '{"askLeader":true}' } }]);
   });
 
-  test('`no-leader` is returned at the timeout if there is no leader, and immediately if the node is not serving', () => {
+  test('an admin request fails with `no-leader` at the timeout if there is no leader, and at once if the node is not serving', () => {
     cluster.leader = undefined;
     const answer = ask('member-list');
     clock.advance(16_000);
@@ -393,7 +399,7 @@ describe('admin operations on a follower', () => {
     expect(ask('member-list').value).toMatchObject({ ok: false, reason: 'no-leader' });
   });
 
-  test('malformed messages from a peer are dropped, and more than 64 concurrent requests are refused', () => {
+  test('a node drops malformed admin messages from a peer, and rejects more than 64 concurrent admin requests', () => {
     for (const json of ['{', 'null', '1', '[]', '{"op":1}', '['.repeat(100_000)])
       operations.onPayload(node('n2'), { type: 'admin', id: 1, json });
     operations.onPayload(node('n2'), { type: 'admin-answer', id: 99, json: '{"ok":true}' });

@@ -29,7 +29,7 @@ async function start(without?: string) {
   return { time, nodes, startEmpty, leader, voters, isRegistered };
 }
 
-test('each member that restarts with an empty disk is replaced, and becomes a voter again', async () => {
+test('with --autopilot, a member that restarts with an empty disk is replaced, and becomes a voter again', async () => {
   const { time, startEmpty, voters, isRegistered } = await start();
   for (const name of NAMES) {
     startEmpty(name);
@@ -41,7 +41,7 @@ test('each member that restarts with an empty disk is replaced, and becomes a vo
   }
 });
 
-test('the next leader finishes a replacement that was interrupted after the removal', async () => {
+test('with --autopilot, the next leader finishes a member replacement that was interrupted after the removal', async () => {
   const { time, nodes, startEmpty, leader, voters, isRegistered } = await start();
   startEmpty('n3');
   await time.pass(10_000, () => voters()?.length === 2);
@@ -53,7 +53,7 @@ test('the next leader finishes a replacement that was interrupted after the remo
   expect(voters()).toEqual(NAMES);
 });
 
-test('a member that is stopped and returns with its data is not replaced', async () => {
+test('--autopilot does not replace a member that is stopped and returns with its data', async () => {
   const { time, nodes, leader, isRegistered } = await start();
   nodes.get('n3')?.kill();
   await time.pass(40_000);
@@ -63,10 +63,13 @@ test('a member that is stopped and returns with its data is not replaced', async
   expect(leader()?.metrics()).toContain('lockd_autopilot_changes_total 0');
 });
 
-test.each(['n2', 'n3'])('no member is replaced if %s runs without --autopilot', async (without) => {
-  const { time, startEmpty, voters, isRegistered } = await start(without);
-  startEmpty('n3');
-  await time.pass(15_000);
-  expect(voters()).toEqual(NAMES);
-  expect(isRegistered('n3')).toBe(false);
-});
+test.each(['n2', 'n3'])(
+  'a member with an empty disk is not replaced if %s runs without --autopilot',
+  async (without) => {
+    const { time, startEmpty, voters, isRegistered } = await start(without);
+    startEmpty('n3');
+    await time.pass(15_000);
+    expect(voters()).toEqual(NAMES);
+    expect(isRegistered('n3')).toBe(false);
+  },
+);

@@ -12,7 +12,8 @@ import { FakeClock } from '../support/fake-clock.ts';
 const DAY_MS = 24 * 3600 * 1000;
 
 /**
- * Returns the level that n1 proposes `ms` after its start, if any. `other` overrides the version of a second member.
+ * Returns the cluster level that the leader n1 proposes `ms` after its start, if any. `other` overrides the version of
+ * a second member.
  */
 function raisedLevelAfter(
   ms: number,
@@ -54,36 +55,36 @@ function raisedLevelAfter(
 
 const risesAfter = (...given: Parameters<typeof raisedLevelAfter>): boolean => raisedLevelAfter(...given) !== undefined;
 
-test('the level of a cluster created by 0.1 is raised only after a day, even if it is unused', () => {
+test('the feature level of a cluster created by 0.1 is raised only a day after the upgrade, even if the cluster is unused', () => {
   expect(risesAfter(DAY_MS - 1, 11)).toBe(false);
   expect(risesAfter(DAY_MS, 11)).toBe(true);
 });
 
-test('a new cluster is raised to the latest level once all initial members are connected, even if it is in use', () => {
+test('a new cluster is raised to the latest feature level once all initial members are connected, even if clients already use it', () => {
   const fixture = new TableFixture(undefined, 1);
   fixture.open('a');
   expect(fixture.table.isUntouched).toBe(false);
   expect(risesAfter(0, FIRST_INDEX_MIN, fixture.table)).toBe(true);
 });
 
-test('a cluster that is no longer new waits a day before it raises its level', () => {
+test('an existing cluster waits a day after an upgrade before it raises its feature level', () => {
   const table = new LockTable();
   table.raiseLevel(LATEST_LEVEL, FIRST_INDEX_MIN, 1);
   expect(risesAfter(DAY_MS - 1, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(false);
   expect(risesAfter(DAY_MS, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(true);
 });
 
-test('the one-day wait starts when the last member was upgraded', () => {
+test("the one-day wait before the cluster's feature level is raised starts when the last member was upgraded", () => {
   expect(risesAfter(DAY_MS + 999, 11, undefined, undefined, { laterMs: 1000 })).toBe(false);
   expect(risesAfter(DAY_MS + 1000, 11, undefined, undefined, { laterMs: 1000 })).toBe(true);
 });
 
-test('the level rises only as far as every member supports it', () => {
+test("the cluster's feature level rises only to the highest level that every member supports", () => {
   expect(raisedLevelAfter(DAY_MS, 11, undefined, 3, { level: 2 })).toBe(2);
   expect(raisedLevelAfter(DAY_MS, 11, undefined, 2, { level: 3 })).toBe(2);
 });
 
-test('the level is not raised while any member is embedded or not upgraded', () => {
+test("the cluster's feature level is not raised automatically while any member is embedded or not upgraded", () => {
   expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { isEmbedded: true })).toBe(false);
   expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { level: 1 })).toBe(false);
 });
@@ -91,7 +92,7 @@ test('the level is not raised while any member is embedded or not upgraded', () 
 test.each([
   ['until its last member connects', 10, true],
   ['for two seconds if a member is missing', 2000, false],
-])('the commands of a new cluster wait %s', (_, ms, connects) => {
+])('while a new cluster raises its feature level, client commands are delayed %s', (_, ms, connects) => {
   const clock = new FakeClock();
   const own = { software: '0.3.0', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
   const configuration = { voters: ['n1', 'n2'], outgoing: [], learners: [], learnersNext: [] };

@@ -87,7 +87,7 @@ class Replicas {
 const open = (nonce: string): Command => [OP.open, nonce, 15_000, 0, 0, []];
 
 describe('the comparison of state hashes', () => {
-  test('stops no replica if all are equal, including one that was restored from a snapshot', () => {
+  test('the periodic comparison of state hashes stops no replica if all are equal, including one restored from a snapshot', () => {
     const replicas = new Replicas();
     for (let session = 0; session < 50; session++) replicas.apply(open(`s${session}`));
     const restored = replicas.tables.get('n2' as NodeId) as LockTable;
@@ -100,7 +100,7 @@ describe('the comparison of state hashes', () => {
     expect(replicas.leaderMetrics.render()).toMatch(/^lockd_states_equal_total [1-9]/m);
   });
 
-  test('stops only the follower that differs from the majority', () => {
+  test("a follower whose state hash differs from the majority's is stopped, and the other replicas keep running", () => {
     const replicas = new Replicas();
     replicas.apply(open('everywhere'));
     replicas.apply(open('not at n3'), ['n1', 'n2'] as NodeId[]);
@@ -108,14 +108,14 @@ describe('the comparison of state hashes', () => {
     expect(new Set(replicas.differs)).toEqual(new Set(['n3']));
   });
 
-  test('stops the leader if it differs from the majority', () => {
+  test("the leader is stopped if its state hash differs from the majority's", () => {
     const replicas = new Replicas();
     replicas.apply(open('only at n1'), ['n1'] as NodeId[]);
     replicas.compare();
     expect(new Set(replicas.differs)).toEqual(new Set(['n1']));
   });
 
-  test('stops no replica if no majority agrees', () => {
+  test('no replica is stopped if the state hashes differ and no majority agrees', () => {
     const replicas = new Replicas();
     for (const name of NAMES) replicas.apply(open(`only at ${name}`), [name]);
     replicas.compare();
@@ -125,7 +125,7 @@ describe('the comparison of state hashes', () => {
 });
 
 describe('a command of a later cluster level', () => {
-  test('has no effect, as on versions that do not support it', () => {
+  test("a log command from a higher feature level than the cluster's has no effect, as on versions that do not support it", () => {
     const [old, later] = [new LockTable(), new LockTable()];
     old.applyEntry(encodeCommand([OP.compareState]), 2, 1, SILENT_SINK);
     later.skip(2, 1);

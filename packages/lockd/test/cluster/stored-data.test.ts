@@ -10,7 +10,9 @@ import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { askAdmin } from '../support/ask-admin.ts';
 
-/** Data directories of released versions after a kill, created by `scripts/keep-release.mjs`. */
+/**
+ * Data directories that released versions left behind when they were killed. `scripts/keep-release.mjs` creates them.
+ */
 const KEPT = fileURLToPath(new URL('data', import.meta.url));
 
 let directory: string;
@@ -60,7 +62,7 @@ const namesIn = (list: readonly NameInfo[]): object[] =>
   }));
 
 describe.each(readdirSync(KEPT))('data of a released version: %s', (archive) => {
-  test('opens with all its locks from snapshot and log, also after the level is raised', async () => {
+  test('a data directory of a released version opens with all its locks, also after lockd finish-upgrade and a restart', async () => {
     execFileSync('tar', ['-xzf', join(KEPT, archive), '-C', directory]);
     const kept = namesIn(JSON.parse(readFileSync(join(directory, 'names.json'), 'utf8')));
     expect(kept.length).toBeGreaterThan(100);

@@ -1,4 +1,5 @@
-// A preload that moves the home directory of the password file to ACCOUNT_HOME, so that tests never write to the real one.
+// A preload that makes `os.userInfo()` report ACCOUNT_HOME as the home directory, so that tests never write to the real
+// one.
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 

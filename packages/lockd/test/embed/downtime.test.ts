@@ -15,7 +15,7 @@ function temporaryDirectory(): string {
   return directory;
 }
 
-test('the first tryLock after the TTL gets the lock of a killed script', async () => {
+test("with peers: 'this-machine', the first tryLock() after a killed script's session TTL has passed gets that script's lock", async () => {
   const dataDir = join(temporaryDirectory(), 'data');
   const options: EmbedOptions = { peers: 'this-machine', dataDir, port: await neighbouringPorts(101) };
   const { embed } = await builtPackage();
@@ -24,7 +24,8 @@ test('the first tryLock after the TTL gets the lock of a killed script', async (
   script.child.kill('SIGKILL');
   await once(script.child, 'exit');
 
-  // 7/6 of the TTL, plus the second by which the serving record is ahead, plus the rounding of the uptime.
+  // Wait for 7/6 of the TTL, plus one second because the node records its running time that far ahead, plus the
+  // rounding of the system uptime.
   const machine = localMachine(dataDir, '');
   const expiredMs = machine.uptimeMs() + 3400 + 4 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);
@@ -33,7 +34,7 @@ test('the first tryLock after the TTL gets the lock of a killed script', async (
   expect(await locks.tryLock('job')).toMatchObject({ name: 'job' });
 });
 
-test('localMachine overwrites and removes the serving record, and reports the uptime', () => {
+test('the file that records until when a single node was running can be overwritten and removed, and the system uptime is reported', () => {
   const dataDir = temporaryDirectory();
   const machine = localMachine(dataDir, 'cluster');
   expect(machine.readRecord()).toBeUndefined();
@@ -48,7 +49,7 @@ test('localMachine overwrites and removes the serving record, and reports the up
   expect(uptimeMs).toBeLessThan(afterMs + 1000);
 });
 
-test('home() differs for a copy of a data directory, and for another cluster at the same path', () => {
+test('the fingerprint of a data directory differs for a copy of it, and for another cluster at the same path', () => {
   const [dataDir, copy] = [temporaryDirectory(), temporaryDirectory()];
   mkdirSync(join(dataDir, 'raft'));
   writeFileSync(join(dataDir, 'raft', 'identity'), 'identity');

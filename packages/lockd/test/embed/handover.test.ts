@@ -2,7 +2,10 @@ import { describe, expect, test, vi } from 'vitest';
 import type { MachinePhase } from '../../src/embed/discovery/local-processes.ts';
 import { Handover } from '../../src/embed/handover.ts';
 
-/** Each registration takes a second, and gets the next phase. The last phase is repeated. */
+/**
+ * Creates a `Handover` whose requests to the instance each take a second, and are answered with `phases` in order. The
+ * last phase is repeated.
+ */
 function setUp(...phases: MachinePhase[]) {
   const time = { nowMs: 0 };
   const register = vi.fn<() => Promise<void>>(async () => {
@@ -16,7 +19,7 @@ function setUp(...phases: MachinePhase[]) {
 }
 
 describe('the wait for a handover', () => {
-  test('is not repeated by close() after leave() has timed out', async () => {
+  test('close() does not wait for the handover again after leave() has timed out', async () => {
     const { handover, time } = setUp('leaving');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -24,7 +27,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(5000);
   });
 
-  test('restarts if the process that kept the machine a member has exited', async () => {
+  test('a later call waits for the vote handover anew if the other process that kept the machine in the cluster has exited', async () => {
     const { handover, time, phases } = setUp('staying');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -34,7 +37,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(63_000);
   });
 
-  test('sends no request once the machine has left', async () => {
+  test('waiting for the vote handover sends no request once the machine has left the cluster', async () => {
     const { handover, register } = setUp('left');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -43,7 +46,7 @@ describe('the wait for a handover', () => {
     expect(register).not.toHaveBeenCalled();
   });
 
-  test('times out while a held lock delays it, and the process starts leaving after the release', async () => {
+  test('leave() times out while a held lock delays the handover, and the handover starts after the lock is released', async () => {
     const { handover } = setUp('staying');
     let isBusy = true;
     handover.request(() => !isBusy);

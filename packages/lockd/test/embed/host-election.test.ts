@@ -36,32 +36,35 @@ function refuseSymbolicLinks(): void {
   });
 }
 
-test('the marker is removed although rmSync ignores dangling links, as in Node.js 24.9', async () => {
+test('the file that marks a process as starting the node is removed even if rmSync() ignores dangling links, as in Node.js 24.9', async () => {
   replace('rmSync', () => {});
   await electionWith(async () => 'server').findOrHost(absent());
   expect(fs.readdirSync(dataDir)).toEqual([]);
-  // The directory is removed before the test's own hooks run.
+  // Restore `rmSync` now, because the directory is removed before this test's `onTestFinished` hooks run.
   vi.restoreAllMocks();
   syncBuiltinESMExports();
 });
 
-test.each(['allowed', 'refused'])('only one candidate starts the server if symbolic links are %s', async (links) => {
-  if (links === 'refused') refuseSymbolicLinks();
-  let isRunning = false;
-  const probe = vi.fn<() => Promise<boolean>>(async () => isRunning);
-  const start = vi.fn<() => Promise<string>>(async () => {
-    await until('the others to poll', () => probe.mock.calls.length > 10);
-    isRunning = true;
-    return 'server';
-  });
-  const elections = [electionWith(start), electionWith(start), electionWith(start)];
-  await Promise.all(elections.map((election) => election.findOrHost(probe)));
-  expect(start).toHaveBeenCalledOnce();
-  expect(elections.map(({ server }) => server)).toEqual(['server', undefined, undefined]);
-  expect(fs.readdirSync(dataDir)).toEqual([]);
-});
+test.each(['allowed', 'refused'])(
+  'only one of several competing processes starts the embedded node if symbolic links are %s',
+  async (links) => {
+    if (links === 'refused') refuseSymbolicLinks();
+    let isRunning = false;
+    const probe = vi.fn<() => Promise<boolean>>(async () => isRunning);
+    const start = vi.fn<() => Promise<string>>(async () => {
+      await until('the others to poll', () => probe.mock.calls.length > 10);
+      isRunning = true;
+      return 'server';
+    });
+    const elections = [electionWith(start), electionWith(start), electionWith(start)];
+    await Promise.all(elections.map((election) => election.findOrHost(probe)));
+    expect(start).toHaveBeenCalledOnce();
+    expect(elections.map(({ server }) => server)).toEqual(['server', undefined, undefined]);
+    expect(fs.readdirSync(dataDir)).toEqual([]);
+  },
+);
 
-test('the marker is a symbolic link to the process ID, as lockd 0.3 expects', async () => {
+test('a process that is starting the embedded node announces that with a symbolic link to its PID, as lockd 0.3 expects', async () => {
   const election = electionWith(async () => readlinkSync(marker));
   await election.findOrHost(absent());
   expect(election.server).toBe(String(process.pid));
@@ -71,22 +74,25 @@ test.each<[string, () => void, number]>([
   ['a link of a running process', () => symlinkSync(String(process.ppid), marker), 10_000],
   ['a file of a running process', () => writeFileSync(marker, String(process.ppid)), 10_000],
   ['an empty file', () => writeFileSync(marker, ''), 500],
-])('a marker that is %s blocks other candidates until its timeout', async (_, create, timeoutMs) => {
-  create();
-  const probe = absent();
-  const election = electionWith(async () => 'server');
-  const found = election.findOrHost(probe);
-  await until('the first attempt', () => probe.mock.calls.length > 1);
-  nowMs = timeoutMs - 1;
-  probe.mockClear();
-  await until('more attempts', () => probe.mock.calls.length > 2);
-  expect(election.server).toBeUndefined();
-  nowMs = timeoutMs;
-  await found;
-  expect(election.server).toBe('server');
-});
+])(
+  'a leftover `starting` file that is %s keeps other processes from starting the embedded node until a timeout',
+  async (_, create, timeoutMs) => {
+    create();
+    const probe = absent();
+    const election = electionWith(async () => 'server');
+    const found = election.findOrHost(probe);
+    await until('the first attempt', () => probe.mock.calls.length > 1);
+    nowMs = timeoutMs - 1;
+    probe.mockClear();
+    await until('more attempts', () => probe.mock.calls.length > 2);
+    expect(election.server).toBeUndefined();
+    nowMs = timeoutMs;
+    await found;
+    expect(election.server).toBe('server');
+  },
+);
 
-test('after a failed start, calls fail with the same error for a second without another attempt', async () => {
+test('after the embedded node fails to start, further attempts within a second fail with the same error without retrying', async () => {
   const start = vi.fn<() => Promise<string>>().mockRejectedValueOnce(new Error('in use')).mockResolvedValue('server');
   const election = electionWith(start);
   await expect(election.findOrHost(absent())).rejects.toThrow('in use');
@@ -97,7 +103,7 @@ test('after a failed start, calls fail with the same error for a second without 
   expect(election).toMatchObject({ server: 'server', failure: undefined });
 });
 
-test('stop() waits for a start that is under way, and prevents later ones', async () => {
+test("stopping a process's attempts to host the embedded node waits for a start in progress, and prevents later starts", async () => {
   let stopped: Promise<void> | undefined;
   const election = electionWith(async () => {
     await Promise.resolve();

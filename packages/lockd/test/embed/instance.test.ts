@@ -13,25 +13,28 @@ test.each([
   ['embed a, leave a, embed b, drain b, close a', true],
   ['embed a, embed b, leave a, embed c, close c, close a', true],
   ['embed a, embed b, leave a, leave b, embed c, close a', true],
-])('after %s, the process is leaving: %s', async (steps, expected) => {
-  let isLeaving = false;
-  const instance: Partial<Instance> = {
-    async requestLeave() {
-      isLeaving = true;
-    },
-    cancelLeave() {
-      isLeaving = false;
-    },
-  };
-  const settings = { dataDir: randomUUID() } as InstanceSettings;
-  const references = new Map<string, InstanceReference>();
-  for (const step of steps.split(', ')) {
-    const [action, name = ''] = step.split(' ');
-    const reference = references.get(name);
-    if (action === 'embed') references.set(name, await referenceInstance(settings, async () => instance as Instance));
-    if (action === 'leave') await reference?.leave(0);
-    if (action === 'drain' || action === 'close') reference?.beginRelease(0);
-    if (action === 'close') await reference?.release();
-  }
-  expect(isLeaving).toBe(expected);
-});
+])(
+  'after its embedded clients make the calls "%s", the process is leaving the cluster: %s',
+  async (steps, expected) => {
+    let isLeaving = false;
+    const instance: Partial<Instance> = {
+      async requestLeave() {
+        isLeaving = true;
+      },
+      cancelLeave() {
+        isLeaving = false;
+      },
+    };
+    const settings = { dataDir: randomUUID() } as InstanceSettings;
+    const references = new Map<string, InstanceReference>();
+    for (const step of steps.split(', ')) {
+      const [action, name = ''] = step.split(' ');
+      const reference = references.get(name);
+      if (action === 'embed') references.set(name, await referenceInstance(settings, async () => instance as Instance));
+      if (action === 'leave') await reference?.leave(0);
+      if (action === 'drain' || action === 'close') reference?.beginRelease(0);
+      if (action === 'close') await reference?.release();
+    }
+    expect(isLeaving).toBe(expected);
+  },
+);

@@ -38,13 +38,16 @@ async function joined(number: number): Promise<EmbeddedClient> {
   return client;
 }
 
-/** The members, like `voter 0`. */
+/** Returns the role and machine number of each member, such as `voter 0`. */
 async function roles(client: EmbeddedClient): Promise<string[]> {
   const { members } = await client.status();
   return members.map(({ role, client: url }) => `${role} ${Number(url?.split(':').at(-1)) - port}`).sort();
 }
 
-/** Makes machine 0 the only voter, with `count` worker processes of which the first is the host, and machine 1 a learner. */
+/**
+ * Makes machine 0 the only voter, and machine 1 a learner. Machine 0 gets `count` worker processes, of which the first
+ * hosts its instance. Returns the client of machine 1, and then the workers.
+ */
 async function workersOfVoter(count: number, lockd?: string): Promise<[EmbeddedClient, ...Worker[]]> {
   const host = await startWorker(machine(0), '', lockd);
   await host.call('init');
@@ -58,7 +61,7 @@ async function workersOfVoter(count: number, lockd?: string): Promise<[EmbeddedC
 const isHost = async (worker: Worker): Promise<boolean> => (await worker.call<InstanceStatus>('status')).isHost;
 
 describe('leave()', { timeout: 240_000 }, () => {
-  test('hands the vote over, and all clients of the process keep working across later leader changes', async () => {
+  test('leave() hands the vote over, and all clients of the process keep working across later leader changes', async () => {
     const [first, sibling] = await Promise.all([embed(0), embed(0)]);
     await first.cluster.init({ force: true });
     const second = await joined(1);
@@ -75,12 +78,12 @@ describe('leave()', { timeout: 240_000 }, () => {
 
     await first.close(LONG);
     expect((await third.inspect('kept')).holders).toEqual([]);
-    // A hot reload creates a new client.
+    // A new client, as after a hot reload, makes the machine rejoin the cluster.
     await embed(0);
     await until('the return', async () => (await roles(third)).join() === 'learner 0,voter 2');
   });
 
-  test("waits until a client with onDisconnect: 'release' holds no lock", async () => {
+  test("leave() delays the handover until a client with onDisconnect: 'release' holds no lock", async () => {
     const first = await embed(0, { onDisconnect: 'release' });
     await first.cluster.init({ force: true });
     const second = await joined(1);
@@ -96,7 +99,7 @@ describe('leave()', { timeout: 240_000 }, () => {
 });
 
 describe('a machine with several processes', { timeout: 240_000 }, () => {
-  test('stays a member when its host process closes, and leaves when its last process closes', async () => {
+  test('a machine stays a cluster member when the process that runs its node closes, and leaves when its last process closes', async () => {
     const [other, host, guest] = (await workersOfVoter(2)) as [EmbeddedClient, Worker, Worker];
     const { members } = await other.status();
     await host.call('leave');
@@ -106,13 +109,13 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('leaves when all processes close at once', async () => {
+  test('a machine leaves the cluster when all its processes close at once', async () => {
     const [other, ...workers] = await workersOfVoter(3);
     expect((await Promise.all(workers.map((worker) => worker.end('close', '1m')))).join()).not.toContain(WARNING);
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('leaves when the last process closes right after the others were killed', async () => {
+  test('a machine leaves the cluster when its last process closes right after the others were killed', async () => {
     const [other, last, ...killed] = await workersOfVoter(3).then(
       ([client, ...all]) => [client, ...all.toReversed()] as const,
     );
@@ -122,7 +125,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('stays a member when a process leaves during a takeover, and leaves when the remaining one is killed', async () => {
+  test('a machine stays a member if one process calls leave() while the node moves to another, and leaves when that other is killed', async () => {
     const [other, host, leaver, stayer] = (await workersOfVoter(3)) as [EmbeddedClient, Worker, Worker, Worker];
     const { members } = await other.status();
     host.child.kill('SIGKILL');
@@ -133,7 +136,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await leaver.call('cycle', 'name')).toBeGreaterThan(0);
   });
 
-  test('matches processes by the ID in their directory, not by its path', async () => {
+  test('an embedded instance recognizes processes that share its data directory by an ID file in it, not by its path', async () => {
     const [other, host] = (await workersOfVoter(1)) as [EmbeddedClient, Worker];
     const idFile = join(machine(0).dataDir, 'directory-id');
     // Simulates the same volume at another mount point.
@@ -152,7 +155,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('shares its directory with a host of lockd 0.3, and takes over from it', async () => {
+  test('a process can share its data directory with a lockd 0.3 process that runs the node, and take the node over from it', async () => {
     const release = new Release('8708b40');
     onTestFinished(() => release.remove());
     const old = release.urlOf('lockd/dist/esm/index.js');
@@ -170,7 +173,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
 });
 
 describe('the warning about an exit without leave()', { timeout: 240_000 }, () => {
-  test('is printed only by the last process of a voter', async () => {
+  test('only the last process of a voter prints the warning about exiting without leave()', async () => {
     const [, host, guest, last] = (await workersOfVoter(3)) as [EmbeddedClient, Worker, Worker, Worker];
     expect(await guest.end('exit')).not.toContain(WARNING);
     expect(await host.end('exit')).not.toContain(WARNING);
@@ -179,7 +182,7 @@ describe('the warning about an exit without leave()', { timeout: 240_000 }, () =
     expect(await last.end('exit')).toContain(WARNING);
   });
 
-  test('is printed if the process exits during close(), and not after leave() or by a learner', async () => {
+  test('the warning about exiting without leave() is printed if a voter exits during close(), but not after leave() or by a learner', async () => {
     const first = await startWorker(machine(0));
     await first.call('init');
     const learner = await startWorker(machine(1));

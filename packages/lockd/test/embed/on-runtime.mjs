@@ -16,7 +16,7 @@ const options = { peers: 'this-machine', port, dataDir: `${dataDir}/machine` };
 setTimeout(() => process.exit(3), 120_000).unref();
 
 if (process.env.IS_HOST === undefined) {
-  // So is one that exits in the middle, because nothing keeps it alive.
+  // A process that exits before the checks finish, because nothing keeps it alive, is a failure too.
   process.exitCode = 4;
   await checkTakeover();
   await checkSecret();
@@ -58,7 +58,7 @@ async function checkSecret() {
       initialCluster,
       secret,
     });
-  // The middle of a rotation: the nodes sign with different secrets.
+  // As in the middle of a secret rotation, the nodes sign with different secrets.
   const nodes = await Promise.all([start(1, [one, two]), start(2, [two, one])]);
   const endpoints = [`localhost:${port + 1}`, nodes[1].clientUrl];
   const client = await connect({ endpoints, secret: [two, one], connectTimeout: '60s' });
@@ -75,7 +75,10 @@ async function checkSecret() {
   await Promise.all(nodes.map((node) => node.stop()));
 }
 
-/** Instances on five ports: `lockd init`, a replaced founder, a wrong secret, and discovery by name. */
+/**
+ * Checks embedded instances on five ports: `lockd init`, the exit of the first voter, a wrong secret, and DNS
+ * discovery.
+ */
 async function checkCluster() {
   const secret = '1'.repeat(32);
   const portOf = (n) => port + 5 + n;

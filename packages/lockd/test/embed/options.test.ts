@@ -6,7 +6,7 @@ const secret = 'a'.repeat(32);
 const settingsOf = (options: object) => parseOptions({ secret, ...options } as EmbedOptions).settings;
 
 describe('the options of embed', () => {
-  test('a peer list accepts hosts, ports and IPv6 addresses, and drops duplicates', () => {
+  test('the `peers` list of embed() accepts hosts, ports and IPv6 addresses, and drops duplicates', () => {
     const addresses = [
       { host: 'a', port: 8000 },
       { host: '10.0.0.5', port: 9000 },
@@ -22,7 +22,7 @@ describe('the options of embed', () => {
     expect(settingsOf({ peers: 'this-machine' }).peers).toEqual({ type: 'this-machine' });
   });
 
-  test('dns:NAME is a DNS name, but dns:PORT is the host "dns"', () => {
+  test('the `peers` value dns:NAME is a DNS name, but dns:PORT is the host "dns" with a port', () => {
     expect(settingsOf({ peers: ' dns:shop ' })).toMatchObject({ peers: { type: 'dns', name: 'shop' }, port: 7101 });
     expect(settingsOf({ peers: 'dns:8000' }).peers).toMatchObject({ addresses: [{ host: 'dns', port: 8000 }] });
   });
@@ -37,7 +37,7 @@ describe('the options of embed', () => {
     await expect(peers.list()).rejects.toThrow('the result of `peers` must be a string or an array');
   });
 
-  test('the default directory is named by mode, port and host', () => {
+  test('the default data directory of embed() is named after the `peers` mode, the port and the host', () => {
     vi.stubEnv('XDG_STATE_HOME', '/state');
     expect(settingsOf({ peers: 'this-machine', host: 'ignored', secret: 'ignored' })).toMatchObject({
       dataDir: '/state/lockd/this-machine-7100',
@@ -53,20 +53,23 @@ describe('the options of embed', () => {
     ['web-1.example:9000', { host: 'web-1.example', port: 9000 }],
     ['fd00::1', { host: 'fd00::1', port: 8000 }],
     ['[fd00::1]:9000', { host: 'fd00::1', port: 9000 }],
-  ])('advertise %j sets the published address, and the default port of the peers', (advertise, address) => {
-    expect(settingsOf({ peers: 'a', port: 8000, advertise })).toMatchObject({
-      port: 8000,
-      advertise: address,
-      peers: { addresses: [{ host: 'a', port: address.port }] },
-    });
-  });
+  ])(
+    'the embed() option advertise: %j sets the advertised address, and the default port for `peers`',
+    (advertise, address) => {
+      expect(settingsOf({ peers: 'a', port: 8000, advertise })).toMatchObject({
+        port: 8000,
+        advertise: address,
+        peers: { addresses: [{ host: 'a', port: address.port }] },
+      });
+    },
+  );
 
-  test('with advertise, a wildcard host is accepted and does not change the default directory', () => {
+  test('if `advertise` is set, embed() accepts a wildcard `host`, which does not change the default data directory', () => {
     const { dataDir } = settingsOf({ peers: 'a' });
     expect(settingsOf({ peers: 'a', advertise: 'a', host: '0.0.0.0' })).toMatchObject({ host: '0.0.0.0', dataDir });
   });
 
-  test("advertise and failureDomain are trimmed, and ignored if they are empty or peers is 'this-machine'", () => {
+  test("embed() trims `advertise` and `failureDomain`, and ignores them if they are empty or peers is 'this-machine'", () => {
     const unset = { advertise: undefined, failureDomain: undefined };
     expect(settingsOf({ peers: 'a', failureDomain: ' eu-1a / web-3\n' }).failureDomain).toBe('eu-1a/web-3');
     expect(settingsOf({ peers: 'a', advertise: ' ', failureDomain: '' })).toMatchObject(unset);
@@ -78,7 +81,7 @@ describe('the options of embed', () => {
     expect(domains).toEqual(['10.0.0.5', 'web-1', undefined, undefined]);
   });
 
-  test('a synonym of advertise or failureDomain causes a warning that names the option', () => {
+  test('embed() warns about an option that is a synonym of `advertise` or `failureDomain`, and suggests the correct name', () => {
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     const options = { peers: 'a', secret, advertiseHost: 'a', zone: 'b', sessionTtl: '5s' };
     expect(parseOptions(options as EmbedOptions).session).toEqual({ sessionTtl: '5s' });
@@ -126,7 +129,7 @@ describe('the options of embed', () => {
     [{ PORT: 8000 }, 'did you mean `port`?'],
     [{ logger: {} }, 'did you mean `log`?'],
     [{ log: () => {} }, '`log` must have the methods'],
-  ])('%j is rejected', (options, message) => {
+  ])('embed() rejects the invalid options %j with an explanation', (options, message) => {
     expect(() => settingsOf({ peers: 'a', ...options })).toThrow(message);
   });
 });

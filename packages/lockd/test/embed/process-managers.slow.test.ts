@@ -61,7 +61,9 @@ async function untilWorking(count: number): Promise<void> {
   await until(`${count} working processes`, isWorking, WAIT_MS);
 }
 
-/** A client outside the application, which never hosts the node, and the lock that it holds throughout. */
+/**
+ * Returns a client outside the application, which never hosts the node, and a lock that it holds throughout the test.
+ */
 async function survivor(): Promise<{ readonly client: LockClient; readonly lock: HeldLock }> {
   const credentials = readIdentity(join(directory, 'data'))?.token;
   const client = await connect({ endpoints: [`127.0.0.1:${port}`], credentials });
@@ -81,7 +83,7 @@ async function step(label: string, count: number, action: () => Promise<unknown>
   process.stdout.write(`${label}: longest gap in grants ${gapMs} ms\n`);
 }
 
-/** Runs `action` with the process id of the host, and waits until another process hosts the node. */
+/** Runs `action` with the PID of the process that hosts the node, and waits until another process hosts it. */
 async function replaceHost(client: LockClient, action: (pid: number) => void): Promise<void> {
   const { pid } = await client.status();
   expect(history().some(([, worker]) => worker === pid)).toBe(true);
@@ -129,7 +131,7 @@ async function startPm2(): Promise<(...args: string[]) => Promise<unknown>> {
 }
 
 test.skipIf(!hasPm2)(
-  'locks stay exclusive while PM2 reloads, scales, and has its host process killed',
+  'locks stay exclusive while PM2 reloads and scales the application, and when the process that runs the node is killed',
   { timeout: 300_000 },
   async () => {
     const pm2 = await startPm2();
@@ -149,7 +151,7 @@ test.skipIf(!hasPm2)(
 );
 
 test.skipIf(!hasPm2)(
-  'a machine keeps its vote through pm2 reload, and hands it over in pm2 stop',
+  'a machine stays a voter through pm2 reload, and hands its vote over on pm2 stop',
   { timeout: 300_000 },
   async () => {
     port = await neighbouringPorts(102);
@@ -176,7 +178,7 @@ test.skipIf(!hasPm2)(
   },
 );
 
-test('identical workers of node:cluster survive the exit and the crash of their host', {
+test('node:cluster workers keep their locks when the worker that runs the node exits or crashes', {
   timeout: 300_000,
 }, async () => {
   const primary = spawn(process.execPath, [here('cluster-primary.mjs')], { env: environment, detached: true });
@@ -190,7 +192,7 @@ test('identical workers of node:cluster survive the exit and the crash of their 
 
 // Later versions of Node.js also report the imports of worker threads to the watcher.
 test.each([process.execPath, process.env['LOCKD_OTHER_NODE'] || []].flat())(
-  '%s --watch restarts the host',
+  'a held lock survives when %s --watch restarts the process that runs the embedded node',
   { timeout: 300_000 },
   async (node) => {
     const program = join(directory, 'program.mjs');

@@ -31,9 +31,9 @@ function pendingBecause(status: () => Promise<InstanceStatus>, reason: RegExp): 
 }
 
 describe("status() of 'this-machine'", () => {
-  // With 16 MiB, the node opens no session either.
+  // With only 16 MiB free, the node also refuses to open sessions.
   test.each([100, 16])(
-    'with %i MiB of free space reports the threshold, and settled() waits for space',
+    'with %i MiB of free disk space, cluster.status() reports the required minimum, and settled() waits for more space',
     async (mib) => {
       const file = join(options.dataDir, 'free');
       writeFileSync(file, `${mib}`);
@@ -49,7 +49,7 @@ describe("status() of 'this-machine'", () => {
     },
   );
 
-  test('reports a full lock table until locks are released', async () => {
+  test('cluster.status() reports that the lock table has reached its memory limit until locks are released', async () => {
     await startWorker(options, '--max-old-space-size=44');
     const client = await embed();
     expect(await client.cluster.settled()).toBe('ready');
@@ -66,7 +66,7 @@ describe("status() of 'this-machine'", () => {
     expect(await client.cluster.settled()).toBe('ready');
   });
 
-  test('stays ready when completions fill the lock table, and reports that jobs are refused', async () => {
+  test('when completed-job records reach their memory limit, cluster.status() stays ready and warns that new jobs are refused', async () => {
     await startWorker(options, '--max-old-space-size=44');
     const client = await embed();
     await client.cluster.settled();
@@ -89,7 +89,7 @@ describe("status() of 'this-machine'", () => {
     await expect(client.latch('shards', { count: 2 }).countDown('a')).rejects.toMatchObject({ message: refusal });
   });
 
-  test('reports quarantine, with a remedy that needs no other node', async () => {
+  test("with peers: 'this-machine', cluster.status() reports a quarantined node, with advice that needs no other node", async () => {
     const first = await embed();
     await first.cluster.settled();
     await first.close();

@@ -39,7 +39,7 @@ async function statusCodeOf(url: string, options: RequestOptions): Promise<numbe
 }
 
 describe('a cluster with a secret', { timeout: 240_000 }, () => {
-  test('admits only peers and clients that have the secret, except for probes and metrics', async () => {
+  test('a node with a shared secret admits only peers and clients that have it, except for health probes and metrics', async () => {
     const node = await (await start(1, { secret: OLD })).leader();
     const endpoints = [node.clientUrl];
     const own = secretTls([OLD]);
@@ -63,7 +63,7 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     peer.terminate();
   });
 
-  test('does not resume TLS sessions', async () => {
+  test('a node with a shared secret does not resume TLS sessions', async () => {
     const node = await (await start(1, { secret: OLD })).leader();
     const options = {
       ...secretTls([OLD]),
@@ -79,7 +79,7 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     for (const socket of [first, second]) socket.destroy();
   });
 
-  test('rotates it in three rolling restarts, and grants locks throughout', async () => {
+  test('a cluster keeps granting locks while its shared secret is rotated in three rolling restarts', async () => {
     const nodes = await start(3, { secret: OLD });
     let token = 0;
     for (const secret of [`${OLD},${NEW}`, [NEW, OLD], NEW]) {
@@ -99,7 +99,7 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     await until('the reason', () => stale.status().reason?.includes('another secret'));
   });
 
-  test('localTransport presents the secret to the other nodes', async () => {
+  test("a client on localTransport() uses its node's shared secret to connect to the other nodes", async () => {
     const { members, remove } = await configurations(2, { secret: OLD });
     cleanups.push(remove);
     const { createNode } = await builtPackage();
@@ -108,7 +108,7 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     await open({ endpoints: [nodes[1]?.clientUrl ?? ''], transport: nodes[0]?.localTransport() });
   });
 
-  test('refuses ws:// endpoints, and `tls` together with `secret`', async () => {
+  test('connect() rejects `secret` together with ws:// endpoints or with `tls`', async () => {
     const endpoints = ['ws://127.0.0.1:1'];
     await expect(connect({ endpoints, secret: OLD })).rejects.toThrow('`secret` needs TLS');
     await expect(connect({ endpoints: ['127.0.0.1:1'], secret: OLD, tls: {} })).rejects.toThrow('not both');
@@ -116,7 +116,7 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
 });
 
 describe('LOCKD_SECRET', () => {
-  test('is used by connect for wss://, and does not affect a plain cluster', async () => {
+  test('connect() uses LOCKD_SECRET for wss:// endpoints, and ignores it for a cluster without TLS', async () => {
     const [plain, secured] = await Promise.all([start(1), start(1, { secret: OLD })]);
     const { clientUrl } = await plain.leader();
     vi.stubEnv('LOCKD_SECRET', OLD);
@@ -138,13 +138,16 @@ describe('LOCKD_SECRET', () => {
     [{}, { LOCKD_PEERS: 'a,b', LOCKD_PORT: 'tcp://10.0.0.1:1' }, 'wss://a:7101', true],
     [{}, { LOCKD_PEERS: 'a', LOCKD_ENDPOINTS: 'b' }, 'ws://b:7101', false],
     [{}, { LOCKD_PEERS: 'n1=a:7201', LOCKD_SECRET: '' }, 'ws://127.0.0.1:7101', false],
-  ])('with the flags %j and the variables %j, a command uses %s', (flags, variables, endpoint, hasSecret) => {
-    const settings = new Settings(flags, { LOCKD_SECRET: OLD, ...variables }, undefined, declared);
-    expect(givenEndpoints(settings)[0]).toBe(endpoint);
-    expect(accessOf(settings).tls !== undefined).toBe(hasSecret);
-  });
+  ])(
+    'with LOCKD_SECRET set, the flags %j and the variables %j, a CLI command connects to %s',
+    (flags, variables, endpoint, hasSecret) => {
+      const settings = new Settings(flags, { LOCKD_SECRET: OLD, ...variables }, undefined, declared);
+      expect(givenEndpoints(settings)[0]).toBe(endpoint);
+      expect(accessOf(settings).tls !== undefined).toBe(hasSecret);
+    },
+  );
 
-  test('secures lockd start, unless another authentication setting is given', () => {
+  test('lockd start uses LOCKD_SECRET unless another authentication setting is given', () => {
     const addresses = { 'listen-client': '0.0.0.0:1', 'listen-peer': '0.0.0.0:2', 'initial-cluster': 'n1=a:2' };
     const secretWith = (flags: object, variable = OLD): unknown => {
       const given = { name: 'n1', 'data-dir': '.', ...addresses, ...flags };

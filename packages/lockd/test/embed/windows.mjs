@@ -1,5 +1,5 @@
-// A preload that makes the process and its threads report Windows, and refuse what Windows refuses. Paths, sockets and
-// LevelDB remain those of the real system.
+// A preload that makes the process and its threads report Windows as their platform, and fail the file operations that
+// fail on Windows. Paths, sockets and LevelDB remain those of the real system.
 import './account.mjs';
 import fs from 'node:fs';
 import { basename } from 'node:path';
@@ -59,8 +59,8 @@ for (const [name, check] of Object.entries(checks)) {
   };
 }
 
-// Only a handle that is open for writing can be synced, which excludes directories. The error is not thrown
-// synchronously, as in Node.js.
+// Windows can sync only a handle that is open for writing, which excludes directories. As in Node.js, the failure is a
+// rejection, not a synchronous throw.
 const { open } = fs.promises;
 fs.promises.open = async (path, flags = 'r', mode) => {
   const handle = await open(path, flags, mode);
@@ -72,7 +72,7 @@ fs.fsyncSync = (descriptor) => {
   real.fsyncSync(descriptor);
 };
 
-// Node.js reports that everybody may use every directory.
+// On Windows, Node.js reports every directory as accessible to all users.
 const { stat } = fs.promises;
 fs.promises.stat = async (...args) => {
   const found = await stat(...args);

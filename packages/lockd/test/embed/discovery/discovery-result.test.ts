@@ -5,8 +5,8 @@ import type { ClusterRecord, Report } from '../../../src/embed/discovery/protoco
 import { diagnose, type Situation, splitWarnings } from '../../../src/embed/member/diagnosis.ts';
 
 /**
- * `x` and `y` are unrelated. `x1` and `x2` were both created to replace `x`, and `x3` replaces `x1`. `z` replaces a
- * successor of `x1` that was created when no instance had a record of the family of `x1`.
+ * Example clusters. `x` and `y` are unrelated. `x1` and `x2` were both created to replace `x`, and `x3` replaces `x1`.
+ * `z` is a later replacement of `x1`, created when no instance knew that `x1` descends from `x`.
  */
 const CLUSTERS: Readonly<Record<string, ClusterRecord>> = {
   x: { id: 'x', family: 'x', firstIndex: 10, replaces: null },
@@ -17,7 +17,10 @@ const CLUSTERS: Readonly<Record<string, ClusterRecord>> = {
   z: { id: 'z', family: 'x1', firstIndex: 60, replaces: 'gone' },
 };
 
-/** Reads `x* y y? -`: an instance of `x` with a leader, one of `y` without, one that remembers `y`, and one that knows none. */
+/**
+ * Builds probe results from text such as `x* y y? -`, one word per instance. `x*` is in cluster x and has a leader, `y`
+ * is in cluster y without one, `y?` only remembers y, and `-` knows no cluster.
+ */
 function probeOf(text: string, more: Partial<ProbeResults> = {}): ProbeResults {
   const reports = text.split(' ').map((word) => ({
     cluster: CLUSTERS[word.replace(/[*?]/, '')] ?? null,
@@ -42,7 +45,7 @@ test.each([
   ['-', '- -', 'no-cluster'],
   ['-', '- x x*', 'leader x'],
   ['-', '- x y*', 'leader y'],
-  // The instance's own report, if it has only a record of its cluster and no node.
+  // Here `x` is the instance's own report: it only remembers that cluster, and runs no node.
   ['-', 'x y*', 'leader y'],
   ['-', 'x -', 'leaderless x'],
   ['-', '- x', 'leaderless x'],
@@ -61,11 +64,14 @@ test.each([
   ['x2', 'x2* x1*', 'leader x2'],
   ['x', 'x* x3*', 'leader x3'],
   ['x1', 'x1* z*', 'leader z'],
-])('for an instance of cluster %s that discovers %s, the result is %s', (own, found, expected) => {
-  expect(shown(conclude(CLUSTERS[own], probeOf(found)))).toBe(expected);
-});
+])(
+  'an embedded instance of cluster %s that discovers the clusters %s (* has a leader, - is none) concludes: %s',
+  (own, found, expected) => {
+    expect(shown(conclude(CLUSTERS[own], probeOf(found)))).toBe(expected);
+  },
+);
 
-test('a member reports a second cluster that has a leader', () => {
+test('an embedded instance warns of a split brain if it discovers a second cluster that has a leader', () => {
   expect(splitWarnings(conclude(CLUSTERS['x'], probeOf('x* y*')))).toEqual([expect.stringContaining('(x, y)')]);
   expect(splitWarnings(conclude(CLUSTERS['x'], probeOf('x* y')))).toEqual([]);
 });
@@ -93,7 +99,7 @@ describe('the state of an instance without a leader', () => {
       'uninitialized',
       /with: lockd init --peers dns:shop$/,
     ],
-    ['a short search', '-', probeOf('-'), { listedMs: 2999 }, 'pending', /lockd init/],
+    ['less than 3 s of discovery', '-', probeOf('-'), { listedMs: 2999 }, 'pending', /lockd init/],
     [
       'discovery results that omit the instance',
       '-',
@@ -110,8 +116,8 @@ describe('the state of an instance without a leader', () => {
       'uninitialized',
       /lockd init/,
     ],
-    ['a timeout', '-', probeOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
-    ['empty discovery', '-', probeOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
+    ['a connection timeout', '-', probeOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
+    ['an empty discovery result', '-', probeOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
     ['a lost quorum', '-', probeOf('- x'), {}, 'no-quorum', /dns:shop --replaces x$/],
     [
       'a restart while another machine does not respond',
@@ -138,11 +144,21 @@ describe('the state of an instance without a leader', () => {
       'no-quorum',
       /--replaces x$/,
     ],
-    ['an election', 'x', probeOf('x'), { leaderlessMs: 29_999 }, 'pending', /x has no leader/],
-    ['a stale disk', 'x', probeOf('x y*'), { dataDir: '/data' }, 'no-quorum', /join cluster y .* delete \/data$/],
-  ])('has the expected state and reason after %s', (_, own, probe, more, state, reason) => {
-    expect(stateAfter(own, probe, more)).toEqual({ state, reason: expect.stringMatching(reason) });
-  });
+    ['less than 30 s of a leader election', 'x', probeOf('x'), { leaderlessMs: 29_999 }, 'pending', /x has no leader/],
+    [
+      'a restart with the disk of an old cluster',
+      'x',
+      probeOf('x y*'),
+      { dataDir: '/data' },
+      'no-quorum',
+      /join cluster y .* delete \/data$/,
+    ],
+  ])(
+    'an embedded instance without a leader reports the correct state and reason after %s',
+    (_, own, probe, more, state, reason) => {
+      expect(stateAfter(own, probe, more)).toEqual({ state, reason: expect.stringMatching(reason) });
+    },
+  );
 });
 
 test.each<[Partial<Situation>, string, RegExp]>([
@@ -153,7 +169,10 @@ test.each<[Partial<Situation>, string, RegExp]>([
   [{ joinStatus: 'waiting', portProblem: 'no response' }, 'pending', /peer port at a:101 \(no response\)/],
   [{ joinStatus: 'waiting', phase: 'leaving' }, 'pending', /shutting down/],
   [{ joinStatus: 'removed', phase: 'left', diskShortage: '1 MiB' }, 'ready', /^$/],
-])('an instance that has a leader and %o is %s', (given, state, reason) => {
-  const diagnosis = diagnose({ phase: 'staying', peerAddress: 'a:101', ...given } as Situation);
-  expect([diagnosis.state, diagnosis.reason ?? '']).toEqual([state, expect.stringMatching(reason)]);
-});
+])(
+  'an embedded instance that is in contact with a leader, in the situation %o, reports the state %s',
+  (given, state, reason) => {
+    const diagnosis = diagnose({ phase: 'staying', peerAddress: 'a:101', ...given } as Situation);
+    expect([diagnosis.state, diagnosis.reason ?? '']).toEqual([state, expect.stringMatching(reason)]);
+  },
+);

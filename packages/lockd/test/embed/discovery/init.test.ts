@@ -63,20 +63,20 @@ function outputUntil(last: string, logs: readonly Command[][], pauseMs?: number)
 
 const open = (ttlMs: number): Command => [OP.open, 'nonce', ttlMs, 0, 0, []];
 
-test('the pause is the longest that any surviving log requires', async () => {
+test('lockd init --replaces waits for old locks to expire as long as the longest session TTL in any surviving log requires', async () => {
   const output = await outputUntil('Waiting', [[open(15_000)], [open(6 * MINUTE)], [open(30_000)]]);
   expect(output).toContain('Waiting 7 min');
   expect(output).not.toMatch(/Warning|keyed/);
 });
 
-test('the operator is warned of a keyed lease that the pause does not cover', async () => {
+test("lockd init --replaces warns of a keyed lock whose lease is longer than the command's wait for old locks to expire", async () => {
   const keyed: Command = [OP.keyedAcquire, 'key', 1, ['a'], 0, 60 * MINUTE, MODE.exclusive, 0, []];
   expect(await outputUntil('Waiting', [[open(15_000)], [keyed]])).toMatch(
     /Warning: .*keyed lease of 60 min.*--pause 4200s/,
   );
 });
 
-test('the output lists the locks that had no expiry and stay reserved', async () => {
+test('lockd init --replaces lists the locks that had no expiry, and stay reserved in the new cluster', async () => {
   const redis: Command = [OP.redisAcquire, 1, 1, 1, 0, ['forever'], 'value', 0];
   expect(await outputUntil('This lock', [[open(15_000), redis]], 0)).toContain(
     'This lock had no expiry, and is reserved until lockd release --force: forever',
@@ -86,20 +86,23 @@ test('the output lists the locks that had no expiry and stay reserved', async ()
 test.each([
   ['a', 'b'],
   ['b', 'a'],
-])('of two instances with equal logs, %s has a full disk, so %s becomes the first voter', async (full, other) => {
-  const line = await new Promise((resolve, reject) => {
-    initCluster(
-      { replaces: 'lost', force: true, pauseMs: 0 },
-      {
-        clock: new FakeClock(),
-        discover: async () => ['a', 'b'],
-        dial: (client) => survivor(client, [], { isDiskFull: client === full }),
-        notify: (text) => void (text.startsWith('Recovering') && resolve(text)),
-      },
-    ).catch(reject);
-  });
-  expect(line).toContain(`from the log of ${other}.`);
-});
+])(
+  'if two instances have equal logs and %s has a full disk, lockd init --replaces creates the cluster on %s',
+  async (full, other) => {
+    const line = await new Promise((resolve, reject) => {
+      initCluster(
+        { replaces: 'lost', force: true, pauseMs: 0 },
+        {
+          clock: new FakeClock(),
+          discover: async () => ['a', 'b'],
+          dial: (client) => survivor(client, [], { isDiskFull: client === full }),
+          notify: (text) => void (text.startsWith('Recovering') && resolve(text)),
+        },
+      ).catch(reject);
+    });
+    expect(line).toContain(`from the log of ${other}.`);
+  },
+);
 
 describe('init with an unreachable instance', () => {
   function init(request: InitRequest, more: Partial<InitEnvironment> = {}) {
@@ -112,18 +115,18 @@ describe('init with an unreachable instance', () => {
     });
   }
 
-  test('a plain init is refused', async () => {
+  test('lockd init fails if an instance is unreachable', async () => {
     await expect(init({})).rejects.toMatchObject({ code: 'unreachable' });
   });
 
-  test('a replacement without confirmation fails, and the error lists the instance', async () => {
+  test('lockd init --replaces fails without confirmation if an instance is unreachable, and the error names that instance', async () => {
     const message = expect.stringContaining('unreachable instances: down (');
     await expect(init({ replaces: 'lost' })).rejects.toMatchObject({ code: 'unreachable', message });
     const declined = init({ replaces: 'lost' }, { confirm: async () => false });
     await expect(declined).rejects.toMatchObject({ code: 'unconfirmed', message });
   });
 
-  test('a replacement lists the instance, and continues after confirmation without --force', async () => {
+  test('lockd init --replaces lists an unreachable instance, and continues without --force once the operator confirms', async () => {
     const lines: string[] = [];
     const confirm = async (): Promise<boolean> => lines.join().includes('may be voters too: down (');
     await new Promise<void>((resolve, reject) => {
@@ -140,7 +143,9 @@ describe('init with instances that have a record of a cluster', () => {
     isRemembered: true,
   });
 
-  /** Resolves when the checks have passed. */
+  /**
+   * Runs `lockd init --force` on instances that remember these clusters. Resolves when its initial checks have passed.
+   */
   function check(request: InitRequest, clusterIds: readonly string[]): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const dial = (client: string) => survivor(client, [], remembers(client));
@@ -149,17 +154,20 @@ describe('init with instances that have a record of a cluster', () => {
     });
   }
 
-  test.each([{}, { replaces: 'mistyped' }])('init with force and %o is refused', async (request) => {
-    const message = expect.stringContaining('--replaces x');
-    await expect(check(request, ['x'])).rejects.toMatchObject({ code: 'initialized', message });
-  });
+  test.each([{}, { replaces: 'mistyped' }])(
+    'lockd init --force with the options %o is refused if an instance remembers a cluster that --replaces does not name',
+    async (request) => {
+      const message = expect.stringContaining('--replaces x');
+      await expect(check(request, ['x'])).rejects.toMatchObject({ code: 'initialized', message });
+    },
+  );
 
-  test('an instance that remembers an unrelated cluster does not prevent a replacement', async () => {
+  test('an instance that only remembers an unrelated cluster does not prevent lockd init --replaces', async () => {
     await expect(check({ replaces: 'x' }, ['x', 'y'])).resolves.toContain('voters of cluster x');
   });
 });
 
-test('init refuses two instances that advertise the same address, even with force', async () => {
+test('lockd init refuses two instances that advertise the same address, even with --force', async () => {
   const dial = (client: string) => survivor(client, [], { client: 'wss://172.17.0.2:7101' });
   const environment = { clock: new FakeClock(), discover: async () => ['a', 'b'], dial, notify: () => {} };
   const message = expect.stringMatching(/172\.17\.0\.2:7101.*`advertise`/);

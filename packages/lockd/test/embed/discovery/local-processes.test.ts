@@ -21,7 +21,7 @@ function setUp(isMember = false) {
 describe('the instance of several local processes', () => {
   const guest = {};
 
-  test('leaves only when all processes are leaving, and returns when a new one registers', () => {
+  test('an embedded instance leaves the cluster only when all processes that share it are leaving, and rejoins when a new one starts', () => {
     const { controller, processes, register } = setUp();
     register(guest, false);
     expect(processes.registerHost(true)).toEqual({ phase: 'staying', processes: 2 });
@@ -34,7 +34,7 @@ describe('the instance of several local processes', () => {
     expect(controller.isLeaving).toBe(false);
   });
 
-  test('leaves when the last process that is not leaving is killed', () => {
+  test('an embedded instance leaves the cluster when its only process that had not called leave() is killed', () => {
     const { controller, processes, register } = setUp();
     register(guest, false);
     processes.registerHost(true);
@@ -42,14 +42,14 @@ describe('the instance of several local processes', () => {
     expect(controller.isLeaving).toBe(true);
   });
 
-  test('refuses a process that has another data directory', () => {
+  test('an embedded instance refuses to register a process that has a different data directory', () => {
     const { processes, register } = setUp();
     expect(register(guest, false, 'other')).toMatchObject({ ok: false });
     expect(processes.registerHost(true)).toEqual({ phase: 'leaving', processes: 1 });
   });
 
   test.each([true, false])(
-    'waits after a takeover for the other processes to register (one registers: %s)',
+    'an embedded instance that has just moved to a leaving process waits for other processes before it leaves (one reconnects: %s)',
     (returns) => {
       const { clock, controller, processes, register } = setUp(true);
       expect(processes.registerHost(true).phase).toBe('leaving');

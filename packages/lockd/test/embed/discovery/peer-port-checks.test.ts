@@ -14,7 +14,7 @@ function fixture() {
   return { clock, sockets, checks };
 }
 
-test('a port counts as reachable once a connection has opened, until the result expires', () => {
+test("the leader treats a joining instance's peer port as reachable after one successful connection, until that result expires", () => {
   const { clock, sockets, checks } = fixture();
   expect([checks.check('a:1'), checks.check('a:1')]).toEqual([{ isReached: false }, { isReached: false }]);
   sockets[0]?.emit('open');
@@ -26,7 +26,7 @@ test('a port counts as reachable once a connection has opened, until the result 
   expect(checks.check('a:1')).toEqual({ isReached: false });
 });
 
-test('the error of an unreachable port is still reported while it is dialled again', () => {
+test('the leader keeps reporting the last error for an unreachable peer port while it dials that port again', () => {
   const { clock, sockets, checks } = fixture();
   checks.check('a:1');
   clock.advance(2000);
@@ -37,7 +37,7 @@ test('the error of an unreachable port is still reported while it is dialled aga
   expect(sockets).toHaveLength(2);
 });
 
-test('the number of connections is bounded', () => {
+test('the leader checks the peer ports of at most 256 joining instances at a time', () => {
   const { sockets, checks } = fixture();
   for (let port = 0; port < 1000; port++) checks.check(`a:${port}`);
   expect(sockets).toHaveLength(256);

@@ -29,7 +29,7 @@ function mount(claims: object = CLAIMS): string {
 describe('readServiceAccount', () => {
   const environment = { KUBERNETES_SERVICE_HOST: '::1', KUBERNETES_SERVICE_PORT: '6443' };
 
-  it('takes the pod from the token, and accepts an IPv6 server', () => {
+  it("readServiceAccount() reads the pod's identity from the token, and accepts an IPv6 API server address", () => {
     expect(readServiceAccount(environment, mount())).toMatchObject({
       server: { host: '::1', port: 6443 },
       name: 'web',
@@ -37,7 +37,7 @@ describe('readServiceAccount', () => {
     });
   });
 
-  it('throws an error with the remedy outside a pod, without a token, and for a token without a pod', () => {
+  it('readServiceAccount() throws with advice outside a pod, without a token, and for a token that is not bound to a pod', () => {
     expect(() => readServiceAccount({}, mount())).toThrow('only inside a pod');
     expect(() => readServiceAccount(environment, join(mount(), 'none'))).toThrow('automountServiceAccountToken: true');
     expect(() => readServiceAccount(environment, mount({ ...CLAIMS, pod: undefined }))).toThrow('not bound to a pod');
@@ -68,7 +68,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
   });
   afterAll(() => authority.remove());
 
-  /** Starts a server that gives these replies in order, and none after them. */
+  /** Starts a fake API server that gives these replies in order, and then stops responding. */
   async function serve(...replies: Reply[]) {
     const requests: { query: Record<string, string>; token: string | undefined }[] = [];
     const server = createServer(pem, ({ url, headers }, response) => {
@@ -89,7 +89,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     return { api: new ApiClient(account, clock, () => 0), clock, requests, directory };
   }
 
-  it('reads all pages, even empty and compressed ones, and never asks for a cached state', async () => {
+  it('the Kubernetes client reads all pages of a pod list, even empty and compressed ones, and never requests a cached list', async () => {
     const compressed: Reply = (response) =>
       response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(listText([object('b')])));
     const { api, requests } = await serve(page([object('a')], 'one'), page([], 'two'), compressed);
@@ -99,7 +99,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     );
   });
 
-  it('starts again if a continue token has expired', async () => {
+  it('the Kubernetes client restarts a pod list from the first page if its continue token has expired', async () => {
     const expired = failure(410, {}, { metadata: { continue: 'inconsistent' } });
     const { api, requests } = await serve(page([object('gone')], 'one'), expired, page([object('b')]));
     expect(names(await api.list({}))).toEqual(['b']);
@@ -111,11 +111,11 @@ describe.skipIf(!canSign)('ApiClient', () => {
     ['is cut off', (response) => response.write(listText([]).slice(0, -3), () => response.destroy())],
     ['has an unreadable pod', page([{}])],
     ['is a redirect', failure(302, { location: '/' })],
-  ])('rejects a response that %s', async (_, reply) => {
+  ])('the Kubernetes client rejects a pod list response that %s', async (_, reply) => {
     await expect((await serve(reply)).api.list({})).rejects.toThrow('Kubernetes API server at 127.0.0.1');
   });
 
-  it('sends no request before Retry-After has passed', async () => {
+  it('the Kubernetes client sends no request before Retry-After has passed', async () => {
     const { api, clock, requests } = await serve(failure(429, { 'retry-after': '8' }), page([]));
     await expect(api.list({})).rejects.toThrow('status 429');
     clock.advance(7999);
@@ -125,7 +125,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(await api.list({})).toEqual([]);
   });
 
-  it('reads the token for each request', async () => {
+  it('the Kubernetes client reads the service account token again for each request, so that it can be rotated', async () => {
     const { api, clock, requests, directory } = await serve(failure(401), page([]));
     await expect(api.list({})).rejects.toThrow('token has expired');
     writeFileSync(join(directory, 'token'), 'rotated\n');
@@ -134,7 +134,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(requests[1]?.token).toBe('Bearer rotated');
   });
 
-  it('sends no token to a server that the CA has not signed', async () => {
+  it("the Kubernetes client sends no token to a server whose certificate the cluster's CA has not signed", async () => {
     const { api, requests, directory } = await serve(page([]));
     const other = new TestAuthority();
     copyFileSync(other.ca, join(directory, 'ca.crt'));
@@ -143,7 +143,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(requests).toEqual([]);
   });
 
-  it('times out a list and a watch that get no response', async () => {
+  it('the Kubernetes client times out a list and a watch that get no response', async () => {
     const { api, clock, requests } = await serve(
       () => {},
       page([object('a')]),
@@ -160,7 +160,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     await expect(watching).rejects.toThrow('no response within 70 s');
   });
 
-  it('watches from the version of its list, and ends without an error when that has expired', async () => {
+  it('the Kubernetes client watches from the resourceVersion of its list, and ends without an error on 410 Gone', async () => {
     const terminating = { metadata: { name: 'a', uid: 'uid-a', deletionTimestamp: '2026-01-01T00:00:00Z' } };
     const text = [
       { type: 'MODIFIED', object: terminating },
@@ -175,7 +175,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(requests[1]?.query).toMatchObject({ resourceVersion: '7', fieldSelector: 'metadata.name=a' });
   });
 
-  it('counts a pod as started once a container or a sidecar has run', async () => {
+  it('the Kubernetes client counts a pod as started once a container or a sidecar has run', async () => {
     const [waiting, running] = [{ state: { waiting: {} } }, { state: { running: {} } }];
     const init = (restartPolicy?: string) => ({
       spec: { initContainers: [{ name: 'i', restartPolicy }] },

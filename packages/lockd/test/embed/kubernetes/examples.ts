@@ -4,7 +4,7 @@ import type { Pod, PodIdentity } from '../../../src/embed/kubernetes/pod.ts';
 export const SELF: PodIdentity = { namespace: 'shop', name: 'a', uid: 'uid-a', selector: 'app=shop' };
 export const OLD: ClusterRecord = { id: 'old', family: 'family', firstIndex: 100, replaces: null };
 
-/** A pod's name is also its address. */
+/** Returns a pod's client URL. In these tests, a pod's name is also its address. */
 export const clientOf = (ip: string): string => `wss://${ip}:7101`;
 
 export function pod(name: string, more: Partial<Pod> = {}): Pod {
@@ -12,7 +12,7 @@ export function pod(name: string, more: Partial<Pod> = {}): Pod {
   return { name, uid: `uid-${name}`, ip: name, node: 'node', labels: { app: 'shop' }, createdMs: 0, ...state, ...more };
 }
 
-/** The report of an empty instance in the pod with this name. */
+/** Returns the status report of an instance without data, in the pod with this name. */
 export function report(name: string, more: Partial<Report> = {}, ofPod: Partial<Report['pod']> = {}): Report {
   const { namespace, selector } = SELF;
   return {
@@ -35,13 +35,13 @@ export function report(name: string, more: Partial<Report> = {}, ofPod: Partial<
   };
 }
 
-/** The voter of `OLD` in the pod with this name. */
+/** Returns the member name and client URL of the voter of cluster `OLD` that runs in the pod with this name. */
 export const voterIn = (name: string): { name: string; client: string } => ({
   name: `${name}-0f`,
   client: clientOf(name),
 });
 
-/** The report of a member of `OLD`, whose voters are in the pods a, b and c. */
+/** Returns the status report of a member of cluster `OLD`, whose voters are in the pods a, b and c. */
 export function voter(name: string, leaderlessMs: number, more: Partial<Report> = {}): Report {
   const members = ['a', 'b', 'c'].map((each) => ({ ...voterIn(each), role: 'voter' as const }));
   return report(name, { cluster: OLD, name: voterIn(name).name, members, index: 200, leaderlessMs, ...more });

@@ -33,7 +33,7 @@ interface PodTemplate {
   };
 }
 
-/** The fields that these tests read, of all kinds. */
+/** The fields that these tests read, from Kubernetes objects of any kind. */
 interface ApiObject {
   readonly kind: string;
   readonly metadata: { readonly name: string };
@@ -116,15 +116,18 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
     });
   }
 
-  test.each(MANIFESTS)('%s applies without warnings, and a restricted namespace admits its pod', async (name) => {
-    const namespace = await restrictedNamespace();
-    await kubectl(`apply -n ${namespace} --warnings-as-errors -f -`, current(name));
-    await expect(createPod(namespace, released(STANDALONE))).rejects.toThrow('violates PodSecurity');
-    await createPod(namespace, current(name));
-  });
+  test.each(MANIFESTS)(
+    'the manifest %s applies without warnings, and its pod passes the restricted Pod Security level',
+    async (name) => {
+      const namespace = await restrictedNamespace();
+      await kubectl(`apply -n ${namespace} --warnings-as-errors -f -`, current(name));
+      await expect(createPod(namespace, released(STANDALONE))).rejects.toThrow('violates PodSecurity');
+      await createPod(namespace, current(name));
+    },
+  );
 
   test.each([STANDALONE, EMBEDDED])(
-    '%s can be applied over the manifest of 0.3, and keeps what the old pods need',
+    'the manifest %s can be applied over that of 0.3, and keeps the objects and variables that the old pods need',
     async (name) => {
       const namespace = await restrictedNamespace();
       const before = await kubectl(`apply -n ${namespace} -o name -f -`, released(name));
@@ -140,25 +143,28 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
     },
   );
 
-  test.each(MANIFESTS)('the objects of %s select its pods, and one PodMonitor scrapes them', async (name) => {
-    const objects = await objectsIn(current(name));
-    const { metadata, spec } = templateOf(objects);
-    const selects = (selector: Selector | undefined): boolean =>
-      selector !== undefined && matches(selector, metadata.labels);
-    const selectorOf = (wanted: string) => objects.find(({ kind }) => kind === wanted)?.spec.selector;
-    expect(metadata.labels).toMatchObject(selectorOf('Service') as Labels);
-    expect(selects(selectorOf('PodDisruptionBudget'))).toBe(true);
-    const zones = spec.topologySpreadConstraints?.find(({ topologyKey }) => topologyKey.endsWith('/zone'));
-    expect(selects(zones?.labelSelector)).toBe(true);
+  test.each(MANIFESTS)(
+    'the Service, disruption budget and zone spread of %s select its pods, and exactly one PodMonitor scrapes them',
+    async (name) => {
+      const objects = await objectsIn(current(name));
+      const { metadata, spec } = templateOf(objects);
+      const selects = (selector: Selector | undefined): boolean =>
+        selector !== undefined && matches(selector, metadata.labels);
+      const selectorOf = (wanted: string) => objects.find(({ kind }) => kind === wanted)?.spec.selector;
+      expect(metadata.labels).toMatchObject(selectorOf('Service') as Labels);
+      expect(selects(selectorOf('PodDisruptionBudget'))).toBe(true);
+      const zones = spec.topologySpreadConstraints?.find(({ topologyKey }) => topologyKey.endsWith('/zone'));
+      expect(selects(zones?.labelSelector)).toBe(true);
 
-    const monitors = await objectsIn(current('kubernetes-pod-monitors.yaml'));
-    const scraped = monitors
-      .flatMap((monitor) => (selects(monitor.spec.selector) ? (monitor.spec.podMetricsEndpoints ?? []) : []))
-      .map(({ port, scheme = 'http' }) => [scheme, spec.containers[0].ports.find((each) => each.name === port)]);
-    expect(scraped).toMatchObject([[name === STANDALONE ? 'http' : 'https', { containerPort: 7101 }]]);
-  });
+      const monitors = await objectsIn(current('kubernetes-pod-monitors.yaml'));
+      const scraped = monitors
+        .flatMap((monitor) => (selects(monitor.spec.selector) ? (monitor.spec.podMetricsEndpoints ?? []) : []))
+        .map(({ port, scheme = 'http' }) => [scheme, spec.containers[0].ports.find((each) => each.name === port)]);
+      expect(scraped).toMatchObject([[name === STANDALONE ? 'http' : 'https', { containerPort: 7101 }]]);
+    },
+  );
 
-  test('both embedded manifests run the same container, with its data on the volume', async () => {
+  test('both Kubernetes manifests for embed() run the same container, with its data on the mounted volume', async () => {
     const deployment = templateOf(await objectsIn(current(EMBEDDED)));
     const objects = await objectsIn(current(WITH_VOLUMES));
     const statefulSet = templateOf(objects);
@@ -186,7 +192,7 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
       const common = await rightsOf('default');
       return (await rightsOf(serviceAccountName)).filter((right) => !common.includes(right));
     };
-    // The authorizer learns of a new binding asynchronously.
+    // Poll, because the API server's authorizer picks up a new RoleBinding asynchronously.
     await expect.poll(() => addedRights(namespace), { timeout: 60_000 }).toEqual(['pods [] [] [list watch]']);
     expect(await addedRights('default')).toEqual([]);
 

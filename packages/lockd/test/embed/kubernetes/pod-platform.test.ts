@@ -9,7 +9,7 @@ import { silentLogger } from '../../../src/support/log.ts';
 import { clientOf, OLD, pod, report, SELF, voter } from './examples.ts';
 import { World } from './world.ts';
 
-/** Runs an instance without data in pod a. `change` sends an event to its watch. */
+/** Runs an instance without data in pod `a`. The returned `change` sends an event to the instance's pod watch. */
 async function startInstance(world: World) {
   const listeners: ((own: Pod | undefined) => void)[] = [];
   const watch: PodApi['watch'] = (_, onPod, signal) => {
@@ -34,7 +34,7 @@ async function startInstance(world: World) {
 }
 
 describe('an instance whose pod loses its label and gets it back', () => {
-  it('leaves the cluster, and then rejoins', async () => {
+  it('an instance leaves the cluster when its pod loses its label, and rejoins when the label returns', async () => {
     const { controller, change } = await startInstance(new World(report('a')));
     change(undefined);
     expect(controller.report().isLeaving).toBe(true);
@@ -42,7 +42,7 @@ describe('an instance whose pod loses its label and gets it back', () => {
     expect(controller.report().isLeaving).toBe(false);
   });
 
-  it('does not rejoin after leave()', async () => {
+  it("an instance that has called leave() does not rejoin the cluster when its pod's label returns", async () => {
     const { controller, change } = await startInstance(new World(report('a')));
     change(undefined);
     controller.setLeaving(true);
@@ -52,21 +52,24 @@ describe('an instance whose pod loses its label and gets it back', () => {
 });
 
 it.each([
-  ['settles if that pod is terminating', true, 'uninitialized'],
-  ['stalls the rollout if that pod stays', false, 'pending'],
-])('a new instance that is blocked by an unresponsive pod %s', async (_, isTerminating, state) => {
-  const world = new World(report('a'));
-  world.pods.set('b', pod('b', { isTerminating }));
-  world.silent.add(clientOf('b'));
-  const { controller } = await startInstance(world);
-  await world.pass(29_000);
-  expect(controller.report().state).toBe('pending');
-  await world.pass(2000);
-  expect(controller.report()).toMatchObject({ state, reason: expect.stringMatching(/b .*lockd init --force$/) });
-  expect(world.clientsOf('reserve')).toEqual([]);
-});
+  ['lets settled() resolve after 30 s if that pod is terminating', true, 'uninitialized'],
+  ['stays pending if that pod is not terminating', false, 'pending'],
+])(
+  'a new instance that cannot create a cluster because another pod does not respond %s',
+  async (_, isTerminating, state) => {
+    const world = new World(report('a'));
+    world.pods.set('b', pod('b', { isTerminating }));
+    world.silent.add(clientOf('b'));
+    const { controller } = await startInstance(world);
+    await world.pass(29_000);
+    expect(controller.report().state).toBe('pending');
+    await world.pass(2000);
+    expect(controller.report()).toMatchObject({ state, reason: expect.stringMatching(/b .*lockd init --force$/) });
+    expect(world.clientsOf('reserve')).toEqual([]);
+  },
+);
 
-it('a new instance logs one warning if it finds a cluster outside its selector', async () => {
+it('a new instance logs one warning if it finds a cluster in pods that do not match its selector', async () => {
   const world = new World(report('a'));
   world.add(voter('x', 0), { labels: {} });
   const { warnings } = await startInstance(world);
@@ -74,7 +77,7 @@ it('a new instance logs one warning if it finds a cluster outside its selector',
   expect(warnings).toEqual([expect.stringContaining('give each application its own secret')]);
 });
 
-it('a younger pod that is blocked from outside its selector searches the namespace every 10 s', async () => {
+it('a pod that is not the oldest searches the namespace only every 10 s while a cluster outside its selector blocks a new one', async () => {
   const world = new World(report('b'));
   world.add(report('a'), { createdMs: 1 });
   world.add(voter('x', 60_000), { labels: {} });
@@ -85,7 +88,7 @@ it('a younger pod that is blocked from outside its selector searches the namespa
   expect(searches).toBe(3);
 });
 
-it('the metrics report the time of an automatic replacement, but none after lockd init', () => {
+it('a metric reports when the cluster was replaced automatically, and is absent for a cluster created by lockd init', () => {
   const samples = (origin?: Origin): string[] => {
     const metrics = new MetricsRegistry();
     declareInstanceMetrics(metrics, () => report('a', { cluster: { ...OLD, origin } }));

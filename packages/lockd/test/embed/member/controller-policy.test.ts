@@ -21,7 +21,10 @@ const record = { name: 'own', cluster };
 
 type Given = Partial<InstanceState & LocalView>;
 
-/** Returns the state and view of an instance with no data that has never probed, overridden by `given`. */
+/**
+ * Returns the controller state and local view of an instance that has no data and has contacted no peer, overridden by
+ * `given`.
+ */
 function instance(given: Given): [InstanceState, LocalView] {
   const view = { nowMs: NOW, record: undefined, isRunning: false, hasLeader: false, leaderUrl: undefined };
   return [
@@ -49,18 +52,18 @@ const MEMBER: Given = { ...NODE, hasLeader: true, leaderUrl: target.leader, ...a
 
 test.each<[string, Given, string]>([
   ['has just started', {}, 'search, wait 250'],
-  ['has just searched', probed(499), 'wait 250'],
+  ['has just searched for a leader', probed(499), 'wait 250'],
   ['has found a leader', { target }, 'join'],
-  ['is reserved by init', { target, isReserved: true }, 'wait 250'],
-  ['is reserved and has no leader', { isReserved: true }, 'search, wait 250'],
+  ['is reserved by lockd init', { target, isReserved: true }, 'wait 250'],
+  ['is reserved by lockd init and has no leader', { isReserved: true }, 'search, wait 250'],
   ['is a member that has caught up', MEMBER, 'wait 250'],
-  ['is a member that has not probed for 10 s', { ...MEMBER, ...probed(10_000) }, 'watch, wait 250'],
+  ['is a member that has not checked for other clusters for 10 s', { ...MEMBER, ...probed(10_000) }, 'watch, wait 250'],
   ['is a member whose node has lost its leader', { ...MEMBER, hasLeader: false, leaderUrl: undefined }, 'join'],
-  ['has a link to every member', { ...MEMBER, ...probed(1000), peers: [peer('a', true)] }, 'wait 250'],
-  ['has no link to a member', { ...MEMBER, ...probed(1000), peers: [peer('a', false)] }, 'recheck, wait 250'],
+  ['is connected to every member', { ...MEMBER, ...probed(1000), peers: [peer('a', true)] }, 'wait 250'],
+  ['is disconnected from one member', { ...MEMBER, ...probed(1000), peers: [peer('a', false)] }, 'recheck, wait 250'],
   ['could not reach an address', { ...MEMBER, ...probed(1000, silent('a')) }, 'recheck, wait 250'],
-  ['has just rechecked that address', { ...MEMBER, ...probed(999, silent('a')) }, 'wait 250'],
-  ['was probed by a successor', { ...MEMBER, ...probed(0, { isUrgent: true }) }, 'recheck, wait 250'],
+  ['has just retried an unreachable address', { ...MEMBER, ...probed(999, silent('a')) }, 'wait 250'],
+  ['was contacted by a replacement cluster', { ...MEMBER, ...probed(0, { isUrgent: true }) }, 'recheck, wait 250'],
   ['is only a client', answered('full'), 'join'],
   ['has just lost its leader', { ...answered('full', 2999), target: undefined }, 'failover, wait 250'],
   ['has had no leader for 3 s', { ...answered('full', 3000), target: undefined }, 'search, wait 250'],
@@ -72,7 +75,7 @@ test.each<[string, Given, string]>([
   ['is leaving without a leader', { ...NODE, phase: 'leaving' }, 'search, wait 20'],
   ['has left', { ...answered('removed'), phase: 'left' }, 'leave'],
   ['has left and lost its leader', { ...answered('removed'), phase: 'left', target: undefined }, 'failover, wait 250'],
-])('the next action of an instance that %s', (_, given, expected) => {
+])('an embedded instance chooses the correct discovery step and leader request if it %s', (_, given, expected) => {
   const [state, view] = instance(given);
   const action = nextAction(observe(state, view), view);
   const step = 'request' in action ? action.request.op : `wait ${action.delayMs}`;
@@ -82,33 +85,36 @@ test.each<[string, Given, string]>([
 test.each([
   ['watch', ['missing', 'rival', 'replaced voter']],
   ['recheck', ['missing', 'rival', 'silent']],
-] as const)('a %s probe contacts the address of a member only if that member is not connected', (kind, expected) => {
-  const peers = [peer('connected', true), peer('missing', false)];
-  const origin = { missingVoters: [{ client: 'replaced voter' }] };
-  const own = { client: 'own', members: [{ client: 'own' }, ...peers], cluster: { origin } } as unknown as Report;
-  const given = { ...MEMBER, peers, ...probed(0, { ...silent('silent'), suspects: ['rival'] }) };
-  const { known, skipped } = probePlan(kind, ...instance(given), own);
-  expect(skipped).toEqual(['own', 'connected']);
-  expect(known.filter((client) => !skipped.includes(client))).toEqual(expected);
-});
+] as const)(
+  'a periodic check for other clusters (kind: %s) skips the members that the instance is connected to',
+  (kind, expected) => {
+    const peers = [peer('connected', true), peer('missing', false)];
+    const origin = { missingVoters: [{ client: 'replaced voter' }] };
+    const own = { client: 'own', members: [{ client: 'own' }, ...peers], cluster: { origin } } as unknown as Report;
+    const given = { ...MEMBER, peers, ...probed(0, { ...silent('silent'), suspects: ['rival'] }) };
+    const { known, skipped } = probePlan(kind, ...instance(given), own);
+    expect(skipped).toEqual(['own', 'connected']);
+    expect(known.filter((client) => !skipped.includes(client))).toEqual(expected);
+  },
+);
 
 describe('the leader’s response', () => {
   const replaced = probed(0, { result: { type: 'leaderless', cluster: successor, forMs: 0, rivals: [] } });
 
   test.each<[string, Given, 'join' | 'leave', ReturnType<typeof answerOf>, string | undefined, number]>([
-    ['an applicant must wait', {}, 'join', answerOf('waiting'), undefined, 20],
-    ['an applicant has waited for long', answered('waiting', 2500), 'join', answerOf('waiting'), undefined, 500],
-    ['an applicant was added', {}, 'join', answerOf('member'), 'join', 20],
-    ['an applicant was added, but is leaving', { phase: 'leaving' }, 'join', answerOf('member'), undefined, 20],
-    ['an applicant was added, but is reserved', { isReserved: true }, 'join', answerOf('member'), undefined, 20],
-    ['an applicant was added to a replaced cluster', replaced, 'join', answerOf('member'), undefined, 20],
+    ['a joining instance must wait', {}, 'join', answerOf('waiting'), undefined, 20],
+    ['a joining instance has waited for 2.5 s', answered('waiting', 2500), 'join', answerOf('waiting'), undefined, 500],
+    ['a joining instance was added', {}, 'join', answerOf('member'), 'join', 20],
+    ['it was added, but is leaving', { phase: 'leaving' }, 'join', answerOf('member'), undefined, 20],
+    ['it was added, but is reserved by lockd init', { isReserved: true }, 'join', answerOf('member'), undefined, 20],
+    ['it was added to a cluster that has been replaced', replaced, 'join', answerOf('member'), undefined, 20],
     ['a node is catching up', NODE, 'join', answerOf('member'), undefined, 20],
     ['a node was removed', NODE, 'join', answerOf('removed'), 'vacate', 20],
     ['a failed node is not needed', { record }, 'join', answerOf('full'), 'vacate', 1000],
     ['a failed node is still a member', { record }, 'join', answerOf('full', 'own'), undefined, 1000],
     ['a failed node asks for the leader', { record }, 'leave', answerOf('removed', 'own'), undefined, 1000],
     [
-      'a handover lasts',
+      'a handover has taken 2.5 s',
       { ...answered('waiting', 2500), phase: 'leaving' },
       'leave',
       answerOf('waiting'),
@@ -116,12 +122,15 @@ describe('the leader’s response', () => {
       100,
     ],
     ['the instance has left', { phase: 'left' }, 'leave', answerOf('removed'), undefined, 1000],
-  ])('decides the change of the directory and the delay if %s', (_, given, op, answer, type, delay) => {
-    const { change, delayMs } = afterAnswer(...instance(given), { op, target }, answer);
-    expect([change?.type, delayMs]).toEqual([type, delay]);
-  });
+  ])(
+    'after the leader answers a join or leave request, an instance chooses the correct directory change and retry delay if %s',
+    (_, given, op, answer, type, delay) => {
+      const { change, delayMs } = afterAnswer(...instance(given), { op, target }, answer);
+      expect([change?.type, delayMs]).toEqual([type, delay]);
+    },
+  );
 
-  test('a successful check of the peer port is retained for later leaders', () => {
+  test('an instance remembers that a leader has reached its peer port, so that later leaders need not check again', () => {
     const after = (given: Given, more: object) =>
       afterAnswer(...instance(given), { op: 'join', target }, { ...answerOf('waiting'), ...more }).state.isReached;
     expect([after({}, {}), after({}, { isReached: true }), after({ isReached: true }, {})]).toEqual([
@@ -131,7 +140,7 @@ describe('the leader’s response', () => {
     ]);
   });
 
-  test('is requested from the leader that a refusal names, or discovery starts again', () => {
+  test('an instance whose join request is refused asks the leader that the refusal names, or starts discovery again if it names none', () => {
     const after = (leader?: string) =>
       afterAnswer(
         ...instance({ target }),
@@ -146,24 +155,33 @@ describe('the leader’s response', () => {
 test.each<[string, Given, string, string]>([
   ['knows no cluster', {}, 'left', 'left'],
   ['is only a client', answered('full'), 'leaving', 'left'],
-  ['has applied', answered('waiting'), 'leaving', 'leaving'],
+  ['has asked to join', answered('waiting'), 'leaving', 'leaving'],
   ['runs a node', MEMBER, 'leaving', 'leaving'],
   ['has a node that cannot start', { record }, 'leaving', 'left'],
-])('leave() moves to the expected phases for an instance that %s', (_, given, atOnce, nextRound) => {
-  const [state, view] = instance(given);
-  const leaving = withLeaving(state, view, true);
-  expect([leaving.phase, observe(leaving, view).phase]).toEqual([atOnce, nextRound]);
-  expect(withLeaving(leaving, view, true)).toBe(leaving);
-  expect(withLeaving(leaving, view, false).phase).toBe('staying');
-});
+])(
+  'leave() either finishes at once or waits for the leader, as appropriate for an instance that %s',
+  (_, given, atOnce, nextRound) => {
+    const [state, view] = instance(given);
+    const leaving = withLeaving(state, view, true);
+    expect([leaving.phase, observe(leaving, view).phase]).toEqual([atOnce, nextRound]);
+    expect(withLeaving(leaving, view, true)).toBe(leaving);
+    expect(withLeaving(leaving, view, false).phase).toBe('staying');
+  },
+);
 
 test.each([
   ['its address', ['own'], [], 1500],
   ['it under another name', ['alias'], [{ id: 'own' }], 1500],
   ['only others', ['other'], [], 500],
-])('the time without a cluster is counted if discovery lists %s', (_, discovered, reports, listedMs) => {
-  const given = probed(1000, { result: { type: 'no-cluster' }, noClusterMs: 2000, listedMs: 500 });
-  const own = { id: 'own', client: 'own', cluster: null, leader: null } as Report;
-  const probe = { discoveryProblem: undefined, discovered, reports: reports as Report[], unreachable: [] };
-  expect(afterProbe('search', ...instance(given), own, probe).discovery).toMatchObject({ noClusterMs: 3000, listedMs });
-});
+])(
+  'an instance counts time without a cluster as confirmed only while discovery includes the instance (discovery lists %s)',
+  (_, discovered, reports, listedMs) => {
+    const given = probed(1000, { result: { type: 'no-cluster' }, noClusterMs: 2000, listedMs: 500 });
+    const own = { id: 'own', client: 'own', cluster: null, leader: null } as Report;
+    const probe = { discoveryProblem: undefined, discovered, reports: reports as Report[], unreachable: [] };
+    expect(afterProbe('search', ...instance(given), own, probe).discovery).toMatchObject({
+      noClusterMs: 3000,
+      listedMs,
+    });
+  },
+);

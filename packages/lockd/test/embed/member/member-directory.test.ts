@@ -18,7 +18,7 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
-test('create() moves the old member to member.previous, and discard() deletes the new one', async () => {
+test('creating a member directory moves the old one to member.previous, and discarding it deletes only the new one', async () => {
   await store.create({ name: 'new', cluster });
   expect(await store.read()).toEqual({ name: 'new', cluster });
   await store.discard();
@@ -26,7 +26,7 @@ test('create() moves the old member to member.previous, and discard() deletes th
   expect(readdirSync(dataDir)).toEqual(['member.previous']);
 });
 
-test('the copy marker persists until a new member is created', async () => {
+test('a member directory stays marked as a copy until a new member directory is created', async () => {
   expect(await store.isCopy()).toBe(false);
   await store.markCopy();
   expect(await new MemberDirectory(dataDir, realClock).isCopy()).toBe(true);
@@ -34,7 +34,7 @@ test('the copy marker persists until a new member is created', async () => {
   expect(await store.isCopy()).toBe(false);
 });
 
-test('the cluster record survives discard(), and its corruption is reported', async () => {
+test("an instance's cluster.json survives the deletion of its member directory, and its corruption is reported", async () => {
   expect(await store.readCluster()).toBeUndefined();
   await store.writeCluster(cluster);
   await store.discard();
@@ -43,22 +43,22 @@ test('the cluster record survives discard(), and its corruption is reported', as
   await expect(store.readCluster()).rejects.toThrow('cluster.json is corrupt');
 });
 
-test('the old member stays if the new log cannot be written', async () => {
+test('the old member directory is kept if the log of the new one cannot be written', async () => {
   await expect(store.create({ name: 'new', cluster }, () => Promise.reject(new Error('full')))).rejects.toThrow('full');
   expect(await store.read()).toMatchObject({ name: 'old' });
 });
 
-test('a crash before the last rename does not lose the new member', async () => {
+test('a new member directory is recovered after a crash just before its final rename', async () => {
   renameSync(store.path, `${store.path}.next`);
   expect(await store.read()).toMatchObject({ name: 'old' });
 });
 
-test('a corrupt member record is reported, not treated as an empty directory', async () => {
+test('a corrupt member.json is reported, not treated as an empty directory', async () => {
   writeFileSync(join(store.path, 'member.json'), '{');
   await expect(store.read()).rejects.toThrow('member.json is missing or corrupt');
 });
 
-test('the directory lock has one holder, and survives the corruption of its files', async () => {
+test('the data directory lock admits only one holder, and can still be taken after its files are corrupted', async () => {
   const unlock = await lockDirectory(dataDir);
   await expect(lockDirectory(dataDir)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' });
   await unlock();

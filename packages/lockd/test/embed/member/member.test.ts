@@ -7,7 +7,7 @@ import { MemberDirectory } from '../../../src/embed/member/member-directory.ts';
 import { realClock as clock } from '../../../src/support/clock.ts';
 import { silentLogger as log } from '../../../src/support/log.ts';
 
-test('a quarantine that is queued behind a join does not stop the node of the successor', async () => {
+test("a request to stop the old cluster's node does not stop the new cluster's node if the instance has switched in the meantime", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-member-'));
   const dialPeer = (): never => expect.unreachable('the node has no peers');
   const node = { log, clock, random: () => 0, dialPeer, newClusterId: () => 'unused', firstIndexMin: 1, pid: 1 };

@@ -13,7 +13,10 @@ import {
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
 const successor = { id: 'x1', family: 'x', firstIndex: 20, replaces: 'x' };
 
-/** Parses `a sole leads copy i=50 t=2`: the member's name, its properties, and its last index and term. */
+/**
+ * Builds a status report from text such as `a sole leads copy i=50 t=2`: the member's name, whether it is the sole
+ * voter, leads or follows, or is a detected copy, and its last index and term.
+ */
 function reportOf(id: string, text: string): Report {
   const [name = '', ...words] = text.split(' ');
   const number = (key: string, otherwise: number): number =>
@@ -34,7 +37,7 @@ function evidenceOf(other: Report, secondLeader?: SecondLeader): Evidence {
   return { result: { type: 'leaderless', cluster, forMs: 0, rivals: [] }, reports: [other], secondLeader };
 }
 
-/** Returns which of two instances is quarantined after probes at these intervals. */
+/** Returns which of two instances stops its node after they have probed each other at these intervals. */
 function loser(first: string, second: string, intervalsMs: readonly number[] = []): string {
   const yields = (own: Report, other: Report): boolean => {
     let found: SecondLeader | undefined;
@@ -65,7 +68,7 @@ test.each([
   ['a sole copy', 'a sole leads 0.3', 'first'],
   ['a sole leads i=51', 'a sole leads 0.3', 'neither'],
 ])(
-  'of two instances that are the same member, "%s" and "%s", the quarantined one is: %s',
+  'if two instances run copies of one member in the states "%s" and "%s", the one that stops is: %s',
   (first, second, expected) => {
     expect(loser(first, second)).toBe(expected);
   },
@@ -82,9 +85,12 @@ describe('the split-brain check between two members of one cluster', () => {
     ['a sole leads copy t=3', 'b leads t=3', 'neither'],
     ['a sole leads t=4', 'b leads t=3', 'neither'],
     ['a sole leads', 'b follows t=3', 'neither'],
-  ])('between "%s" and "%s", the one that is quarantined immediately is: %s', (first, second, expected) => {
-    expect(loser(first, second)).toBe(expected);
-  });
+  ])(
+    'if two members in the states "%s" and "%s" may form a split brain, the one that stops immediately is: %s',
+    (first, second, expected) => {
+      expect(loser(first, second)).toBe(expected);
+    },
+  );
 
   const SECONDS = [1000, 1000, 1000, 1000, 1000];
 
@@ -95,27 +101,30 @@ describe('the split-brain check between two members of one cluster', () => {
     ['a leads', 'b leads i=51', 'first'],
     ['a sole leads copy i=90', 'b sole leads', 'first'],
     ['a follows', 'b leads', 'neither'],
-  ])('between "%s" and "%s", the one that is quarantined after 5 s is: %s', (first, second, expected) => {
-    expect(loser(first, second, SECONDS)).toBe(expected);
-  });
+  ])(
+    'if two members in the states "%s" and "%s" may form a split brain, the one that stops after 5 s is: %s',
+    (first, second, expected) => {
+      expect(loser(first, second, SECONDS)).toBe(expected);
+    },
+  );
 
-  test('a leader is not quarantined because of a deposed leader that it probed before and after a long stall', () => {
+  test('a leader does not conclude that there is a split brain if it sees a second leader only before and after a long process stall', () => {
     expect(loser('a sole leads t=4', 'b leads t=3', [60_000])).toBe('neither');
   });
 });
 
-test('a member whose cluster has a successor is quarantined', () => {
+test('a member stops its node when it finds that its cluster has been replaced', () => {
   const result = { type: 'leader', cluster: successor, leader: 'new', rivals: [] } satisfies Evidence['result'];
   const verdict = verdictOn(cluster, reportOf('1', 'a leads'), { result, reports: [], secondLeader: undefined });
   expect(verdict).toEqual({ cause: 'replaced', reason: 'cluster x1 has replaced cluster x' });
 });
 
-test('the first member of a successor is not stopped by a probe from before its creation', () => {
+test('the first member of a replacement cluster is not stopped by discovery results from before that cluster was created', () => {
   const own = { ...reportOf('1', 'a sole'), cluster: successor };
   expect(verdictOn(successor, own, evidenceOf(reportOf('2', 'b')))).toBeUndefined();
 });
 
-test('a caller’s report is evidence of a split brain only if it is from a successor, the same member or a second leader', () => {
+test("another instance's status triggers a split-brain check only if it shows a replacement cluster, the same member name or a second leader", () => {
   const own = reportOf('1', 'a leads');
   const stranger = { ...reportOf('2', 'a leads'), cluster: { ...successor, family: 'y', replaces: 'y' } };
   const callers = [{ ...stranger, cluster: successor }, reportOf('2', 'a'), reportOf('2', 'b leads')];
@@ -123,13 +132,13 @@ test('a caller’s report is evidence of a split brain only if it is from a succ
   expect([own, stranger, reportOf('2', 'b follows')].filter((caller) => isEvidence(own, caller))).toEqual([]);
 });
 
-test('a caller’s report is evidence if its cluster replaces this one but has another family', () => {
+test("another instance's status triggers a split-brain check if its cluster names this one as replaced, even with a different lineage ID", () => {
   const own = { ...reportOf('1', 'a leads'), cluster: successor };
   const caller = { ...reportOf('2', 'b leads'), cluster: { id: 'x2', family: 'x1', firstIndex: 30, replaces: 'x1' } };
   expect([isEvidence(own, caller), isEvidence(caller, own)]).toEqual([true, false]);
 });
 
-test('a copy that is not quarantined is probed again, and named in a warning', () => {
+test('an instance keeps checking a copy of itself that does not stop, and names it in a warning', () => {
   const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads 0.3')];
   expect(suspectsAmong(own, [copy, reportOf('3', 'b follows')])).toEqual(['2', 'leader']);
   expect(forkWarnings(own, evidenceOf(copy))).toEqual([expect.stringContaining('at 2 runs a copy')]);

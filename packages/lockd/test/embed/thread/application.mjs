@@ -1,9 +1,13 @@
-// An application with a node inside. Its arguments name the package `lockd`. Its parent gives it a configuration, then commands.
+// An application with an embedded node. Its argument is the URL of the `lockd` module. Its parent sends it a
+// configuration, and then commands.
 const [lockd] = process.argv.slice(2);
 const { createNode } = await import(lockd);
 const { connect } = await import(new URL('client.js', lockd));
 
-/** The shortest session TTL that the test's cluster allows: four election timeouts. */
+/**
+ * How long `block` blocks the event loop. It is the shortest session TTL that the cluster allows: four election
+ * timeouts.
+ */
 const BLOCKED_MS = 14_000;
 
 const configuration = await new Promise((resolve) => {

@@ -47,9 +47,11 @@ describe('the thread of embed()', () => {
       '-r "./pre load.cjs" --import="./pre load.cjs" --max-old-space-size=300 --tls-min-v1.2',
       ' --tls-min-v1.2',
     ],
-    ['beside a flag that threads refuse', '--use-openssl-ca --require "./pre load.cjs" --max-old-space-size=300', ''],
-  ])('skips the preloads of NODE_OPTIONS %s, and keeps the heap flag', async (_, nodeOptions, kept) => {
-    const preload = `
+    ['next to a flag that workers reject', '--use-openssl-ca --require "./pre load.cjs" --max-old-space-size=300', ''],
+  ])(
+    'the worker thread of embed() drops the preloads from NODE_OPTIONS %s, and keeps --max-old-space-size',
+    async (_, nodeOptions, kept) => {
+      const preload = `
       const threads = require('node:worker_threads');
       if (!threads.isMainThread) throw new Error('the preload ran again');
       threads.Worker = class extends threads.Worker {
@@ -58,34 +60,38 @@ describe('the thread of embed()', () => {
           console.log(options.env.NODE_OPTIONS);
         }
       };`;
-    writeFileSync(join(directory, 'pre load.cjs'), preload);
-    const lines = await linesOf([writeProgram(['this-machine'])], nodeOptions);
-    expect(lines).toEqual([`--max-old-space-size=300${kept}`, 'started']);
-  });
+      writeFileSync(join(directory, 'pre load.cjs'), preload);
+      const lines = await linesOf([writeProgram(['this-machine'])], nodeOptions);
+      expect(lines).toEqual([`--max-old-space-size=300${kept}`, 'started']);
+    },
+  );
 });
 
 describe('environments in which embed() cannot run', () => {
   test.each([
     ['cjs', 'bundle.cjs'],
     ['esm', 'bundle.mjs'],
-  ] as const)('the error in a single-file %s bundle advises marking lockd as external', async (format, outfile) => {
-    const entryPoints = [writeProgram()];
-    await build({
-      absWorkingDir: directory,
-      entryPoints,
-      outfile,
-      format,
-      bundle: true,
-      platform: 'node',
-      alias: { lockd: fileURLToPath(PACKAGE) },
-      logLevel: 'error',
-    });
-    const advice = expect.stringContaining('if the application is bundled, mark lockd as external');
-    expect(await linesOf([outfile])).toEqual([advice, advice]);
-  });
+  ] as const)(
+    'embed() in a single-file %s bundle fails with the advice to mark lockd as external',
+    async (format, outfile) => {
+      const entryPoints = [writeProgram()];
+      await build({
+        absWorkingDir: directory,
+        entryPoints,
+        outfile,
+        format,
+        bundle: true,
+        platform: 'node',
+        alias: { lockd: fileURLToPath(PACKAGE) },
+        logLevel: 'error',
+      });
+      const advice = expect.stringContaining('if the application is bundled, mark lockd as external');
+      expect(await linesOf([outfile])).toEqual([advice, advice]);
+    },
+  );
 
   test.each([[[]], [['--allow-fs-write=*']], [['--allow-fs-write=*', '--allow-worker']]])(
-    'the error under the permission model with %j names that model as the cause',
+    'embed() under the Node.js permission model with the flags %j fails with an error that names that model',
     async (grants) => {
       const advice = expect.stringContaining('cannot run a node under the permission model');
       expect(await linesOf([PERMISSION, '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);

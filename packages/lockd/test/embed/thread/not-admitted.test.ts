@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createNode, type NodeConfiguration } from '../../../src/index.ts';
 import { configurations } from '../../support/embedded.ts';
 
-test('the local client of a node that is not admitted gets the reason and the remedy', async () => {
+test('a client of an embedded node that is not yet a member gets an error that suggests lockd member add', async () => {
   const { members, remove } = await configurations(2);
   const [first, second] = members as [NodeConfiguration, NodeConfiguration];
   const seeds = new Map([...first.initialCluster].slice(0, 1));

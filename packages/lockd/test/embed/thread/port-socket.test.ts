@@ -5,7 +5,7 @@ import { localTransport } from '../../../src/embed/thread/local-transport.ts';
 import { PortSocket, portSocketEnds } from '../../../src/embed/thread/port-socket.ts';
 import { GATEWAY_LIMITS } from '../../../src/requests/limits.ts';
 
-/** Returns two connected ends, and the events at the second one. */
+/** Returns both ends of a connection, and a list that collects the events of the `far` end. */
 function pair(): { readonly near: PortSocket; readonly far: PortSocket; readonly events: string[] } {
   const [near, far] = portSocketEnds().map((end) => new PortSocket(end)) as [PortSocket, PortSocket];
   const events: string[] = [];
@@ -14,7 +14,7 @@ function pair(): { readonly near: PortSocket; readonly far: PortSocket; readonly
   return { near, far, events };
 }
 
-test('frames arrive in order, and before the close that follows them', async () => {
+test('a socket between threads delivers frames in order, and before the close that follows them', async () => {
   const { near, far, events } = pair();
   const buffer = Buffer.from('a buffer of which two frames are cut');
   near.send(buffer.subarray(2, 8));
@@ -26,7 +26,7 @@ test('frames arrive in order, and before the close that follows them', async () 
   expect([near.readyState, far.readyState]).toEqual([3, 3]);
 });
 
-test('terminating one end emits close on both', async () => {
+test('terminating one end of a socket between threads emits close on both ends', async () => {
   const { near, events } = pair();
   let hasHeard = false;
   near.on('close', () => {
@@ -37,7 +37,7 @@ test('terminating one end emits close on both', async () => {
   expect(events).toEqual(['closed: ']);
 });
 
-test('a paused end buffers frames and the close, and does not count them as read', async () => {
+test("a paused socket between threads buffers frames and the close, and the sender's bufferedAmount still includes them", async () => {
   const { near, far, events } = pair();
   far.pause();
   near.send(Buffer.from('one'));
@@ -52,7 +52,7 @@ test('a paused end buffers frames and the close, and does not count them as read
   expect([near.bufferedAmount, events]).toEqual([0, ['one', 'three', 'closed: done']]);
 });
 
-test('the client closes a connection that the node does not read, so memory stays bounded', async () => {
+test('localTransport() closes a connection that the node does not read, so that memory stays bounded', async () => {
   const [near] = portSocketEnds();
   const clientUrl = 'ws://127.0.0.1:1';
   const transport = localTransport({ clientUrl, configuration: {}, connect: () => near });

@@ -22,7 +22,7 @@ test.each([
   [{ listenClient: { host: '0.0.0.0', port: 1 } }, /: set `clientToken` or `clientTls.ca`, or `insecureListen` if/],
   [{ electionTimeoutMs: 5 }, /^`electionTimeoutMs` 5: /],
   [{ clientTokens: [] }, /^`clientTokens` is empty/],
-])('the error for %j names options, not flags', async (wrong, message) => {
+])('the error of createNode() for the invalid options %j names options, not CLI flags', async (wrong, message) => {
   await expect(createNode({ ...CONFIGURATION, ...wrong })).rejects.toMatchObject({
     name: 'NodeStartError',
     code: 'configuration',
@@ -30,7 +30,7 @@ test.each([
   });
 });
 
-test('a setting of the wrong type is a configuration error that names it', () => {
+test('a createNode() option of the wrong type causes a configuration error that names the option', () => {
   const odd = [
     true,
     7,
@@ -61,12 +61,12 @@ test('a setting of the wrong type is a configuration error that names it', () =>
   );
 });
 
-test('a member list that contains two million spaces is parsed in linear time', () => {
+test('an --initial-cluster list with two million spaces is parsed without hanging', () => {
   const spaces = ' '.repeat(1_000_000);
   expect([...parseInitialCluster(`n1 = a:1${spaces}n2${spaces}=b:1`).keys()]).toEqual(['n1', 'n2']);
 });
 
-test('unknown settings cause a warning with a suggestion', async () => {
+test('createNode() warns about unknown options, and suggests the correct name', async () => {
   const wrong = { electionTimeout: 500, onFatal: 1, zebra: true, dataDir: '' };
   await expect(createNode({ ...CONFIGURATION, ...wrong }, { thread: 'main' as 'own' })).rejects.toThrow(
     '`dataDir` is empty',
@@ -79,7 +79,7 @@ test('unknown settings cause a warning with a suggestion', async () => {
   ]);
 });
 
-test('warns about a new data directory whose name is probably a mistake', async () => {
+test('createNode() warns about a new dataDir that starts with an unexpanded ~', async () => {
   const wrong = { dataDir: '~/lockd', electionTimeoutMs: 5 };
   await expect(createNode({ ...CONFIGURATION, ...wrong })).rejects.toThrow('`electionTimeoutMs`');
   expect(warnings.mock.calls).toMatchObject([

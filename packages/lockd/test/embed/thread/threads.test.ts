@@ -31,7 +31,7 @@ describe.each(['own', 'caller'] as const)(
       remove();
     }, 240_000);
 
-    test("clients with only a local transport see each other's acquires and releases", async () => {
+    test("clients that use localTransport() of different embedded nodes see each other's acquires and releases", async () => {
       const clients = await Promise.all(nodes.map((node) => connect({ transport: node.localTransport() })));
       cleanups.push(() => Promise.all(clients.map((client) => client.close())));
       let token = 0;
@@ -46,7 +46,7 @@ describe.each(['own', 'caller'] as const)(
       await expect.poll(roles, { timeout: 20_000 }).toEqual(['follower', 'follower', 'leader']);
     });
 
-    test('a client whose node stops keeps its locks, and fails over to the others', async () => {
+    test('a client on localTransport() keeps its locks when its node stops, and fails over to the other nodes', async () => {
       const [node] = nodes.splice(0, 1) as [EmbeddedNode];
       const client = await connect({ transport: node.localTransport() });
       cleanups.push(() => client.close());
@@ -67,7 +67,7 @@ describe('a node in a worker thread (built package)', { timeout: 240_000 }, () =
     return members[0] as NodeConfiguration;
   }
 
-  test('is reached by its own process without a socket', async () => {
+  test('localTransport() reaches a node in a worker thread even if its advertised address is unreachable', async () => {
     const { createNode } = await builtPackage();
     // Nothing listens at this address. It simulates one that is routable only from outside.
     const node = await createNode(await alone({ advertiseClient: 'ws://127.0.0.1:1' }));
@@ -77,7 +77,7 @@ describe('a node in a worker thread (built package)', { timeout: 240_000 }, () =
     await client.close();
   });
 
-  test('reports why it cannot start', async () => {
+  test('createNode() rejects with the cause if the port or directory is in use, or the configuration is invalid', async () => {
     const { createNode } = await builtPackage();
     const configuration = await alone();
     const node = await createNode(configuration);
@@ -101,48 +101,51 @@ describe('a node in a worker thread (built package)', { timeout: 240_000 }, () =
   test.each([
     ['an uncaught error', 'throw new Error("planted")', /planted/],
     ['running out of memory', 'for (const all = []; ; ) all.push(new Array(1e6).fill(0.5))', /memory limit/],
-  ])('calls onFatal once if it crashes from %s, and the other nodes keep running', async (_, planted, reason) => {
-    const { createNode } = await builtPackage();
-    const { members, remove } = await configurations(3);
-    cleanups.push(remove);
-    const fatal: string[] = [];
-    const [own, ...others] = members as [NodeConfiguration, ...NodeConfiguration[]];
-    // The thread gets a preload that crashes it on request, and a small heap.
-    const plant = join(own.dataDir, '..', 'plant.cjs');
-    const channel = `die ${process.pid}`;
-    writeFileSync(plant, `new BroadcastChannel(${JSON.stringify(channel)}).onmessage = () => { ${planted} };`);
-    const { Worker } = threads;
-    threads.Worker = class extends Worker {
-      constructor(file: URL, options: WorkerOptions) {
-        super(file, { ...options, execArgv: ['--require', plant] });
-      }
-    };
-    syncBuiltinESMExports();
-    setFlagsFromString('--max-old-space-size=100');
-    const doomed = await createNode(own, { onFatal: (words) => fatal.push(words) }).finally(() => {
-      threads.Worker = Worker;
+  ])(
+    "createNode() calls onFatal once if the node's thread crashes from %s, and the other nodes keep running",
+    async (_, planted, reason) => {
+      const { createNode } = await builtPackage();
+      const { members, remove } = await configurations(3);
+      cleanups.push(remove);
+      const fatal: string[] = [];
+      const [own, ...others] = members as [NodeConfiguration, ...NodeConfiguration[]];
+      // The thread gets a preload that crashes it on request, and a small heap.
+      const plant = join(own.dataDir, '..', 'plant.cjs');
+      const channel = `die ${process.pid}`;
+      writeFileSync(plant, `new BroadcastChannel(${JSON.stringify(channel)}).onmessage = () => { ${planted} };`);
+      const { Worker } = threads;
+      threads.Worker = class extends Worker {
+        constructor(file: URL, options: WorkerOptions) {
+          super(file, { ...options, execArgv: ['--require', plant] });
+        }
+      };
       syncBuiltinESMExports();
-      setFlagsFromString('--max-old-space-size=0');
-    });
-    const nodes = await Promise.all(others.map((member) => createNode(member)));
-    cleanups.push(() => Promise.all([doomed, ...nodes].map((node) => node.stop())));
-    const client = await connect({ transport: doomed.localTransport() });
-    cleanups.push(() => client.close());
-    const lock = await client.acquire('kept');
+      setFlagsFromString('--max-old-space-size=100');
+      const doomed = await createNode(own, { onFatal: (words) => fatal.push(words) }).finally(() => {
+        threads.Worker = Worker;
+        syncBuiltinESMExports();
+        setFlagsFromString('--max-old-space-size=0');
+      });
+      const nodes = await Promise.all(others.map((member) => createNode(member)));
+      cleanups.push(() => Promise.all([doomed, ...nodes].map((node) => node.stop())));
+      const client = await connect({ transport: doomed.localTransport() });
+      cleanups.push(() => client.close());
+      const lock = await client.acquire('kept');
 
-    const killer = new BroadcastChannel(channel);
-    killer.postMessage('now');
-    killer.close();
-    await until('word of it', () => fatal.length > 0);
-    await expect(doomed.status()).rejects.toMatchObject({ code: 'stopped' });
-    await client.withLock('another', () => undefined);
-    expect(lock.held).toBe(true);
-    await doomed.stop();
-    expect(fatal).toEqual([expect.stringMatching(reason)]);
-  });
+      const killer = new BroadcastChannel(channel);
+      killer.postMessage('now');
+      killer.close();
+      await until('word of it', () => fatal.length > 0);
+      await expect(doomed.status()).rejects.toMatchObject({ code: 'stopped' });
+      await client.withLock('another', () => undefined);
+      expect(lock.held).toBe(true);
+      await doomed.stop();
+      expect(fatal).toEqual([expect.stringMatching(reason)]);
+    },
+  );
 });
 
-test('a log line without fields reaches the logger with one argument (built package)', {
+test("a log message without fields is passed from the node's thread to the logger as a single argument (built package)", {
   timeout: 240_000,
 }, async () => {
   const { members, remove } = await configurations(1);
