@@ -60,6 +60,11 @@ export class Autopilot {
     this.#nextCheckMs = 0;
   }
 
+  /** False if `tick` would do nothing. */
+  hasWork(nowMs: number): boolean {
+    return nowMs >= this.#nextCheckMs;
+  }
+
   /** Proposes the next membership change, if one is due. Called after each iteration of the node's main loop. */
   tick(): void {
     const { clock, driver } = this.#dependencies;

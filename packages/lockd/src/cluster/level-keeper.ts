@@ -90,6 +90,12 @@ export class LevelKeeper {
     return clock.nowMs() < this.#firstRaiseDueMs;
   }
 
+  /** False if `tick` would do nothing. */
+  hasWork(nowMs: number, isReadyLeader: boolean): boolean {
+    const { own, table } = this.#dependencies;
+    return isReadyLeader && nowMs >= this.#nextCheckMs && own.level > table.level;
+  }
+
   /**
    * Raises the cluster level if that is due. Called after each iteration of the node's main loop, but checks only about
    * once a second, unless client commands are waiting for the new level.

@@ -65,6 +65,12 @@ export class StateComparison {
     );
   }
 
+  /** False if `tick` would do nothing. A node that has lost leadership must still clear its due time. */
+  hasWork(nowMs: number, isReadyLeader: boolean): boolean {
+    if (this.#dependencies.table.sum !== undefined) return true;
+    return isReadyLeader ? nowMs >= (this.#nextMs ?? nowMs) : this.#nextMs !== undefined;
+  }
+
   /** Begins or continues a comparison if one is due. Called after each iteration of the node's main loop. */
   tick(): void {
     this.#propose();

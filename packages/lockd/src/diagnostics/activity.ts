@@ -69,8 +69,7 @@ export class Activity implements LockObserver {
   }
 
   /** Call this at the end of each iteration of the node's main loop. */
-  tick(reads: Reads, isDiskFull: boolean): void {
-    const nowMs = this.#clock.nowMs();
+  tick(reads: Reads, isDiskFull: boolean, nowMs: number): void {
     this.#checkForPause(nowMs);
     if (!this.times.isLive && !this.#isProbing && this.#status?.leader !== undefined) this.#probe(reads, nowMs);
     // A partitioned node detects the partition within two election timeouts, so it may have missed events of that

@@ -384,10 +384,10 @@ export class Gateway {
    * the leader.
    */
   propose(): void {
-    this.keyed.send();
-    this.route.flush();
-    this.#renewals.send();
-    this.#reads.send();
+    if (this.keyed.hasWork) this.keyed.send();
+    if (this.route.hasWork) this.route.flush();
+    if (this.#renewals.hasWork) this.#renewals.send();
+    if (this.#reads.hasWork) this.#reads.send();
   }
 
   /**

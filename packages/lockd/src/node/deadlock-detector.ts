@@ -34,6 +34,11 @@ export class DeadlockDetector {
     this.#dependencies = dependencies;
   }
 
+  /** False if `tick` would do nothing. */
+  hasWork(nowMs: number): boolean {
+    return this.#search !== undefined || (nowMs >= this.#nextMs && this.#dependencies.table.mayDeadlock);
+  }
+
   /** Begins a search if one is due, and runs one slice of it. Call this at the end of each main loop iteration. */
   tick(): void {
     const { clock, driver, log, turns } = this.#dependencies;

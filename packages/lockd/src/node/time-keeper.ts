@@ -26,6 +26,12 @@ export class TimeKeeper {
     this.#dependencies = dependencies;
   }
 
+  /** False if `tick` would do nothing. Followers also keep `#overdueMs` up to date, in case they are elected. */
+  hasWork(nowMs: number, isReadyLeader: boolean): boolean {
+    if (isReadyLeader && nowMs >= this.#nextMs) return true;
+    return this.#dependencies.table.lacksTimeNote !== (this.#overdueMs !== undefined);
+  }
+
   /** Proposes a timestamp if one is due. Call this at the end of each main loop iteration. */
   tick(): void {
     const { clock, table, driver } = this.#dependencies;

@@ -9,6 +9,8 @@ import type { NodeParts } from './node-parts.ts';
  *
  * The order matters for speed, because each step includes the output of the steps before it. It also matters for
  * leases: a renewal or release that arrived in time enters the log before the expiry of its session.
+ *
+ * A part is skipped if its `hasWork` is false. Running such a part must have no effect, which a simulator test checks.
  */
 export function turn(node: NodeParts): void {
   const { turns, driver, gateway, leaseDriver, downtime, transport, timings } = node;
@@ -40,15 +42,18 @@ export function turn(node: NodeParts): void {
 
   // Run the leader's periodic tasks, which propose entries for the next iteration. First disconnect peers whose version
   // is too old to read those entries.
-  transport.requireLevel(node.levels.requiredLevel);
-  node.levels.tick();
-  node.autopilot?.tick();
-  node.comparison.tick();
-  node.timeKeeper.tick();
+  const { levels, autopilot, comparison, timeKeeper, deadlocks } = node;
+  transport.requireLevel(levels.requiredLevel);
+  const nowMs = node.environment.clock.nowMs();
+  const { isReady: isReadyLeader } = driver.status();
+  if (levels.hasWork(nowMs, isReadyLeader)) levels.tick();
+  if (autopilot !== undefined && autopilot.hasWork(nowMs)) autopilot.tick();
+  if (comparison.hasWork(nowMs, isReadyLeader)) comparison.tick();
+  if (timeKeeper.hasWork(nowMs, isReadyLeader)) timeKeeper.tick();
   // Breaking a deadlock may grant a lock. Wait until the log has recorded the node's downtime, or that downtime would
   // be deducted from the new lease.
-  if (downtime?.isCatchingUp !== true) node.deadlocks.tick();
-  node.activity.tick(gateway.reads, driver.condition() === 'disk-full');
+  if (downtime?.isCatchingUp !== true && deadlocks.hasWork(nowMs)) deadlocks.tick();
+  node.activity.tick(gateway.reads, driver.condition() === 'disk-full', nowMs);
 
   // Set the timer for the next deadline, and send to the other nodes. While the node catches up on its downtime,
   // ordinary expiries are suspended, so an overdue timer would fire in a loop.

@@ -100,6 +100,11 @@ export class CommandRoute {
     if (!this.#isBatchTimerSet || this.#batch.count >= this.#groupCommit.fullCount) this.#dependencies.turns.wake();
   }
 
+  /** False if `flush` would do nothing. */
+  get hasWork(): boolean {
+    return this.#waiting.length > 0 || this.#batch.count > 0;
+  }
+
   flush(): void {
     this.#drain();
     if (this.#batch.count > 0 && !this.#isBatching()) this.#dispatch(this.#batch.take(), undefined, 0);

@@ -270,6 +270,11 @@ export class KeyedRequests {
 
   // From the node ----------------------------------------------------------------------------------------------------
 
+  /** False if `send` would do nothing. */
+  get hasWork(): boolean {
+    return this.#due.size > 0;
+  }
+
   /** Proposes the requests that are due for a retry. Called at the start of each main loop iteration. */
   send(): void {
     const { clock, route } = this.#dependencies;

@@ -160,6 +160,11 @@ export class Reads {
     this.#dependencies.turns.wake();
   }
 
+  /** False if `send` would do nothing. */
+  get hasWork(): boolean {
+    return this.#fresh.length > 0;
+  }
+
   /**
    * Requests a read index for the reads that have arrived since the last call. Called at the start of each main loop
    * iteration.

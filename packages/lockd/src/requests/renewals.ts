@@ -160,6 +160,11 @@ export class Renewals {
     this.#dependencies.turns.wake();
   }
 
+  /** False if `send` would do nothing. */
+  get hasWork(): boolean {
+    return this.#isDue;
+  }
+
   /**
    * Called at the start of each main loop iteration. Asks for a round of heartbeats, or forwards renewals to the
    * leader.

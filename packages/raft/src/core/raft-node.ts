@@ -34,6 +34,8 @@ export class RaftNode {
   #unsupported: { readonly request: VoteRequest; readonly atMs: number } | undefined;
   /** Caches the result of `status`, which the driver calls often, until the next call that can change the state. */
   #status: RaftStatus | undefined;
+  /** Whether an input, proposal or read since the last `takeReady` may have created a duty. */
+  #hasNewInput = true;
 
   constructor(options: RaftOptions, initial: InitialState, nowMs: number) {
     invariant(
@@ -51,6 +53,7 @@ export class RaftNode {
   /** Handles one input. If `nowMs` is earlier than before, the time does not advance. */
   step(input: Input, nowMs: number): void {
     const state = this.#state;
+    const hadNewInput = this.#hasNewInput;
     this.#beginInput(nowMs);
     switch (input.type) {
       case 'tick':
@@ -69,6 +72,8 @@ export class RaftNode {
         return;
       case 'applied':
         if (state.applied(input.lastIndex)) this.#leader?.configurationApplied();
+        // Applying entries other than a configuration creates no duty.
+        else this.#hasNewInput = hadNewInput;
         return;
       case 'unreachable':
         this.#leader?.unreachable(input.peer);
@@ -147,6 +152,7 @@ export class RaftNode {
   takeReady(): Ready | undefined {
     const state = this.#state;
     this.#status = undefined;
+    this.#hasNewInput = false;
     this.#leader?.endTurn();
     const persist = state.lane.takeWrite(state.log, state);
     const install = persist === undefined ? state.lane.takeInstall() : undefined;
@@ -164,6 +170,14 @@ export class RaftNode {
       sendSnapshots.length === 0 &&
       messages.length === 0;
     return isEmpty ? undefined : { messages, persist, committed, reads, sendSnapshots, install, forgotten };
+  }
+
+  /**
+   * False if a call of `takeReady` would do nothing. One call returns all duties that the inputs before it have created,
+   * except during a membership change, of which the leader takes one step in each call.
+   */
+  get hasWork(): boolean {
+    return this.#hasNewInput || this.#leader?.isSettlingChange === true;
   }
 
   /**
@@ -281,6 +295,7 @@ export class RaftNode {
 
   #beginInput(nowMs: number): void {
     this.#status = undefined;
+    this.#hasNewInput = true;
     if (nowMs > this.#state.nowMs) this.#state.nowMs = nowMs;
   }
 

@@ -240,26 +240,30 @@ export class TurnLoop {
     if (this.#node !== undefined) this.#runNode(this.#node, nowMs);
   }
 
+  /** Skips each part whose `hasWork` is false. Running such a part must have no effect, which a simulator test checks. */
   #runNode(node: RaftNode, nowMs: number): void {
     const inputs = this.#inputs;
-    this.#inputs = [];
-    for (const input of inputs) node.step(input, nowMs);
-    this.#intake.take(node, nowMs);
+    if (inputs.length > 0) {
+      this.#inputs = [];
+      for (const input of inputs) node.step(input, nowMs);
+    }
+    if (this.#intake.hasWork) this.#intake.take(node, nowMs);
     if (this.#timer.takeTick() && nowMs >= node.nextDeadlineMs()) node.step({ type: 'tick' }, nowMs);
     if (this.#isNewlyElected(node)) return;
     this.#carryOut(node, nowMs);
     // A snapshot can begin only when everything applied is durable here. If the other nodes' disks are faster and the
     // load continues, that requires pausing the apply loop for a while.
-    const isHeldUp = this.#installation.underWay !== undefined || this.#snapshots.isDue;
+    const mayApply = !this.#applyLoop.isIdle && this.#installation.underWay === undefined && !this.#snapshots.isDue;
     // Applying an entry may stop the node, so check afterwards that it is still running.
-    const hasApplied = this.#node === node && !isHeldUp && this.#applyLoop.run(node);
+    const hasApplied = this.#node === node && mayApply && this.#applyLoop.run(node);
     if (hasApplied && this.#node === node) this.#carryOut(node, nowMs);
     if (this.#node !== node) return;
     const status = node.status();
     this.#report(status);
     this.#confirmReads(status);
     if (this.#members.register(node, status, nowMs)) this.wake();
-    if (this.#installation.underWay === undefined) this.#snapshots.advance(status, this.#applyLoop, nowMs);
+    if (this.#snapshots.hasWork && this.#installation.underWay === undefined)
+      this.#snapshots.advance(status, this.#applyLoop, nowMs);
     if (!this.#applyLoop.isIdle && !this.#snapshots.isDue) this.wake();
     this.#timer.arm(node.nextDeadlineMs(), nowMs);
   }
@@ -282,7 +286,9 @@ export class TurnLoop {
   #carryOut(node: RaftNode, nowMs: number): void {
     const { transport } = this.#dependencies;
     let write: PersistDuty | undefined;
-    for (let ready = node.takeReady(); ready !== undefined; ready = node.takeReady()) {
+    while (node.hasWork) {
+      const ready = node.takeReady();
+      if (ready === undefined) break;
       for (const message of ready.messages) transport.send(message);
       write ??= ready.persist;
       if (ready.committed.length > 0) this.#applyLoop.push(ready.committed);

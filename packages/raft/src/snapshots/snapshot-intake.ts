@@ -53,6 +53,11 @@ export class SnapshotIntake {
     this.#waiting.push({ from, transfer });
   }
 
+  /** False if `take` would do nothing. */
+  get hasWork(): boolean {
+    return this.#waiting.length > 0 || this.#receiver?.isIdle === false;
+  }
+
   /** Handles the snapshot chunks and acknowledgements that have arrived since the last call. */
   take(node: RaftNode, nowMs: number): void {
     if (!node.isInstalling) {

@@ -63,6 +63,11 @@ export class SnapshotReceiver {
     if (!this.#isWorking) void this.#work();
   }
 
+  /** Whether no snapshot is being received, offered to the Raft node, or refused for its size. */
+  get isIdle(): boolean {
+    return this.#receiving === undefined && !this.#isOffered && this.#tooLarge === undefined;
+  }
+
   /**
    * Allows another snapshot to be received. Call it in every loop iteration in which the node is not installing one.
    */

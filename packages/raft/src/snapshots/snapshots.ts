@@ -112,7 +112,12 @@ export class Snapshots {
   /** Whether a snapshot should begin as soon as all applied entries are durable on this node. */
   get isDue(): boolean {
     if (this.#maker.isBusy) return false;
-    return this.#maker.isDue(this.#isAsked || this.#isNewerWanted());
+    return this.#maker.isDue(this.#isAsked || (this.#wanted.size > 0 && this.#isNewerWanted()));
+  }
+
+  /** False if `advance` would do nothing. */
+  get hasWork(): boolean {
+    return this.#wanted.size > 0 || this.#maker.isBusy || this.#maker.isDue(this.#isAsked);
   }
 
   /**

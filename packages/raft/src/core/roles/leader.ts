@@ -72,6 +72,11 @@ export class Leader implements RoleBehaviour {
     return isChanging || this.#formingCount > 0 || this.#replication.isSendDue;
   }
 
+  /** Whether `endTurn` has further steps of a membership change to take. */
+  get isSettlingChange(): boolean {
+    return this.#isSettlingChange;
+  }
+
   get hasNewProposals(): boolean {
     return this.#formingCount > 0;
   }

@@ -1,0 +1,22 @@
+// A preload for `node --import`. It replaces each `hasWork` condition in a node's main loop with `true`, so that no part
+// of the node is ever skipped.
+import { register } from 'node:module';
+import { isMainThread } from 'node:worker_threads';
+
+const MODULES = ['/lockd/dist/node/turn.js', '/lockd/dist/gateway/gateway.js', '/raft/dist/node/turn-loop.js'];
+/** Matches `part.hasWork`, and `part.hasWork(arguments)`. */
+const CONDITION = /[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
+
+// Node loads this file again in its thread for module hooks.
+if (isMainThread) register(import.meta.url);
+
+export async function load(url, context, nextLoad) {
+  const loaded = await nextLoad(url, context);
+  const module = MODULES.find((path) => url.endsWith(path));
+  if (module === undefined) return loaded;
+  const original = Buffer.from(loaded.source).toString();
+  const source = original.replace(CONDITION, 'true');
+  if (source === original) return loaded;
+  // The test checks this line, so it fails if a module is moved or its conditions are renamed.
+  return { ...loaded, source: `console.log('no part is skipped in ${module}');${source}` };
+}
