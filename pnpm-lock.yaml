@@ -305,6 +305,10 @@ importers:
       level:
         specifier: 'catalog:'
         version: 10.0.0
+    devDependencies:
+      '@lockd/testkit':
+        specifier: workspace:^
+        version: link:../../tools/testkit
 
   tools:
     devDependencies:
@@ -349,10 +353,13 @@ importers:
         version: 4.1.12(@types/node@20.19.43)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.28.2)(jiti@2.7.0)(yaml@2.9.1))
 
   tools/testkit:
-    devDependencies:
+    dependencies:
       '@lockd/client':
         specifier: workspace:^
         version: link:../../packages/client
+      ws:
+        specifier: 'catalog:'
+        version: 8.23.0
 
 packages:
 
