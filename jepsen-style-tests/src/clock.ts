@@ -1,4 +1,4 @@
-/** All clocks and timers of the real-process harness are used through this file. */
+/** The clocks and timers of the real-process harness. Polling and timeouts are in the test kit. */
 
 /**
  * Nanoseconds of the machine's monotonic clock. Node reads CLOCK_MONOTONIC, which all processes of a Linux machine
@@ -47,39 +47,6 @@ export function after(ms: number, fn: () => void): () => void {
   const timer = setTimeout(fn, ms);
   timer.unref();
   return () => clearTimeout(timer);
-}
-
-/**
- * Polls `condition` until it returns something other than `undefined` or `false`, and resolves to that. Resolves to
- * `undefined` after `timeoutMs`.
- */
-export async function waitFor<T>(
-  condition: () => T | false | undefined | Promise<T | false | undefined>,
-  timeoutMs: number,
-  pollMs = 50,
-  signal?: AbortSignal,
-): Promise<T | undefined> {
-  const deadlineNs = monotonicNs() + timeoutMs * 1e6;
-  for (;;) {
-    const value = await condition();
-    if (value !== undefined && value !== false) return value;
-    if (monotonicNs() >= deadlineNs || signal?.aborted === true) return undefined;
-    await sleep(pollMs, signal);
-  }
-}
-
-/** The value of `promise`, or `undefined` when it takes longer than `timeoutMs`. Rejections pass through. */
-export async function within<T>(promise: Promise<T>, timeoutMs: number): Promise<T | undefined> {
-  let cancel = (): void => {};
-  const late = new Promise<undefined>((resolve) => {
-    const timer = setTimeout(() => resolve(undefined), timeoutMs);
-    cancel = () => clearTimeout(timer);
-  });
-  try {
-    return await Promise.race([promise, late]);
-  } finally {
-    cancel();
-  }
 }
 
 /** The time that a workload uses: the machine's for real processes, simulated time in the simulator. */

@@ -5,10 +5,9 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { LOCKD_BIN, waitFor } from '@lockd/testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { waitFor } from '../src/clock.ts';
 import { freePorts } from '../src/cluster/cluster.ts';
-import { LOCKD_BIN } from '../src/cluster/command.ts';
 import type { NodeSpec } from '../src/cluster/node-process.ts';
 import { Random } from '../src/random.ts';
 

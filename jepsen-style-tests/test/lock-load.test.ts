@@ -1,6 +1,7 @@
 import type { HeldLock, LockClient } from '@lockd/client';
+import { waitFor } from '@lockd/testkit';
 import { expect, test } from 'vitest';
-import { sleep, waitFor } from '../src/clock.ts';
+import { sleep } from '../src/clock.ts';
 import { LockLoad as OperationsLoad } from '../src/operations/lock-load.ts';
 import { LockLoad } from './support/lock-load.ts';
 

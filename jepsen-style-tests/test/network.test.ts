@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { waitFor } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { monotonicNs, sleep, waitFor } from '../src/clock.ts';
+import { monotonicNs, sleep } from '../src/clock.ts';
 import { Network } from '../src/cluster/network.ts';
 import { Random } from '../src/random.ts';
 

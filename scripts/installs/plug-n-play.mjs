@@ -1,10 +1,8 @@
 // Checks lockd under Yarn 4's default, Plug'n'Play: the project has no node_modules, and a preload replaces parts of
 // `node:fs`.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { reservePorts, Subprocess, waitFor } from '../../tools/testkit/index.js';
 import { execute } from './execute.mjs';
 import { COMMON, MODULE } from './programs.mjs';
 
@@ -29,26 +27,21 @@ export function plugNPlayChecks(yarn, project) {
 
   /** Runs `body` when the program has printed `ready`, and then sends SIGTERM to Yarn. Resolves to the output. */
   async function whileRunning(args, env, ready, body) {
-    const child = spawn(process.execPath, [yarn, ...args], { cwd: project, env: { ...process.env, ...env } });
-    const closed = once(child, 'close');
-    let output = '';
-    const isReady = new Promise((resolve) => {
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (chunk) => {
-          output += chunk;
-          if (output.includes(ready)) resolve(true);
-        });
+    const started = new Subprocess(process.execPath, [yarn, ...args], {
+      cwd: project,
+      env: { ...process.env, ...env },
     });
+    const output = () => started.stdout + started.stderr;
     try {
-      if ((await Promise.race([isReady, closed])) === true) await body();
+      await waitFor(() => output().includes(ready) || !started.isRunning, Infinity);
+      if (started.isRunning) await body();
     } finally {
-      child.kill('SIGTERM');
-      setTimeout(() => child.kill('SIGKILL'), STOP_MS).unref();
-      await closed;
+      await started.stop(STOP_MS);
     }
-    if (child.exitCode !== 0 || !output.includes(ready))
-      throw new Error(`yarn ${args.join(' ')} ended with ${child.exitCode ?? child.signalCode}:\n${output}`);
-    return output;
+    const code = await started.ended(Infinity);
+    if (code !== 0 || !output().includes(ready))
+      throw new Error(`yarn ${args.join(' ')} ended with ${code ?? started.child.signalCode}:\n${output()}`);
+    return output();
   }
 
   return {

@@ -1,12 +1,10 @@
 // Creates a data directory for upgrade tests, as a released version leaves it when it is killed. It has a lock of every
 // kind, a snapshot, and log entries after the snapshot.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { LockdProcess, reservePorts, until } from '../../tools/testkit/index.js';
 import { run } from './run.mjs';
 
 /**
@@ -26,28 +24,28 @@ export async function keepData(checkout, target) {
     'snapshot-min-bytes': '2000',
   };
   const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
-  const node = spawn(process.execPath, [join(checkout, 'packages/lockd/bin/lockd.js'), 'start', ...flags], {
-    stdio: ['ignore', 'inherit', 'inherit'],
-  });
+  const bin = join(checkout, 'packages/lockd/bin/lockd.js');
+  const node = new LockdProcess(['start', ...flags], {}, { bin, stdio: ['ignore', 'inherit', 'inherit'] });
   try {
     const sdk = await import(pathToFileURL(join(checkout, 'packages/client/dist/index.js')).href);
     // Turn off `identity`, so that the archive does not contain this machine's host name.
     const connect = () => sdk.connect({ endpoints: [`ws://${client}`], sessionTtl: '1h', identity: false });
     const first = await connect();
     await take(first, 'in the snapshot');
-    await snapshotMade(client);
+    const metrics = async () => await (await fetch(`http://${client}/metrics`)).text();
+    await until('a snapshot', async () => /^lockd_snapshots_made_total [1-9]/m.test(await metrics()));
     const second = await connect();
     await take(second, 'in the log');
     const names = await first.list();
-    node.kill('SIGKILL');
-    await once(node, 'exit');
+    node.child.kill('SIGKILL');
+    await node.exited;
     writeFileSync(join(folder, 'names.json'), `${JSON.stringify(names, undefined, 2)}\n`);
     const code = await run('tar', ['-czf', target, '-C', folder, 'n1', 'names.json']);
     if (code !== 0) throw new Error(`tar ended with ${code}`);
     // Close the clients. Otherwise they would keep reconnecting to the dead node for the hour that their requests wait.
     await Promise.all([first.close(), second.close()]);
   } finally {
-    node.kill('SIGKILL');
+    node.child.kill('SIGKILL');
     rmSync(folder, { recursive: true, force: true });
   }
 }
@@ -69,13 +67,4 @@ async function take(client, where) {
   }
   client.acquire(named('plain'), { wait: '1h' }).catch(() => {});
   for (let more = 0; more < 50; more += 1) await client.acquire(named(`many ${more}`));
-}
-
-async function snapshotMade(client) {
-  for (let attempts = 0; attempts < 100; attempts += 1) {
-    const page = await (await fetch(`http://${client}/metrics`)).text();
-    if (/^lockd_snapshots_made_total [1-9]/m.test(page)) return;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-  throw new Error('no snapshot was made');
 }

@@ -102,10 +102,10 @@ const areas: readonly Area[] = [
     external: 'any',
   },
   { path: 'packages/lockd/bin/', workspace: [], external: [] },
-  // The tests of raft may import only its own entry points.
+  // The tests of raft may import only its own entry points and the test kit.
   {
     path: 'packages/raft/test/',
-    workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/raft/testing'],
+    workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/raft/testing', '@lockd/testkit'],
     external: 'any',
   },
   // The SDK's tests import the server by relative path. The server depends on the SDK, so the SDK cannot depend on it.
@@ -116,7 +116,12 @@ const areas: readonly Area[] = [
   { path: 'bench/', workspace: 'any', external: 'any' },
   { path: 'jepsen-style-tests/', workspace: 'any', external: 'any' },
   { path: 'examples/', workspace: 'any', external: 'any' },
-  { path: 'tools/testkit/', workspace: ['@lockd/client'], external: 'any', boundary: 'tools/testkit/' },
+  {
+    path: 'tools/testkit/',
+    workspace: ['@lockd/client', '@lockd/client/protocol'],
+    external: 'any',
+    boundary: 'tools/testkit/',
+  },
   { path: 'test/', workspace: 'any', external: 'any', boundary: '' },
   // The packaging scripts may import npm packages, because they run only after the dependencies are installed.
   { path: 'scripts/package/', workspace: [], external: 'any', boundary: '' },

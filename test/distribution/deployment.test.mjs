@@ -1,8 +1,7 @@
 // Runs the contents of the container image, and checks each file in deploy/ with the tool that it is written for.
 
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   chownSync,
@@ -16,11 +15,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
 import { root } from '../../scripts/lib/root.mjs';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { reservePorts, Subprocess, waitFor } from '../../tools/testkit/index.js';
 
 const NOBODY = 65_534;
 const SHOP = join(root, 'examples/web-shop');
@@ -107,27 +105,25 @@ async function runsHealthily() {
     LOCKD_LISTEN_PEER: `127.0.0.1:${port + 1}`,
     LOCKD_INITIAL_CLUSTER: `n1=127.0.0.1:${port + 1}`,
   };
-  const node = spawn(join(image, 'bin', 'lockd.js'), ['start'], { cwd: '/', env, stdio: 'ignore', ...user });
-  const ended = new Promise((resolve) => node.once('exit', resolve));
+  const node = new Subprocess(join(image, 'bin', 'lockd.js'), ['start'], { cwd: '/', env, ...user });
   try {
     await retried(() => run(process.execPath, ['-e', question]));
   } finally {
-    node.kill('SIGTERM');
+    await node.stop(Infinity);
   }
-  const code = await ended;
-  if (code !== 0) throw new Error(`the node ended with ${code}`);
+  assert.equal(await node.ended(), 0, node.stderr);
 }
 
-/** Repeats `attempt` until it succeeds, for about 30 s. */
+/** Repeats `attempt` until it succeeds. The error of the last attempt fails the test. */
 async function retried(attempt) {
-  for (let count = 1; ; count += 1) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (count === 60) throw error;
-      await pause(500);
-    }
-  }
+  const succeeds = () =>
+    Promise.resolve()
+      .then(attempt)
+      .then(
+        () => true,
+        () => false,
+      );
+  if (!(await waitFor(succeeds, 45_000, 500))) await attempt();
 }
 
 async function expectOk(port, path) {
@@ -150,19 +146,17 @@ async function runsAsPod() {
   const local = { LOCKD_PEERS: `127.0.0.1:${port}`, LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 };
   const options = { cwd: SHOP, env: { PATH: process.env.PATH, ...variables, ...local, XDG_STATE_HOME: state } };
   const [, init] = /kubectl exec \S+ -- (.*)$/m.exec(readFileSync(file, 'utf8'));
-  const shop = spawn(container.command[0], container.command.slice(1), { ...options, stdio: 'ignore' });
-  const exited = once(shop, 'exit');
+  const shop = new Subprocess(container.command[0], container.command.slice(1), options);
   try {
     for (const { httpGet } of [container.livenessProbe, container.readinessProbe])
       await retried(() => expectOk(port + 1, httpGet.path));
     execFileSync('sh', ['-c', init], { ...options, stdio: 'pipe' });
     assert.ok(existsSync(join(state, 'lockd')), 'the data directory is not on the volume');
     // This is the slowest shutdown: the only instance waits until its timeout for another one to take over its vote.
-    shop.kill('SIGTERM');
-    const gracePeriod = pause(pod.terminationGracePeriodSeconds * 1000, ['killed'], { ref: false });
-    assert.equal((await Promise.race([exited, gracePeriod]))[0], 0);
+    await shop.stop(pod.terminationGracePeriodSeconds * 1000);
+    assert.equal(shop.child.exitCode, 0, shop.stderr);
   } finally {
-    shop.kill('SIGKILL');
+    shop.child.kill('SIGKILL');
   }
 }
 

@@ -1,4 +1,5 @@
 /** Installs the packed archive into copies of examples/frameworks, and runs them as their guides describe. */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,8 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { lockd } from '../../packages/lockd/test/support/processes.ts';
-import { neighbouringPorts, until } from '../../tools/testkit/index.js';
+import { lockd, neighbouringPorts, until } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples/frameworks', import.meta.url));

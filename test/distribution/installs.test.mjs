@@ -2,7 +2,7 @@
 // programs that acquire a lock. Programs that need further tools run only in the first project, or in all with
 // INSTALLS_ALL=1.
 
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { execute } from '../../scripts/installs/execute.mjs';
 import { managers } from '../../scripts/installs/managers.mjs';
 import { programs, TOOLS } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { reservePorts, Subprocess } from '../../tools/testkit/index.js';
 import { archive, archives } from './archive.ts';
 
 const everything = process.env.INSTALLS_ALL === '1';
@@ -104,18 +104,12 @@ async function step(name, body) {
 async function withCluster(folder, body) {
   const port = await reservePorts(6);
   const args = ['cluster', '--data-dir', 'data', '--client-port', `${port}`, '--peer-port', `${port + 3}`];
-  const cluster = spawn(join(folder, 'node_modules/.bin/lockd'), [...args, '--client-token', 'secret'], {
+  const cluster = new Subprocess(join(folder, 'node_modules/.bin/lockd'), [...args, '--client-token', 'secret'], {
     cwd: folder,
-    stdio: 'ignore',
-  });
-  const ended = new Promise((resolve) => {
-    cluster.once('exit', resolve);
-    cluster.once('error', resolve);
   });
   try {
     await body([0, 1, 2].map((at) => `ws://127.0.0.1:${port + at}`));
   } finally {
-    cluster.kill('SIGTERM');
-    await ended;
+    await cluster.stop(Infinity);
   }
 }

@@ -1,3 +1,4 @@
+import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import type * as Client from '@lockd/client';
 
 /** Claims `count` different free loopback ports for three minutes. */
@@ -12,13 +13,74 @@ export function reservePorts(count: number): Promise<number>;
 /** Claims all of these ports, or none if one is claimed or in use. By default, until this process exits. */
 export function claimPorts(ports: readonly number[], durationMs?: number): Promise<boolean>;
 
+type Look<Value> = () => Value | undefined | false | Promise<Value | undefined | false>;
+
 /** Polls until the value is neither undefined nor false. Rejects after `timeoutMs` with an error that includes `what`. */
-export function until<Value>(
-  what: string,
-  look: () => Value | undefined | false | Promise<Value | undefined | false>,
-  timeoutMs?: number,
+export function until<Value>(what: string, look: Look<Value>, timeoutMs?: number, intervalMs?: number): Promise<Value>;
+
+/** Like `until`, but resolves to undefined after `timeoutMs`, or when `signal` aborts. */
+export function waitFor<Value>(
+  look: Look<Value>,
+  timeoutMs: number,
   intervalMs?: number,
-): Promise<Value>;
+  signal?: AbortSignal,
+): Promise<Value | undefined>;
+
+/** The value of `promise`, or undefined if it takes longer than `timeoutMs`. Rejections pass through. */
+export function within<Value>(promise: Promise<Value>, timeoutMs: number): Promise<Value | undefined>;
+
+/** The unbundled `lockd` command. It consists of separate modules, so bugs can be planted in it. */
+export const BUILT_LOCKD: string;
+
+/** The `lockd` command. In tests it is the bundle that users get: see test/setup/command.ts. */
+export const LOCKD_BIN: string;
+
+/** A child process, and its output on the streams that are pipes. It is killed when this process exits. Timeouts default to 30 s. */
+export class Subprocess {
+  readonly child: ChildProcess;
+  readonly pid: number;
+  readonly stdout: string;
+  /** At least the last megabyte. */
+  stderr: string;
+  readonly isRunning: boolean;
+  /** Resolves when the process has exited, or could not be started. */
+  readonly exited: Promise<void>;
+  constructor(program: string, args: readonly string[], options?: SpawnOptions);
+  /** Resolves to the exit code when the output is complete. */
+  ended(timeoutMs?: number): Promise<number | null>;
+  /** Sends SIGTERM, and SIGKILL after `graceMs` (10 s). Resolves to whether the process exited without SIGKILL. */
+  stop(graceMs?: number): Promise<boolean>;
+  /** Waits for the first JSON line on stdout that has this event. Rejects with stderr on a timeout or an exit. */
+  event<Event = Record<string, unknown>>(name: string, timeoutMs?: number): Promise<Event>;
+  /** Polls `look` while the process runs. Rejects with stderr on a timeout or an exit. */
+  until<Value>(what: string, look: Look<Value>): Promise<Value>;
+}
+
+interface LockdOptions extends Omit<SpawnOptions, 'env'> {
+  /** The default is `LOCKD_BIN`. */
+  readonly bin?: string | undefined;
+  readonly nodeFlags?: readonly string[];
+  /** The words before `node` on the command line, for example to enter a network namespace. */
+  readonly prefix?: readonly string[] | undefined;
+}
+
+/** A process of the `lockd` command. It inherits only PATH, unless `environment` includes `process.env`. */
+export class LockdProcess extends Subprocess {
+  constructor(args: readonly string[], environment?: NodeJS.ProcessEnv, options?: LockdOptions);
+}
+
+/** Runs a `LockdProcess` to its end. After `timeoutMs` (30 s), kills it and rejects. */
+export function runCli(
+  args: readonly string[],
+  environment?: NodeJS.ProcessEnv,
+  options?: LockdOptions & { readonly timeoutMs?: number },
+): Promise<{ code: number | null; stdout: string; stderr: string }>;
+
+/** Short for `runCli(args)`. */
+export function lockd(...args: string[]): ReturnType<typeof runCli>;
+
+/** Parses the complete lines that are JSON objects. */
+export function jsonLines(text: string): Record<string, unknown>[];
 
 /** A released version, unpacked into a temporary folder. `scripts/keep-release.mjs` makes the archives. */
 export class Release {

@@ -47,7 +47,6 @@ export class Application {
   readonly history: string;
   readonly #library: string;
   readonly #children: Child[] = [];
-  readonly #ready = new Set<Child>();
 
   constructor(directory: string, library: string) {
     this.#library = library;
@@ -64,15 +63,14 @@ export class Application {
     const logFile = join(this.directory, `process-${this.#children.length}.log`);
     const env = this.environmentOf(settings);
     const child = startChild(process.execPath, [APPLICATION_PROGRAM], { logFile, env, readStdout: true });
-    child.onLine(() => this.#ready.add(child));
     this.#children.push(child);
     return child;
   }
 
   /** Waits until the process can get locks, as a readiness probe on `cluster.settled()` does. */
   async ready(child: Child): Promise<void> {
-    await waitUntil(`process ${child.pid}`, () => this.#ready.has(child) || !child.isRunning(), DEADLINE_MS, 10);
-    if (!child.isRunning()) throw new Error(`a process has ended:\n${tailOf(child.logFile)}`);
+    await waitUntil(`process ${child.pid}`, () => child.stdout !== '' || !child.isRunning, DEADLINE_MS, 10);
+    if (!child.isRunning) throw new Error(`a process has ended:\n${tailOf(child.logFile)}`);
   }
 
   /** Sends `kill -9` to a process, once that neither holds nor awaits the shared name. */
@@ -91,8 +89,8 @@ export class Application {
     await event();
     await pause(MARGIN_MS);
     // The witness completes its cycles before it exits, so a gap that is still open is recorded in the history.
-    witness.signal('SIGINT');
-    const isDone = (): boolean => !witness.isRunning() || readHistory(this.history, 'verified').length > 0;
+    witness.child.kill('SIGINT');
+    const isDone = (): boolean => !witness.isRunning || readHistory(this.history, 'verified').length > 0;
     await waitUntil('the witness to verify its lock', isDone, DEADLINE_MS, 200);
     const history = readHistory(this.history);
     const violations = violationsIn(history);
@@ -103,7 +101,7 @@ export class Application {
   }
 
   async killAll(): Promise<void> {
-    for (const child of this.#children) child.signal('SIGKILL');
-    await Promise.all(this.#children.map(({ ended }) => ended));
+    for (const child of this.#children) child.child.kill('SIGKILL');
+    await Promise.all(this.#children.map(({ exited }) => exited));
   }
 }

@@ -54,9 +54,9 @@ export class Fleet {
 
   /** Signals these instances at once, and waits until they have closed their clients and exited. */
   async stop(instances: readonly Instance[]): Promise<void> {
-    for (const { child } of instances) child.signal('SIGINT');
+    for (const { child } of instances) child.child.kill('SIGINT');
     for (const { child } of instances) {
-      await waitUntil(`an instance to exit\n${tailOf(child.logFile)}`, () => !child.isRunning(), DEADLINE_MS, 10);
+      await waitUntil(`an instance to exit\n${tailOf(child.logFile)}`, () => !child.isRunning, DEADLINE_MS, 10);
     }
     this.#publish(this.instances.filter((instance) => !instances.includes(instance)));
   }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { LIMITS, OPERATION, type RawMessage, REPLY, TYPE } from '@lockd/client/protocol';
-import { RawConnection } from './raw-sessions.ts';
+import type { RawClient } from '@lockd/testkit/raw-client';
+import { connectRaw } from './raw-sessions.ts';
 
 /** Long enough that no session needs a renewal during a measurement. */
 const TTL_MS = 3_600_000;
@@ -15,7 +16,7 @@ export type Operation = readonly [type: string, ...args: unknown[]];
 export interface ProtocolSession {
   readonly id: number;
   readonly nonce: string;
-  connection: RawConnection;
+  connection: RawClient;
   epoch: number;
   seq: number;
   /** If false, the node must keep the answers of all operations. */
@@ -37,7 +38,7 @@ export class ProtocolClient {
   async open(count: number, metadata: object | null = null): Promise<ProtocolSession[]> {
     const opened: ProtocolSession[] = [];
     while (opened.length < count) {
-      const connection = await RawConnection.connect(this.#endpoint);
+      const connection = await connectRaw(this.#endpoint);
       const length = Math.min(count - opened.length, LIMITS.maxSessionsPerConnection);
       const nonces = Array.from({ length }, () => randomBytes(16).toString('hex'));
       const { index } = connection.welcome;
@@ -116,7 +117,7 @@ export class ProtocolClient {
 
   /** Sends `times` reads in one frame, such as `['inspect', name]`, or those that a function returns. */
   async read(read: Operation | ((place: number) => Operation), times: number): Promise<void> {
-    const connection = await RawConnection.connect(this.#endpoint);
+    const connection = await connectRaw(this.#endpoint);
     const reads = Array.from({ length: times }, (_, place) => {
       const [type, ...args] = typeof read === 'function' ? read(place) : read;
       return [type, place + 1, ...args];
@@ -132,7 +133,7 @@ export class ProtocolClient {
   async reconnect(only?: ProtocolSession): Promise<void> {
     for (const group of this.#groups) {
       if (only !== undefined && !group.includes(only)) continue;
-      const connection = await RawConnection.connect(this.#endpoint);
+      const connection = await connectRaw(this.#endpoint);
       const attaches = group.map((session, place) => ['attach', place + 1, session.id, session.nonce, ++session.epoch]);
       for (const session of group) session.connection = connection;
       await collect(connection, attaches, ['attached', 'error']);
@@ -147,7 +148,7 @@ export class ProtocolClient {
   }
 }
 
-function connectionOf(group: readonly ProtocolSession[]): RawConnection {
+function connectionOf(group: readonly ProtocolSession[]): RawClient {
   return (group[0] as ProtocolSession).connection;
 }
 
@@ -158,7 +159,7 @@ function numbered(session: ProtocolSession, answered: number, [type, ...args]: O
 
 /** Sends one frame, and resolves to one answer of the given types for each message. */
 function collect(
-  connection: RawConnection,
+  connection: RawClient,
   frame: readonly (readonly unknown[])[],
   types: readonly string[],
 ): Promise<RawMessage[]> {

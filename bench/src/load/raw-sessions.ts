@@ -1,18 +1,24 @@
 import { randomBytes } from 'node:crypto';
-import { LIMITS, msgpackCodec, PROTOCOL_VERSION, type RawMessage, REPLY, TYPE } from '@lockd/client/protocol';
-import { WebSocket } from 'ws';
+import { LIMITS, msgpackCodec, REPLY, TYPE } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { Histogram } from '../measure/histogram.ts';
-import { pause } from '../processes/children.ts';
 import { ErrorCounts } from './errors.ts';
 import { MeasuredTime, type PhaseListener } from './measured-time.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
+
+interface Connection {
+  readonly client: RawClient;
+  readonly sessions: number[];
+  stamp: number;
+}
 
 /**
  * Opens many sessions over few connections. It speaks the protocol itself, because the SDK has one session for each
  * client, and 100,000 clients would measure the SDK. It connects to the leader.
  */
 export class RawSessions {
-  readonly #connections: RawConnection[] = [];
+  readonly #connections: Connection[] = [];
 
   async open(workload: Extract<Workload, { type: 'open-sessions' }>): Promise<WorkloadResult> {
     const open = new Histogram();
@@ -25,9 +31,9 @@ export class RawSessions {
       while (left > 0) {
         const count = Math.min(left, LIMITS.maxSessionsPerConnection);
         left -= count;
-        const connection = await RawConnection.connect(endpoint);
+        const connection = { client: await connectRaw(endpoint), sessions: [], stamp: 0 };
         const asked = performance.now();
-        const failures = await connection.openSessions(count, workload.ttlMs);
+        const failures = await openSessions(connection, count, workload.ttlMs);
         open.record((performance.now() - asked) * 1000);
         for (const failure of failures) errors.add(new Error(failure));
         opened += connection.sessions.length;
@@ -55,11 +61,11 @@ export class RawSessions {
     const errors = new ErrorCounts();
     const time = new MeasuredTime();
     let renewals = 0;
-    const work = async (connection: RawConnection): Promise<void> => {
+    const work = async (connection: Connection): Promise<void> => {
       while (!time.isOver) {
         const begun = performance.now();
         try {
-          const count = await connection.renewAll();
+          const count = await renewAll(connection);
           if (time.isMeasuring) {
             renewals += count;
             frames.record((performance.now() - begun) * 1000);
@@ -77,116 +83,64 @@ export class RawSessions {
   }
 
   close(): void {
-    for (const connection of this.#connections) connection.close();
+    for (const { client } of this.#connections) client.close();
   }
 }
 
-export class RawConnection {
-  readonly sessions: number[] = [];
-  readonly #socket: WebSocket;
-  #onMessage: (message: RawMessage) => void = () => undefined;
-  #fail: (error: Error) => void = () => undefined;
-  #stamp = 0;
-
-  static async connect(endpoint: string): Promise<RawConnection> {
-    const socket = new WebSocket(endpoint, [msgpackCodec.subprotocol], { perMessageDeflate: false });
-    await new Promise((resolve, reject) => {
-      socket.once('open', resolve);
-      socket.once('error', reject);
-    });
-    const connection = new RawConnection(socket);
-    connection.welcome = await connection.exchange<Welcome>(
-      [['hello', { version: PROTOCOL_VERSION, client: 'lockd bench' }]],
-      (message, done) => {
-        if (message[TYPE] === 'welcome') done(message[REPLY.welcome.welcome] as Welcome);
-      },
-    );
-    return connection;
-  }
-
-  welcome: Welcome = { index: 0, leader: null };
-
-  private constructor(socket: WebSocket) {
-    this.#socket = socket;
-    socket.on('message', (data: Buffer) => {
-      for (const message of msgpackCodec.decode(data)) this.#onMessage(message);
-    });
-    socket.on('close', () => this.#fail(new Error('connection closed')));
-    socket.on('error', (error) => this.#fail(error));
-  }
-
-  /** Opens sessions. Resolves to the refusals. */
-  openSessions(count: number, ttlMs: number): Promise<readonly string[]> {
-    const failures: string[] = [];
-    const requests = Array.from({ length: count }, (_, index) => [
-      'open',
-      index + 1,
-      randomBytes(16).toString('hex'),
-      ttlMs,
-      this.welcome.index,
-      null,
-    ]);
-    let answers = 0;
-    return this.exchange(requests, (message, done) => {
-      if (message[TYPE] === 'opened') this.sessions.push(message[REPLY.opened.session] as number);
-      else if (message[TYPE] === 'error')
-        failures.push(`${String(message[REPLY.error.code])} ${String(message[REPLY.error.message])}`);
-      else return;
-      if (++answers === count) done(failures);
-    });
-  }
-
-  /** Renews all sessions. Resolves to the number of renewals, and rejects if a session has ended. */
-  renewAll(): Promise<number> {
-    const stamp = ++this.#stamp;
-    let answers = 0;
-    return this.exchange(
-      this.sessions.map((session) => ['renew', session, stamp]),
-      (message, done) => {
-        if (message[TYPE] === 'session-ended') this.#fail(new Error('session ended'));
-        const isRenewed = message[TYPE] === 'renewed' && message[REPLY.renewed.stamp] === stamp;
-        if (isRenewed && ++answers === this.sessions.length) done(answers);
-      },
-    );
-  }
-
-  close(): void {
-    this.#fail = () => undefined;
-    this.#socket.close();
-  }
-
-  /** Sends one frame, and passes every incoming message to `take` until it calls `done`. */
-  exchange<Result>(
-    messages: readonly (readonly unknown[])[],
-    take: (message: RawMessage, done: (result: Result) => void) => void,
-  ): Promise<Result> {
-    return new Promise((resolve, reject) => {
-      this.#fail = reject;
-      this.#onMessage = (message) => take(message, resolve);
-      this.#socket.send(msgpackCodec.encode(messages));
-    });
-  }
+/** Connects with MessagePack, as the SDK does. There is no timeout, because some scenarios block a node for long. */
+export function connectRaw(endpoint: string): Promise<RawClient> {
+  return RawClient.connect(
+    endpoint,
+    { client: 'lockd bench' },
+    { subprotocol: msgpackCodec.subprotocol, timeoutMs: Infinity },
+  );
 }
 
-interface Welcome {
-  readonly index: number;
-  readonly leader: { readonly client: string | null } | null;
+/** Opens sessions, and adds them to `sessions`. Resolves to the refusals. */
+function openSessions({ client, sessions }: Connection, count: number, ttlMs: number): Promise<readonly string[]> {
+  const failures: string[] = [];
+  const requests = Array.from({ length: count }, (_, index) => [
+    'open',
+    index + 1,
+    randomBytes(16).toString('hex'),
+    ttlMs,
+    client.welcome.index,
+    null,
+  ]);
+  let answers = 0;
+  return client.exchange(requests, (message, done) => {
+    if (message[TYPE] === 'opened') sessions.push(message[REPLY.opened.session] as number);
+    else if (message[TYPE] === 'error')
+      failures.push(`${String(message[REPLY.error.code])} ${String(message[REPLY.error.message])}`);
+    else return;
+    if (++answers === count) done(failures);
+  });
+}
+
+/** Renews all sessions. Resolves to the number of renewals, and rejects if a session has ended. */
+function renewAll(connection: Connection): Promise<number> {
+  const { client, sessions } = connection;
+  const stamp = ++connection.stamp;
+  let answers = 0;
+  return client.exchange(
+    sessions.map((session) => ['renew', session, stamp]),
+    (message, done, fail) => {
+      if (message[TYPE] === 'session-ended') fail(new Error('session ended'));
+      const isRenewed = message[TYPE] === 'renewed' && message[REPLY.renewed.stamp] === stamp;
+      if (isRenewed && ++answers === sessions.length) done(answers);
+    },
+  );
 }
 
 /** Asks the endpoints in turn until one of them knows the leader. */
-async function findLeader(endpoints: readonly string[]): Promise<string> {
-  for (let attempt = 0; attempt < 50; attempt++) {
+function findLeader(endpoints: readonly string[]): Promise<string> {
+  const ask = async (): Promise<string | undefined> => {
     for (const endpoint of endpoints) {
-      try {
-        const connection = await RawConnection.connect(endpoint);
-        const leader = connection.welcome.leader?.client ?? undefined;
-        connection.close();
-        if (leader !== undefined) return leader;
-      } catch {
-        // The next endpoint may know the leader.
-      }
+      const client = await connectRaw(endpoint).catch(() => undefined);
+      client?.close();
+      if (client?.welcome.leader?.client) return client.welcome.leader.client;
     }
-    await pause(100);
-  }
-  throw new Error('no node reports a leader');
+    return undefined;
+  };
+  return until('a node that reports a leader', ask, 25_000, 100);
 }

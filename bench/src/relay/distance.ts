@@ -43,12 +43,8 @@ export class Distance {
       readStdout: true,
     });
     this.#relays.push(relay);
-    let isListening = false;
-    relay.onLine(() => {
-      isListening = true;
-    });
-    await waitUntil('the relays listen', () => isListening || !relay.isRunning(), START_DEADLINE_MS, 10);
-    if (!isListening) throw new Error(`the relays have exited; their log:\n${tailOf(logFile)}`);
+    await waitUntil('the relays listen', () => relay.stdout !== '' || !relay.isRunning, START_DEADLINE_MS, 10);
+    if (relay.stdout === '') throw new Error(`the relays have exited; their log:\n${tailOf(logFile)}`);
     ports.forEach((port, index) => this.#farPorts.set(port, first + index));
   }
 }

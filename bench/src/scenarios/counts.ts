@@ -149,7 +149,7 @@ async function trace(directory: string, pid: number): ReturnType<Counter> {
     logFile: `${name}.log`,
   });
   const isAttached = (): boolean => {
-    if (!strace.isRunning()) throw new Error(`strace could not attach to a process: ${tailOf(strace.logFile)}`);
+    if (!strace.isRunning) throw new Error(`strace could not attach to a process: ${tailOf(strace.logFile)}`);
     return tailOf(strace.logFile).includes('attached');
   };
   await waitUntil('strace attached', isAttached, ATTACH_DEADLINE_MS);

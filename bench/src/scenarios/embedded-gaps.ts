@@ -1,16 +1,14 @@
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { reservePorts } from '@lockd/testkit';
+import { reservePorts, runCli, until } from '@lockd/testkit';
 import { Application, bundleLibrary, DEADLINE_MS, type Gap } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
 import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
-import { pause, waitUntil } from '../processes/children.ts';
+import { pause } from '../processes/children.ts';
 import { formatCount, formatMebibytes, formatNumber } from '../report/format.ts';
 import { ABSENT, type Findings, type Table } from '../report/report.ts';
-import { LOCKD_BIN, type LockdStatus } from '../systems/lockd-system.ts';
+import type { LockdStatus } from '../systems/lockd-system.ts';
 import type { Context } from './context.ts';
 
 export interface EmbeddedGapsOptions {
@@ -179,14 +177,12 @@ function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>)
 /** Returns the ID of the process that hosts the node of `'this-machine'`. */
 async function hostOf(port: number, dataDir: string): Promise<number> {
   const args = ['status', '--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir, '-o', 'json'];
-  let output: { readonly stdout: string } | undefined;
   // The command fails during a takeover.
-  const hasSucceeded = async (): Promise<boolean> => {
-    output = await promisify(execFile)(process.execPath, [LOCKD_BIN, ...args]).catch(() => undefined);
-    return output !== undefined;
+  const look = async (): Promise<number | undefined> => {
+    const { code, stdout } = await runCli(args, process.env, { timeoutMs: DEADLINE_MS });
+    return code === 0 ? (JSON.parse(stdout) as LockdStatus).nodes[0]?.pid : undefined;
   };
-  await waitUntil('lockd status', hasSucceeded, DEADLINE_MS, 500);
-  return (JSON.parse(output?.stdout ?? '') as LockdStatus).nodes[0]?.pid as number;
+  return await until('lockd status', look, DEADLINE_MS, 500);
 }
 
 /** Measures eight instances, of which seven are members, and a process with only the SDK. */

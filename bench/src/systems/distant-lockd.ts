@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { reservePorts } from '@lockd/testkit';
+import { BUILT_LOCKD, reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf } from '../processes/children.ts';
-import { awaitSettled, LOCKD_BIN, readStatus } from './lockd-system.ts';
+import { awaitSettled, readStatus } from './lockd-system.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
 
 const HOST = '127.0.0.1';
@@ -15,7 +15,7 @@ const NODES = ['n1', 'n2', 'n3'] as const;
 export const distantLockdSystem: LockSystem = {
   name: 'lockd',
   description: '3 nodes with their defaults, every write synced on a majority; acquire and release through the SDK',
-  unavailable: () => (existsSync(LOCKD_BIN) ? undefined : `not built: ${LOCKD_BIN}`),
+  unavailable: () => (existsSync(BUILT_LOCKD) ? undefined : `not built: ${BUILT_LOCKD}`),
   async start(scratch, distance) {
     const directory = scratch.make('lockd');
     const firstPort = await reservePorts(NODES.length * 2);
@@ -31,7 +31,7 @@ export const distantLockdSystem: LockSystem = {
       return startChild(
         process.execPath,
         [
-          ...[LOCKD_BIN, 'start', '--name', name, '--data-dir', join(directory, name)],
+          ...[BUILT_LOCKD, 'start', '--name', name, '--data-dir', join(directory, name)],
           ...['--listen-client', `${HOST}:${clientPorts[index]}`, '--listen-peer', `${HOST}:${peerPorts[index]}`],
           ...['--advertise-client', clientUrl(farClientPorts[index])],
           ...['--advertise-peer', `${HOST}:${farPeerPorts[index]}`],
@@ -67,7 +67,7 @@ export const distantLockdSystem: LockSystem = {
       },
       async restart(name) {
         const index = NODES.indexOf(name as (typeof NODES)[number]);
-        await (children[index] as Child).ended;
+        await (children[index] as Child).exited;
         children[index] = launch(index);
         await awaitSettled(endpoints);
       },

@@ -1,12 +1,10 @@
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { promisify } from 'node:util';
-import { reservePorts } from '@lockd/testkit';
+import { reservePorts, runCli } from '@lockd/testkit';
 import type { DriverSpec } from '../drivers/driver.ts';
 import type { LoadGenerator } from '../load/load-generator.ts';
 import { waitUntil } from '../processes/children.ts';
 import type { Scratch } from '../processes/scratch.ts';
-import { LOCKD_BIN, readStatus } from './lockd-system.ts';
+import { readStatus } from './lockd-system.ts';
 
 const INSTANCES = 3;
 /** An instance's peer port is this much higher than its client port. */
@@ -48,12 +46,8 @@ export async function embedCluster(scratch: Scratch, connect: Connect): Promise<
 
 /** Runs `lockd init` until it succeeds. It refuses until all instances listen. */
 export function initCluster(addresses: readonly string[], secret: string): Promise<void> {
-  const init = [LOCKD_BIN, 'init', '--peers', addresses.join()];
+  const args = ['init', '--peers', addresses.join()];
   const env = { ...process.env, LOCKD_SECRET: secret };
-  const hasSucceeded = (): Promise<boolean> =>
-    promisify(execFile)(process.execPath, init, { env }).then(
-      () => true,
-      () => false,
-    );
+  const hasSucceeded = async (): Promise<boolean> => (await runCli(args, env, { timeoutMs: Infinity })).code === 0;
   return waitUntil('lockd init', hasSucceeded, DEADLINE_MS, 300);
 }

@@ -98,7 +98,7 @@ export const etcdSystem: LockSystem = {
       },
       async restart(name) {
         const index = NODES.indexOf(name as (typeof NODES)[number]);
-        await (children[index] as Child).ended;
+        await (children[index] as Child).exited;
         children[index] = launch(index);
         const isHealthy = async (): Promise<boolean> =>
           (await fetch(`${clientUrl(index)}/health`).catch(() => undefined))?.ok === true;

@@ -1,9 +1,7 @@
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
-import { reservePorts } from '@lockd/testkit';
-import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
+import { join } from 'node:path';
+import { BUILT_LOCKD, reservePorts, runCli, until } from '@lockd/testkit';
+import { startChild, tailOf, waitUntil } from '../processes/children.ts';
 import type { Scratch } from '../processes/scratch.ts';
 import { nodeFlagForProbe } from './node-probe-client.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
@@ -13,9 +11,6 @@ const START_DEADLINE_MS = 300_000;
 const STATUS_DEADLINE_MS = 60_000;
 const LEADER_DEADLINE_MS = 60_000;
 const SETTLED_DEADLINE_MS = 60_000;
-const require = createRequire(import.meta.url);
-/** The built command that users run. */
-export const LOCKD_BIN: string = join(dirname(require.resolve('lockd/package.json')), 'bin', 'lockd.js');
 
 export interface LockdOptions {
   readonly nodes: number;
@@ -78,8 +73,6 @@ export interface RunningLockd extends RunningSystem {
 }
 
 interface ReadyLine {
-  readonly event: string;
-  readonly leader: string;
   readonly nodes: readonly { readonly name: string; readonly pid: number; readonly client: string }[];
 }
 
@@ -101,7 +94,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
     process.execPath,
     [
       ...nodeFlags,
-      checkout === undefined ? LOCKD_BIN : join(checkout, 'packages', 'lockd', 'bin', 'lockd.js'),
+      checkout === undefined ? BUILT_LOCKD : join(checkout, 'packages', 'lockd', 'bin', 'lockd.js'),
       'cluster',
       '--nodes',
       String(options.nodes),
@@ -127,7 +120,10 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
       },
     },
   );
-  const ready = await awaitReady(child);
+  const ready = await child.event<ReadyLine>('ready', START_DEADLINE_MS).catch(async (error: Error) => {
+    await child.stop(1000);
+    throw new Error(`lockd cluster: ${error.message}The end of its log:\n${tailOf(child.logFile)}`);
+  });
   const endpoints = ready.nodes.map((node) => node.client);
   const env = { ...process.env, LOCKD_CREDENTIALS: access?.token };
   const status = (): Promise<LockdStatus> => readStatus(endpoints, env);
@@ -159,23 +155,17 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
           }),
         );
     },
-    async leader() {
-      let found: LockdNodeStatus | undefined;
-      await waitUntil(
-        'a leader of lockd',
-        async () => {
-          const now = await status();
-          found = now.nodes.find((node) => node.name === now.leader && node.reachable);
-          return found !== undefined;
-        },
-        LEADER_DEADLINE_MS,
-      );
-      return found as LockdNodeStatus;
+    leader() {
+      const find = async (): Promise<LockdNodeStatus | undefined> => {
+        const { leader, nodes } = await status();
+        return nodes.find((node) => node.name === leader && node.reachable);
+      };
+      return until('a leader of lockd', find, LEADER_DEADLINE_MS, 50);
     },
     settled: () => awaitSettled(endpoints),
     // `--restart` starts the node by itself.
     ...(options.restart === true ? { restart: () => awaitSettled(endpoints) } : {}),
-    stop: () => child.stop(20_000),
+    stop: async () => void (await child.stop(20_000)),
   };
 }
 
@@ -208,54 +198,19 @@ export function lockdSystem(options: LockdOptions): LockSystem {
   return {
     name: 'lockd',
     description: `${options.nodes} nodes, every write synced on a majority; acquire and release through the SDK`,
-    unavailable: () => (existsSync(LOCKD_BIN) ? undefined : `not built: ${LOCKD_BIN}`),
+    unavailable: () => (existsSync(BUILT_LOCKD) ? undefined : `not built: ${BUILT_LOCKD}`),
     start: (scratch) => startLockd(scratch, options),
   };
 }
 
-function awaitReady(child: Child): Promise<ReadyLine> {
-  return new Promise((resolve, reject) => {
-    const fail = (what: string): void => {
-      clearTimeout(timer);
-      reject(new Error(`lockd cluster ${what}; the end of its log:\n${tailOf(child.logFile)}`));
-    };
-    const timer = setTimeout(() => {
-      void child.stop(1000);
-      fail(`was not ready within ${START_DEADLINE_MS / 1000} s`);
-    }, START_DEADLINE_MS);
-    void child.ended.then(() => fail('exited before it was ready'));
-    child.onLine((line) => {
-      const event = parseEvent(line);
-      if (event?.event !== 'ready') return;
-      clearTimeout(timer);
-      resolve(event);
-    });
-  });
-}
-
-function parseEvent(line: string): ReadyLine | undefined {
-  try {
-    return JSON.parse(line) as ReadyLine;
-  } catch {
-    return undefined;
-  }
-}
-
 /** The output of `lockd status -o json`. Rejects if the command prints none. */
-export function readStatus(endpoints: readonly string[], env: NodeJS.ProcessEnv = process.env): Promise<LockdStatus> {
-  return new Promise((resolve, reject) => {
-    execFile(
-      process.execPath,
-      [LOCKD_BIN, 'status', '--endpoints', endpoints.join(','), '-o', 'json'],
-      { env, timeout: STATUS_DEADLINE_MS, maxBuffer: 16 * 1024 * 1024 },
-      (error, stdout) => {
-        try {
-          // Without a leader the command may fail, but its output still counts.
-          resolve(JSON.parse(stdout) as LockdStatus);
-        } catch {
-          reject(error ?? new Error(`lockd status printed no JSON: ${stdout.slice(0, 200)}`));
-        }
-      },
-    );
-  });
+export async function readStatus(
+  endpoints: readonly string[],
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<LockdStatus> {
+  const args = ['status', '--endpoints', endpoints.join(','), '-o', 'json'];
+  // Without a leader the command may fail, but its output still counts.
+  const { stdout, stderr } = await runCli(args, env, { bin: BUILT_LOCKD, timeoutMs: STATUS_DEADLINE_MS });
+  if (!stdout.startsWith('{')) throw new Error(`lockd status printed no JSON: ${stdout.slice(0, 200)}${stderr}`);
+  return JSON.parse(stdout) as LockdStatus;
 }

@@ -1,5 +1,4 @@
-import { webSocketTransport } from '@lockd/client';
-import { jsonCodec, PROTOCOL_VERSION, TYPE } from '@lockd/client/protocol';
+import { askAdmin } from '@lockd/testkit/raw-client';
 import { waitUntil } from '../processes/children.ts';
 
 const DEADLINE_MS = 120_000;
@@ -14,7 +13,8 @@ export interface MadeSnapshot {
 /** Lets a node make a snapshot, and waits until it is on disk. `endpoint` is the node's client address. */
 export async function makeSnapshot(endpoint: string): Promise<MadeSnapshot> {
   const before = await metricOf(endpoint, 'snapshots_made_total');
-  await ask(endpoint);
+  if ((await askAdmin(endpoint, 'make-snapshot', {}, DEADLINE_MS)) === undefined)
+    throw new Error(`${endpoint} did not answer make-snapshot`);
   await waitUntil(
     'a snapshot of lockd',
     async () => (await metricOf(endpoint, 'snapshots_made_total')) > before,
@@ -25,23 +25,6 @@ export async function makeSnapshot(endpoint: string): Promise<MadeSnapshot> {
     bytes: await metricOf(endpoint, 'snapshot_bytes'),
     longestSliceMs: await metricOf(endpoint, 'snapshot_slice_max_milliseconds'),
   };
-}
-
-function ask(endpoint: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const connection = webSocketTransport({ codec: 'json' }).open(endpoint, {
-      onOpen: () => connection.send(jsonCodec.encode([['hello', { version: PROTOCOL_VERSION, client: 'bench' }]])),
-      onFrame: (frame) => {
-        for (const message of jsonCodec.decode(frame)) {
-          if (message[TYPE] === 'welcome') connection.send(jsonCodec.encode([['admin', 1, 'make-snapshot', {}]]));
-          if (message[TYPE] !== 'result') continue;
-          resolve();
-          connection.close();
-        }
-      },
-      onClose: () => reject(new Error(`${endpoint} closed the connection before it answered`)),
-    });
-  });
 }
 
 export async function metricOf(endpoint: string, name: string): Promise<number> {

@@ -29,12 +29,12 @@ export const pipelineSystem: LockSystem = {
         [ENTRY, ...[firstPort + index, join(directory, name), ...followers].map(String)],
         { logFile: join(directory, `${name}.log`), readStdout: true },
       );
-      let isServing = false;
-      child.onLine(() => {
-        isServing = true;
-      });
-      await waitUntil(`${name} of the pipeline serves`, () => isServing || !child.isRunning(), START_DEADLINE_MS);
-      if (!isServing) throw new Error(`${name} of the pipeline exited; its log:\n${tailOf(child.logFile)}`);
+      await waitUntil(
+        `${name} of the pipeline serves`,
+        () => child.stdout !== '' || !child.isRunning,
+        START_DEADLINE_MS,
+      );
+      if (child.stdout === '') throw new Error(`${name} of the pipeline exited; its log:\n${tailOf(child.logFile)}`);
       return child;
     };
     const followers = [await start(1), await start(2)];

@@ -106,7 +106,7 @@ export const zookeeperSystem: LockSystem = {
       },
       async restart(name) {
         const index = indexOf(name);
-        await (children[index] as Child).ended;
+        await (children[index] as Child).exited;
         children[index] = launch(index);
         await waitUntil('ZooKeeper to serve again', async () => !(await modes()).includes('down'), 40_000, 200);
       },

@@ -1,8 +1,7 @@
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import type { NodeStatus } from '@lockd/client/protocol';
+import { runCli } from '@lockd/testkit';
 import type { FakeClock } from './fake-clock.ts';
 import type { Network } from './network.ts';
 import type { NodeSpec } from './node-process.ts';
@@ -56,7 +55,8 @@ export async function instanceSpecs(network: Network, options: InstancesOptions)
 export async function initInstances(bin: string, secret: string, ports: readonly number[]): Promise<void> {
   const peers = ports.map((port) => `${HOST}:${port}`).join();
   const env = { ...process.env, LOCKD_SECRET: secret };
-  await promisify(execFile)(process.execPath, [bin, 'init', '--peers', peers], { env });
+  const { code, stderr } = await runCli(['init', '--peers', peers], env, { bin, timeoutMs: Infinity });
+  if (code !== 0) throw new Error(`lockd init ended with ${code}: ${stderr}`);
 }
 
 /** Members have generated names, which change with the directory. Names the leader by its process instead. */

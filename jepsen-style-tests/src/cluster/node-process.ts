@@ -1,10 +1,8 @@
-import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createWriteStream, readFileSync, type WriteStream } from 'node:fs';
-import type { Readable } from 'node:stream';
-import { monotonicNs, waitFor, wallMs, within } from '../clock.ts';
+import { LockdProcess, waitFor, within } from '@lockd/testkit';
+import { monotonicNs, wallMs } from '../clock.ts';
 import { registerChild } from './child-registry.ts';
 import type { FakeClock } from './fake-clock.ts';
-import { readJsonLines } from './json-lines.ts';
 
 export interface NodeSpec {
   readonly name: string;
@@ -38,10 +36,9 @@ export class NodeProcess {
   onUnexpectedExit = (_code: number | null, _signal: NodeJS.Signals | null): void => {};
   /** The program that the next start runs. An upgrade sets another version of lockd. */
   bin: string;
-  #child: ChildProcess | undefined;
+  #process: LockdProcess | undefined;
   #isPaused = false;
   #isEndExpected = false;
-  #exited: Promise<void> = Promise.resolve();
   readonly #log: WriteStream;
 
   constructor(spec: NodeSpec) {
@@ -51,60 +48,49 @@ export class NodeProcess {
   }
 
   get pid(): number | undefined {
-    return this.#child?.pid;
+    return this.#process?.pid;
   }
 
   get state(): NodeState {
-    if (this.#child === undefined) return 'dead';
+    if (this.#process === undefined) return 'dead';
     return this.#isPaused ? 'stopped' : 'running';
   }
 
   /** Resolves when the node reports that it is ready. Rejects with its output if it exits before that. */
   async start(timeoutMs = 60_000): Promise<void> {
-    if (this.#child !== undefined) throw new Error(`${this.spec.name} is running already`);
+    if (this.#process !== undefined) throw new Error(`${this.spec.name} is running already`);
     this.starts++;
     this.#isEndExpected = false;
-    const { clock, prefix = [], preload, environment } = this.spec;
-    const imports = preload === undefined ? [] : ['--import', preload.module];
-    const [command = '', ...args] = [...prefix, process.execPath, ...imports, this.bin, ...this.spec.args];
-    const child = spawn(command, args, {
-      // Through this channel the node notices when this process ends, also by kill -9.
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      env: { ...process.env, ...clock?.environment, ...preload?.environment, ...environment },
-    }) as ChildProcessByStdio<null, Readable, Readable>;
+    const { name, args, clock, prefix, preload, environment } = this.spec;
+    const started = new LockdProcess(
+      args,
+      { ...process.env, ...clock?.environment, ...preload?.environment, ...environment },
+      {
+        bin: this.bin,
+        prefix,
+        nodeFlags: preload === undefined ? [] : ['--import', preload.module],
+        // Through this channel the node notices when this process ends, also by kill -9.
+        stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      },
+    );
+    const { child } = started;
     registerChild(child);
-    this.#child = child;
-    let tail = '';
-    child.stderr.on('data', (chunk: Buffer) => {
-      tail = (tail + chunk.toString()).slice(-2000);
-      this.#log.write(chunk);
-      this.#readTime(chunk.toString());
+    this.#process = started;
+    child.stderr?.on('data', (text: string) => {
+      this.#log.write(text);
+      this.#readTime(text);
     });
-    let onReady = (): void => {};
-    const ready = new Promise<'ready'>((resolve) => (onReady = () => resolve('ready')));
-    readJsonLines(child.stdout, (value) => {
-      if ((value as { event?: unknown }).event === 'ready') onReady();
+    child.once('exit', (code, signal) => {
+      this.#process = undefined;
+      this.#isPaused = false;
+      this.#log.write(`--- ${name} exited: code ${code}, signal ${signal}\n`);
+      if (this.#isEndExpected) return;
+      this.unexpectedExits++;
+      this.onUnexpectedExit(code, signal);
     });
-    this.#exited = new Promise((resolve) => {
-      child.once('exit', (code, signal) => {
-        if (this.#child === child) {
-          this.#child = undefined;
-          this.#isPaused = false;
-        }
-        this.#log.write(`--- ${this.spec.name} exited: code ${code}, signal ${signal}\n`);
-        if (!this.#isEndExpected) {
-          this.unexpectedExits++;
-          this.onUnexpectedExit(code, signal);
-        }
-        resolve();
-      });
+    await started.event('ready', timeoutMs).catch((error: Error) => {
+      throw new Error(`${name}: ${error.message.trim()}`);
     });
-    child.once('error', () => onReady());
-    const outcome = await within(Promise.race([ready, this.#exited.then(() => 'exited' as const)]), timeoutMs);
-    if (outcome !== 'ready')
-      throw new Error(
-        `${this.spec.name} ${outcome === undefined ? `was not ready within ${timeoutMs} ms` : 'ended'}: ${tail.trim()}`,
-      );
   }
 
   #readTime(text: string): void {
@@ -115,22 +101,16 @@ export class NodeProcess {
   /** Ends the process with kill -9. Resolves when it is gone. */
   async kill(): Promise<void> {
     this.#isEndExpected = true;
-    this.#child?.kill('SIGKILL');
-    await this.#exited;
+    this.#process?.child.kill('SIGKILL');
+    await this.#process?.exited;
   }
 
   /** Sends SIGTERM, and kill -9 after `timeoutMs`. Resolves to whether the process ended by itself. */
   async terminate(timeoutMs = 10_000): Promise<boolean> {
-    if (this.#child === undefined) return true;
+    if (this.#process === undefined) return true;
     this.#isEndExpected = true;
     if (this.#isPaused) this.resume();
-    this.#child.kill('SIGTERM');
-    const ended = await within(
-      this.#exited.then(() => true),
-      timeoutMs,
-    );
-    if (ended !== true) await this.kill();
-    return ended === true;
+    return await this.#process.stop(timeoutMs);
   }
 
   /** Marks the next exit of the process as expected, because a fault makes it stop itself. */
@@ -139,17 +119,13 @@ export class NodeProcess {
   }
 
   async ended(timeoutMs: number): Promise<boolean> {
-    return (
-      (await within(
-        this.#exited.then(() => true),
-        timeoutMs,
-      )) === true
-    );
+    if (this.#process !== undefined) await within(this.#process.exited, timeoutMs);
+    return this.#process === undefined;
   }
 
   /** Sends SIGSTOP. Resolves when the kernel reports that every thread has stopped. */
   async pause(): Promise<boolean> {
-    const child = this.#child;
+    const child = this.#process?.child;
     if (child?.pid === undefined) return false;
     child.kill('SIGSTOP');
     this.#isPaused = true;
@@ -157,7 +133,7 @@ export class NodeProcess {
   }
 
   resume(): void {
-    this.#child?.kill('SIGCONT');
+    this.#process?.child.kill('SIGCONT');
     this.#isPaused = false;
   }
 }

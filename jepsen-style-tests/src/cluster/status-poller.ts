@@ -1,6 +1,11 @@
-import { type Connection, webSocketTransport } from '@lockd/client';
-import { type ClientMessage, jsonCodec, type NodeStatus, PROTOCOL_VERSION, REPLY, TYPE } from '@lockd/client/protocol';
-import { after, every, monotonicNs } from '../clock.ts';
+import { secretTls } from '@lockd/client/node';
+import { type NodeStatus, REPLY, TYPE } from '@lockd/client/protocol';
+import { within } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
+import { monotonicNs, sleep } from '../clock.ts';
+
+/** A frozen node keeps its connection. After this time without an answer it counts as silent, and is dialed again. */
+const SILENT_MS = 1000;
 
 /** A status that a node reported, and when. */
 export interface StatusSample {
@@ -14,95 +19,53 @@ export interface StatusSample {
  */
 export class StatusPoller {
   last: StatusSample | undefined;
-  readonly #url: string;
-  readonly #secret: string | undefined;
+  readonly #intervalMs: number;
   readonly #onSample: (sample: StatusSample | undefined) => void;
-  readonly #stop: () => void;
-  #connection: Connection | undefined;
-  #isWelcome = false;
-  #askedNs: number | undefined;
-  #id = 0;
-  #isOver = false;
+  readonly #closing = new AbortController();
+  #client: RawClient | undefined;
 
   constructor(url: string, intervalMs: number, onSample: (sample: StatusSample | undefined) => void, secret?: string) {
-    this.#url = url;
-    this.#secret = secret;
+    this.#intervalMs = intervalMs;
     this.#onSample = onSample;
-    this.#stop = every(intervalMs, () => this.#tick());
-    this.#tick();
+    void this.#run(url, secret);
   }
 
   close(): void {
-    this.#isOver = true;
-    this.#stop();
-    this.#connection?.close();
+    this.#closing.abort();
+    this.#client?.drop();
   }
 
-  #tick(): void {
-    if (this.#isOver) return;
-    if (this.#connection === undefined) {
-      this.#open();
-      return;
-    }
-    if (this.#askedNs !== undefined) {
-      // A frozen node keeps its connection. After a second without an answer the node counts as silent, and a new
-      // connection is tried.
-      if (monotonicNs() - this.#askedNs < 1e9) return;
-      this.#connection.close();
-      this.#lost();
-      return;
-    }
-    if (!this.#isWelcome) return;
-    this.#askedNs = monotonicNs();
-    this.#send(['status', ++this.#id]);
-  }
-
-  #open(): void {
-    this.#askedNs = monotonicNs();
-    const connection = webSocketTransport({ codec: 'json', secret: this.#secret }).open(this.#url, {
-      onOpen: () => this.#send(['hello', { version: PROTOCOL_VERSION, client: 'jepsen-style-tests status' }]),
-      onFrame: (frame) => {
-        if (this.#connection !== connection) return;
-        for (const message of jsonCodec.decode(frame)) this.#take(message);
-      },
-      onClose: () => {
-        if (this.#connection === connection) this.#lost();
-      },
-    });
-    this.#connection = connection;
-    after(1500, () => {
-      if (this.#connection === connection && !this.#isWelcome) {
-        connection.close();
-        this.#lost();
-      }
-    });
-  }
-
-  #take(message: readonly unknown[]): void {
-    if (message[TYPE] === 'welcome') {
-      this.#isWelcome = true;
-      this.#askedNs = undefined;
-      this.#tick();
-    } else if (message[TYPE] === 'result' && message[REPLY.result.id] === this.#id) {
-      this.#askedNs = undefined;
-      this.last = { atNs: monotonicNs(), status: message[REPLY.result.value] as NodeStatus };
-      this.#onSample(this.last);
-    } else if (message[TYPE] === 'goodbye' || message[TYPE] === 'error') {
-      this.#askedNs = undefined;
+  async #run(url: string, secret: string | undefined): Promise<void> {
+    const { signal } = this.#closing;
+    const options = { timeoutMs: SILENT_MS, ...(secret !== undefined && secretTls([secret])) };
+    while (!signal.aborted) {
+      this.#client = await RawClient.connect(url, { client: 'jepsen-style-tests status' }, options).catch(
+        () => undefined,
+      );
+      if (this.#client !== undefined && !signal.aborted) await this.#poll(this.#client);
+      this.#client?.drop();
+      if (this.last !== undefined) this.#report(undefined);
+      await sleep(this.#intervalMs, signal);
     }
   }
 
-  #lost(): void {
-    this.#connection = undefined;
-    this.#isWelcome = false;
-    this.#askedNs = undefined;
-    if (this.last !== undefined) {
-      this.last = undefined;
-      this.#onSample(undefined);
+  /** Resolves when the connection closes, or the node is silent. */
+  async #poll(client: RawClient): Promise<void> {
+    for (let id = 1; ; id++) {
+      const asked = client.exchange<NodeStatus | 'refused'>([['status', id]], (message, done) => {
+        if (message[TYPE] === 'result' && message[REPLY.result.id] === id)
+          done(message[REPLY.result.value] as NodeStatus);
+        else if (message[TYPE] === 'goodbye' || message[TYPE] === 'error') done('refused');
+      });
+      const status = await within(asked, SILENT_MS).catch(() => undefined);
+      if (status === undefined) return;
+      if (status !== 'refused') this.#report({ atNs: monotonicNs(), status });
+      await sleep(this.#intervalMs, client.signal);
     }
   }
 
-  #send(message: ClientMessage): void {
-    this.#connection?.send(jsonCodec.encode([message]));
+  #report(sample: StatusSample | undefined): void {
+    this.last = sample;
+    this.#onSample(sample);
   }
 }

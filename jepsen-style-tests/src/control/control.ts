@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { waitFor } from '@lockd/testkit';
 import { checkToldBeforeLost } from '../checker/told-before-lost.ts';
 import type { Verdict } from '../checker/verdict.ts';
-import { monotonicNs, sleep, waitFor, wallMs } from '../clock.ts';
+import { monotonicNs, sleep, wallMs } from '../clock.ts';
 import { emptyDirectory } from '../cluster/run-directory.ts';
 import { ClientProcess } from '../jepsen/client-process.ts';
 import { Collector } from '../jepsen/collector.ts';

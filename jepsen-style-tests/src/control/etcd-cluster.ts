@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { waitFor } from '../clock.ts';
+import { waitFor } from '@lockd/testkit';
 import { registerChild } from '../cluster/child-registry.ts';
 import { freePorts } from '../cluster/cluster.ts';
 import type { Random } from '../random.ts';

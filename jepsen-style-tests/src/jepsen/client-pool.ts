@@ -1,4 +1,4 @@
-import { waitFor } from '../clock.ts';
+import { waitFor } from '@lockd/testkit';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { FakeClock } from '../cluster/fake-clock.ts';
 import { PROCESS_WORKLOADS, type ProcessWorkload, type WorkerSpec } from '../workload/messages.ts';

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { within } from '../clock.ts';
+import { within } from '@lockd/testkit';
 import { registerChild } from '../cluster/child-registry.ts';
 import type { FakeClock } from '../cluster/fake-clock.ts';
 import { readJsonLines } from '../cluster/json-lines.ts';

@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { BUILT_LOCKD, LOCKD_BIN, waitFor, within } from '@lockd/testkit';
 import type { Exemption } from '../checker/exemptions.ts';
 import type { Verdict } from '../checker/verdict.ts';
-import { every, monotonicNs, sleep, waitFor, wallMs, within } from '../clock.ts';
+import { every, monotonicNs, sleep, wallMs } from '../clock.ts';
 import { Cluster, type ClusterEvent, nodeNames } from '../cluster/cluster.ts';
-import { BUILT_LOCKD, LOCKD_BIN } from '../cluster/command.ts';
 import { FakeClock, fakeTimeLibrary } from '../cluster/fake-clock.ts';
 import { Namespaces, namespaceProblem } from '../cluster/namespaces.ts';
 import { Network } from '../cluster/network.ts';

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { waitFor, within } from '../clock.ts';
+import { waitFor, within } from '@lockd/testkit';
 import { registerChild } from '../cluster/child-registry.ts';
 import { readJsonLines } from '../cluster/json-lines.ts';
 import { StoreClient } from '../workload/store-client.ts';

@@ -1,4 +1,5 @@
-import { monotonicNs, sleep, waitFor } from '../clock.ts';
+import { waitFor } from '@lockd/testkit';
+import { monotonicNs, sleep } from '../clock.ts';
 import type { Random } from '../random.ts';
 import type { Fault, FaultContext, FaultOutcome } from './fault.ts';
 

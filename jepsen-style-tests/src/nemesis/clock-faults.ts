@@ -1,4 +1,5 @@
-import { monotonicNs, sleep, waitFor, wallMs } from '../clock.ts';
+import { waitFor } from '@lockd/testkit';
+import { monotonicNs, sleep, wallMs } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, type FaultOutcome, LEADER_WITHIN_MS } from './fault.ts';
 

@@ -1,7 +1,8 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { monotonicNs, sleep, waitFor, within } from '../clock.ts';
+import { waitFor, within } from '@lockd/testkit';
+import { monotonicNs, sleep } from '../clock.ts';
 import { atExit, registerChild } from '../cluster/child-registry.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';

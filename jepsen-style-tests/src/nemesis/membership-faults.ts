@@ -1,5 +1,6 @@
-import { monotonicNs, sleep, waitFor } from '../clock.ts';
-import { askAdmin } from '../cluster/admin.ts';
+import { waitFor } from '@lockd/testkit';
+import { askAdmin } from '@lockd/testkit/raw-client';
+import { monotonicNs, sleep } from '../clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { canIdentifyDialers } from '../cluster/dialer.ts';
 import type { Random } from '../random.ts';

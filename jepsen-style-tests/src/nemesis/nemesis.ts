@@ -1,4 +1,5 @@
-import { monotonicNs, sleep, waitFor } from '../clock.ts';
+import { waitFor } from '@lockd/testkit';
+import { monotonicNs, sleep } from '../clock.ts';
 import { Random } from '../random.ts';
 import { CLIENT_FAULTS } from './client-faults.ts';
 import { CLOCK_FAULTS } from './clock-faults.ts';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { type Connection, webSocketTransport } from '@lockd/client';
-import { LIMITS, msgpackCodec, PROTOCOL_VERSION, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
+import { LIMITS, msgpackCodec, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { after } from '../clock.ts';
 
 const TTL_MS = 3_600_000;
@@ -14,7 +14,7 @@ const SESSION_LOCKS = 150_000;
  * memory than the cluster.
  */
 export class Holder {
-  readonly #connections: Connection[] = [];
+  readonly #connections: RawClient[] = [];
 
   /** Resolves when all locks are granted. */
   async hold(endpoint: string, count: number, onProgress: (held: number) => void): Promise<void> {
@@ -36,78 +36,70 @@ export class Holder {
     for (const connection of this.#connections) connection.close();
   }
 
-  #session(endpoint: string, from: number, until: number, onGrant: () => void): Promise<void> {
-    return new Promise((resolve, reject) => {
-      let session = 0;
-      let seq = 0;
-      let answered = 0;
-      let epoch = 1;
-      let openedAfter = 0;
-      const nonce = randomBytes(16).toString('hex');
-      let total = until - from;
-      const send = (messages: readonly unknown[][]): void => {
-        if (messages.length > 0) connection.send(msgpackCodec.encode(messages));
-      };
-      const open = (): unknown[] => ['open', 1, nonce, TTL_MS, openedAfter, null];
-      const attach = (): unknown[] => ['attach', 2, session, nonce, ++epoch];
-      const acquire = (number: number): unknown[] => [
-        'acquire',
-        session,
-        number,
-        answered,
-        `held:${from}:${number}`,
-        0,
-        null,
-        null,
-      ];
-      const fill = (): void => {
-        const messages: unknown[][] = [];
-        while (seq < total && seq - answered < Math.min(IN_FLIGHT, LIMITS.window)) messages.push(acquire(++seq));
-        send(messages);
-      };
-      const connection = webSocketTransport({ codec: 'msgpack' }).open(endpoint, {
-        onOpen: () => {
-          connection.send(msgpackCodec.encode([['hello', { version: PROTOCOL_VERSION, client: 'operations holder' }]]));
-        },
-        onFrame: (frame) => {
-          for (const message of msgpackCodec.decode(frame) as unknown as ServerMessage[]) {
-            if (message[TYPE] === 'welcome') {
-              openedAfter = message[REPLY.welcome.welcome].index;
-              send([open()]);
-            } else if (message[TYPE] === 'opened') {
-              session = message[REPLY.opened.session];
-              fill();
-            } else if (message[TYPE] === 'reattach') {
-              // The leader has changed. After the new attachment, requests without an answer are sent again.
-              send([attach()]);
-            } else if (message[TYPE] === 'attached') {
-              send(Array.from({ length: seq - answered }, (_, at) => acquire(answered + 1 + at)));
-            } else if (message[TYPE] === 'granted') {
-              // Answers of a session arrive in the order of its operations. An answer that comes again is ignored.
-              if (message[REPLY.granted.handle] !== answered + 1) continue;
-              answered++;
-              onGrant();
-              if (answered === total) resolve();
-              else if (seq - answered < IN_FLIGHT / 2) fill();
-            } else if (message[TYPE] !== 'error') {
-              continue;
-            } else if (message[REPLY.error.retryable] && message[REPLY.error.session] === 0) {
-              // There is no leader now, so the request to open or attach had no effect.
-              const again = session === 0 ? open() : attach();
-              after(RETRY_MS, () => send([again]));
-            } else if (message[REPLY.error.retryable] && message[REPLY.error.number] === answered + 1) {
-              // The operation was refused, but its sequence number is consumed.
-              answered++;
-              total++;
-              fill();
-            } else {
-              reject(new Error(JSON.stringify(message)));
-            }
-          }
-        },
-        onClose: () => reject(new Error('the node closed the connection')),
-      });
-      this.#connections.push(connection);
+  async #session(endpoint: string, from: number, until: number, onGrant: () => void): Promise<void> {
+    const connection = await RawClient.connect(
+      endpoint,
+      { client: 'operations holder' },
+      { subprotocol: msgpackCodec.subprotocol },
+    );
+    this.#connections.push(connection);
+    let session = 0;
+    let seq = 0;
+    let answered = 0;
+    let epoch = 1;
+    const nonce = randomBytes(16).toString('hex');
+    let total = until - from;
+    const send = (messages: readonly unknown[][]): void => {
+      if (messages.length > 0) connection.send(...messages);
+    };
+    const open = (): unknown[] => ['open', 1, nonce, TTL_MS, connection.welcome.index, null];
+    const attach = (): unknown[] => ['attach', 2, session, nonce, ++epoch];
+    const acquire = (number: number): unknown[] => [
+      'acquire',
+      session,
+      number,
+      answered,
+      `held:${from}:${number}`,
+      0,
+      null,
+      null,
+    ];
+    const fill = (): void => {
+      const messages: unknown[][] = [];
+      while (seq < total && seq - answered < Math.min(IN_FLIGHT, LIMITS.window)) messages.push(acquire(++seq));
+      send(messages);
+    };
+    await connection.exchange<void>([open()], (raw, resolve, reject) => {
+      const message = raw as unknown as ServerMessage;
+      if (message[TYPE] === 'opened') {
+        session = message[REPLY.opened.session];
+        fill();
+      } else if (message[TYPE] === 'reattach') {
+        // The leader has changed. After the new attachment, requests without an answer are sent again.
+        send([attach()]);
+      } else if (message[TYPE] === 'attached') {
+        send(Array.from({ length: seq - answered }, (_, at) => acquire(answered + 1 + at)));
+      } else if (message[TYPE] === 'granted') {
+        // Answers of a session arrive in the order of its operations. An answer that comes again is ignored.
+        if (message[REPLY.granted.handle] !== answered + 1) return;
+        answered++;
+        onGrant();
+        if (answered === total) resolve();
+        else if (seq - answered < IN_FLIGHT / 2) fill();
+      } else if (message[TYPE] !== 'error') {
+        return;
+      } else if (message[REPLY.error.retryable] && message[REPLY.error.session] === 0) {
+        // There is no leader now, so the request to open or attach had no effect.
+        const again = session === 0 ? open() : attach();
+        after(RETRY_MS, () => send([again]));
+      } else if (message[REPLY.error.retryable] && message[REPLY.error.number] === answered + 1) {
+        // The operation was refused, but its sequence number is consumed.
+        answered++;
+        total++;
+        fill();
+      } else {
+        reject(new Error(JSON.stringify(message)));
+      }
     });
   }
 }

@@ -1,5 +1,4 @@
-import { execFile } from 'node:child_process';
-import { LOCKD_BIN } from '../cluster/command.ts';
+import { jsonLines, runCli } from '@lockd/testkit';
 
 export interface CliResult {
   readonly exitCode: number;
@@ -9,16 +8,9 @@ export interface CliResult {
 }
 
 /** Runs `lockd ARGS… -o json` as an operator would. */
-export function lockd(...args: readonly string[]): Promise<CliResult> {
-  return new Promise((resolve) => {
-    execFile(process.execPath, [LOCKD_BIN, ...args, '-o', 'json'], (error, stdout, stderr) => {
-      const lines = stdout
-        .split('\n')
-        .filter((line) => line.startsWith('{'))
-        .map((line) => JSON.parse(line) as Readonly<Record<string, unknown>>);
-      resolve({ exitCode: typeof error?.code === 'number' ? error.code : error === null ? 0 : 1, lines, stderr });
-    });
-  });
+export async function lockd(...args: readonly string[]): Promise<CliResult> {
+  const { code, stdout, stderr } = await runCli([...args, '-o', 'json'], process.env, { timeoutMs: Infinity });
+  return { exitCode: code ?? 1, lines: jsonLines(stdout), stderr };
 }
 
 /** Runs `lockd ARGS… -o json` and throws if it fails. Resolves to the last line. */

@@ -1,7 +1,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { monotonicNs, sleep, waitFor } from '../clock.ts';
+import { waitFor } from '@lockd/testkit';
+import { monotonicNs, sleep } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { LockLoad } from './lock-load.ts';
 import { lockd, lockdOrThrow } from './lockd-cli.ts';

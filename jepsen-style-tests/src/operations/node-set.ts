@@ -1,8 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { waitFor } from '../clock.ts';
+import { LOCKD_BIN, waitFor } from '@lockd/testkit';
 import { freePorts } from '../cluster/cluster.ts';
-import { LOCKD_BIN } from '../cluster/command.ts';
 import { NodeProcess } from '../cluster/node-process.ts';
 import type { Random } from '../random.ts';
 import { lockd } from './lockd-cli.ts';

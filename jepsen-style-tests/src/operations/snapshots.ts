@@ -1,6 +1,7 @@
 import { join } from 'node:path';
-import { monotonicNs, sleep, waitFor } from '../clock.ts';
-import { askAdmin } from '../cluster/admin.ts';
+import { waitFor } from '@lockd/testkit';
+import { askAdmin } from '@lockd/testkit/raw-client';
+import { monotonicNs, sleep } from '../clock.ts';
 import { errorText } from '../error-text.ts';
 import type { Random } from '../random.ts';
 import { Holder } from './holder.ts';

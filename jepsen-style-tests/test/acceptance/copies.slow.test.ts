@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { waitFor } from '@lockd/testkit';
 import { expect, test } from 'vitest';
-import { waitFor } from '../../src/clock.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
 import { Random } from '../../src/random.ts';

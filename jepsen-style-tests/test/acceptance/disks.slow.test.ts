@@ -1,10 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LOCKD_BIN, waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
-import { waitFor } from '../../src/clock.ts';
 import { Cluster } from '../../src/cluster/cluster.ts';
-import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { Network } from '../../src/cluster/network.ts';
 import { DISK_FAULTS, mountSmallVolume } from '../../src/nemesis/disk-faults.ts';
 import type { FaultContext } from '../../src/nemesis/fault.ts';

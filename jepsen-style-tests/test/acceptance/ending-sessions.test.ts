@@ -1,20 +1,15 @@
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
 import type { LockHistory } from '@lockd/client/protocol';
 import { Release } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
-import { LOCKD_BIN } from '../../src/cluster/command.ts';
+import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
 test('a client of 0.2.0 whose session is ended loses its lock before the next holder gets it, and continues', async () => {
   const release = new Release('2201029');
   onTestFinished(() => release.remove());
   await withRealCluster(async ({ endpoints }) => {
-    const lockd = async (...args: string[]): Promise<unknown> => {
-      const words = [LOCKD_BIN, ...args, '--endpoints', endpoints.join(), '-o', 'json'];
-      return JSON.parse((await promisify(execFile)(process.execPath, words)).stdout);
-    };
+    const lockd = (...args: string[]): Promise<unknown> => lockdOrThrow(...args, '--endpoints', endpoints.join());
     await using other = await connect({ endpoints });
     await using victim = await (await release.client()).connect({ endpoints, sessionTtl: '8s' });
     const { signal, session } = await victim.acquire('job');

@@ -1,6 +1,7 @@
 import { connect, type HeldLock } from '@lockd/client';
+import { waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
-import { monotonicNs, waitFor } from '../../src/clock.ts';
+import { monotonicNs } from '../../src/clock.ts';
 import { LockLoad } from '../support/lock-load.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 

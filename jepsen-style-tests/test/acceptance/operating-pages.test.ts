@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { LOCKD_BIN } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { freePorts } from '../../src/cluster/cluster.ts';
-import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { Random } from '../../src/random.ts';
 import { block, readPage } from '../support/pages.ts';
 

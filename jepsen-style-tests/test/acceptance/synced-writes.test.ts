@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
-import { waitFor } from '../../src/clock.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
 const OPERATIONS = 100;

@@ -1,7 +1,6 @@
 import { connect } from '@lockd/client';
-import { Release } from '@lockd/testkit';
+import { LOCKD_BIN, Release } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
 

@@ -1,8 +1,8 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { LOCKD_BIN } from '@lockd/testkit';
 import { Cluster } from '../../src/cluster/cluster.ts';
-import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { Network } from '../../src/cluster/network.ts';
 import { Random } from '../../src/random.ts';
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { connect } from '@lockd/client';
 import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, LockdProcess, lockd, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ClusterReader } from '../../src/cli/client/cluster-reader.ts';
@@ -11,7 +11,6 @@ import { REQUESTS } from '../../src/requests/request-table.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { lockd, Process } from '../support/processes.ts';
 
 const KEY = 'the-key';
 const hello = (credentials: string | null): unknown[] => ['hello', { version: 1, client: 'lockd-page', credentials }];
@@ -198,7 +197,7 @@ describe('lockd dashboard', () => {
     const { clientUrl } = await (await startNodes(1, { clientToken: 'planted-token' })).leader();
     await using client = await connect({ endpoints: [clientUrl], credentials: 'planted-token' });
     await client.acquire('a');
-    const command = new Process(['dashboard', '--endpoints', clientUrl], { LOCKD_CREDENTIALS: 'planted-token' });
+    const command = new LockdProcess(['dashboard', '--endpoints', clientUrl], { LOCKD_CREDENTIALS: 'planted-token' });
     onTestFinished(() => void command.child.kill('SIGKILL'));
     const printed = /^Open http:\/\/127\.0\.0\.1:(\d+)\/ .*\s([\da-f]{32})\s/s;
     const [, port, key = ''] = await command.until('the key', () => printed.exec(command.stdout) ?? undefined);

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
+import { LOCKD_BIN, lockd } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
-import { LOCKD, lockd } from '../support/processes.ts';
 
 describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => {
   let cluster: TestNodes;
@@ -23,7 +23,7 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
   test('is accepted as a lock name by run, inspect, ls and release', async () => {
     const commands = ['inspect "$2" "$3" -- -x', 'ls "$2" "$3" -- -', 'release --force "$2" "$3" -- -y'];
     const script = commands.map((command) => `"$0" "$1" ${command}`).join(' && ');
-    const words = ['sh', '-c', script, process.execPath, LOCKD, ...endpoints];
+    const words = ['sh', '-c', script, process.execPath, LOCKD_BIN, ...endpoints];
     const run = await lockd('run', ...endpoints, '-n', '--', '-x', '--', ...words);
     expect([run.code, run.stderr]).toEqual([0, '']);
     expect(run.stdout.split('\n')).toEqual([

@@ -1,25 +1,20 @@
-import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, LockdProcess, lockd, until } from '@lockd/testkit';
 import { expect, test } from 'vitest';
-import { LOCKD, lockd } from '../support/processes.ts';
 
 test.skipIf(process.platform !== 'linux')(
   'a node with more clients than file handles answers probes and commands',
   async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-full-'));
     const [client = 0, peer = 0] = await freePorts(2);
-    const node = spawn('sh', [
-      '-c',
-      'ulimit -n 128 && exec "$0" "$@"',
-      process.execPath,
-      LOCKD,
+    const args = [
       ...['start', '--name', 'n1', '--data-dir', dataDir, '--initial-cluster', `n1=127.0.0.1:${peer}`],
       ...['--listen-client', `127.0.0.1:${client}`, '--listen-peer', `127.0.0.1:${peer}`],
-    ]);
+    ];
+    const node = new LockdProcess(args, {}, { prefix: ['sh', '-c', 'ulimit -n 128 && exec "$0" "$@"'] });
     const sockets: Socket[] = [];
     const probe = (): Promise<number> => fetch(`http://127.0.0.1:${client}/readyz`).then(({ status }) => status);
     try {
@@ -46,9 +41,8 @@ test.skipIf(process.platform !== 'linux')(
       expect(sockets.filter((socket) => !socket.closed).length).toBeGreaterThan(50);
     } finally {
       for (const socket of sockets) socket.destroy();
-      const ended = new Promise((resolve) => node.once('close', resolve));
-      node.kill('SIGKILL');
-      await ended;
+      node.child.kill('SIGKILL');
+      await node.ended();
       rmSync(dataDir, { recursive: true });
     }
   },

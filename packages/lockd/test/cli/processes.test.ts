@@ -7,9 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
-import { freePorts, neighbouringPorts, until } from '@lockd/testkit';
+import { freePorts, LOCKD_BIN, LockdProcess, lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { LOCKD, lockd, Process } from '../support/processes.ts';
 
 const TIMEOUT_MS = 240_000;
 
@@ -59,7 +58,9 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
 
   test('prints a ready line, serves, and exits with code 0 on SIGTERM', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
-    const node = new Process(flags('n1', join(directory, 'alone'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`));
+    const node = new LockdProcess(
+      flags('n1', join(directory, 'alone'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`),
+    );
     const ready = await node.event('ready');
     expect(ready).toEqual({
       event: 'ready',
@@ -88,7 +89,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     const ports = ['--listen-client', `127.0.0.1:${clientPort}`, '--listen-peer', `127.0.0.1:${peerPort}`];
     const underLock = { LOCKD_NAME: 'rolling-restart', LOCKD_TOKEN: '17' };
     const args = ['start', '--config', config, '--data-dir', join(directory, 'locked'), ...ports, '-o', 'json'];
-    const node = new Process(args, underLock);
+    const node = new LockdProcess(args, underLock);
     expect(await node.event('ready')).toMatchObject({ name: 'n1' });
     node.child.kill('SIGTERM');
     expect(await node.ended()).toBe(0);
@@ -96,7 +97,9 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
 
   test('keeps running after its log pipe is closed', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
-    const node = new Process(flags('n1', join(directory, 'unread'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`));
+    const node = new LockdProcess(
+      flags('n1', join(directory, 'unread'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`),
+    );
     await node.event('ready');
     node.child.stderr?.destroy();
     node.child.stdout?.destroy();
@@ -109,7 +112,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
   test('exits if its parent process exited during its startup', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const args = flags('n1', join(directory, 'orphan'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`);
-    const child = spawn(process.execPath, [LOCKD, ...args], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
+    const child = spawn(process.execPath, [LOCKD_BIN, ...args], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
     onTestFinished(() => void child.kill('SIGKILL'));
     child.disconnect();
     expect(await once(child, 'exit')).toEqual([0, null]);
@@ -118,9 +121,12 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
   test('exits with code 70 on an uncaught error', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const bug = `process.on('SIGUSR2',()=>{throw(new(Error)('planted'))})`;
-    const node = new Process(flags('n1', join(directory, 'bug'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`), {
-      NODE_OPTIONS: `--import=data:text/javascript,${bug}`,
-    });
+    const node = new LockdProcess(
+      flags('n1', join(directory, 'bug'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`),
+      {
+        NODE_OPTIONS: `--import=data:text/javascript,${bug}`,
+      },
+    );
     await node.event('ready');
     node.child.kill('SIGUSR2');
     expect([await node.ended(), node.stderr]).toEqual([
@@ -131,13 +137,13 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
 
   test('reports the required Node.js version', async () => {
     const older = `Object.defineProperty(process,'versions',{value:{node:'20.18.3'}})`;
-    const node = new Process(['--version'], { NODE_OPTIONS: `--import=data:text/javascript,${older}` });
+    const node = new LockdProcess(['--version'], { NODE_OPTIONS: `--import=data:text/javascript,${older}` });
     expect([await node.ended(), node.stderr]).toEqual([64, expect.stringMatching(/20\.19, 22\.12 or later is needed/)]);
   });
 
   test.skipIf(!existsSync('/dev/full'))('reports output that was lost on a full disk', async () => {
     const toFullDisk = '"$0" "$1" --version > /dev/full';
-    await expect(promisify(execFile)('sh', ['-c', toFullDisk, process.execPath, LOCKD])).rejects.toMatchObject({
+    await expect(promisify(execFile)('sh', ['-c', toFullDisk, process.execPath, LOCKD_BIN])).rejects.toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/^lockd: cannot write the output: ENOSPC/) as string,
     });
@@ -171,7 +177,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
 describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS }, () => {
   test('a cluster starts, survives the crash of its leader, and restarts', async () => {
     const { args, clientPort } = await clusterFlags('three');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     try {
       const ready = await cluster.event('ready');
       const nodes = ready['nodes'] as ReadyNode[];
@@ -203,7 +209,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
       expect(name).toBe('job');
 
       const started = join(directory, 'started');
-      const holder = new Process([
+      const holder = new LockdProcess([
         'run',
         '--endpoints',
         endpoints,
@@ -247,7 +253,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
       expect(none.code).toBe(69);
       expect((JSON.parse(none.stdout) as Status).leader).toBeNull();
 
-      const again = new Process(args);
+      const again = new LockdProcess(args);
       await again.event('ready');
       const last = await run('job', '--', 'sh', '-c', 'echo $LOCKD_TOKEN');
       expect(Number(last.stdout)).toBeGreaterThan(Number(later.stdout));
@@ -265,10 +271,10 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     const probe = join(directory, 'probe.cjs');
     writeFileSync(probe, "console.error('probed', process.argv[2])");
     const environment = { NODE_OPTIONS: `--require ${preload}` };
-    const cluster = new Process(args, environment, ['--require', probe]);
+    const cluster = new LockdProcess(args, environment, { nodeFlags: ['--require', probe] });
     onTestFinished(() => void cluster.child.kill('SIGKILL'));
     await cluster.event('ready');
-    const run = new Process(
+    const run = new LockdProcess(
       ['run', '--endpoints', `127.0.0.1:${clientPort}`, 'x', '--', 'printenv', 'NODE_OPTIONS'],
       environment,
     );
@@ -279,19 +285,19 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test('cluster reports a data directory that belongs to a cluster with more or fewer nodes', async () => {
     const { args } = await clusterFlags('resized', '--nodes', '1');
-    const ended = async (cluster: Process): Promise<string> => {
+    const ended = async (cluster: LockdProcess): Promise<string> => {
       await cluster.event('ready');
       cluster.child.kill('SIGTERM');
       expect(await cluster.ended()).toBe(0);
       return cluster.stderr;
     };
-    expect(await ended(new Process(args))).toBe('');
-    expect(await ended(new Process([...args, '--nodes', '2']))).toMatch(
+    expect(await ended(new LockdProcess(args))).toBe('');
+    expect(await ended(new LockdProcess([...args, '--nodes', '2']))).toMatch(
       /not in the cluster: n2; .*resized belongs to a cluster of n1;/,
     );
 
     const { args: two } = await clusterFlags('shrunk', '--nodes', '2');
-    await ended(new Process(two));
+    await ended(new LockdProcess(two));
     const one = await lockd(...two, '--nodes', '1');
     expect([one.code, one.stderr]).toEqual([
       69,
@@ -301,7 +307,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test("run reports the command's exit code, or that it could not start", async () => {
     const { args, clientPort } = await clusterFlags('one', '--nodes', '1');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     try {
       const ready = await cluster.event('ready');
       const run = (...more: string[]): ReturnType<typeof lockd> =>
@@ -337,8 +343,8 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
       expect((await run('x', '-w', '1', '-n', '--', 'true')).code).toBe(64);
       // A flag overrides a conflicting environment variable, even one with another name.
       const usually = { LOCKD_ENDPOINTS: `ws://127.0.0.1:${clientPort}`, LOCKD_WAIT: '9', LOCKD_SHARED: 'true' };
-      expect(await new Process(['run', '-n', '-x', 'x', '--', 'true'], usually).ended()).toBe(0);
-      const shared = new Process([
+      expect(await new LockdProcess(['run', '-n', '-x', 'x', '--', 'true'], usually).ended()).toBe(0);
+      const shared = new LockdProcess([
         'run',
         '--endpoints',
         `ws://127.0.0.1:${clientPort}`,
@@ -361,7 +367,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test('Ctrl-Z also suspends the command, which would otherwise outlive its lock', async () => {
     const { args, clientPort } = await clusterFlags('stopped', '--nodes', '1');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     const [pidFile, go] = [join(directory, 'stopped-pid'), join(directory, 'stopped-go')];
     // The command is not a shell, because a shell that is stopped while it forks does not show as stopped.
     const script = `const fs = require('node:fs'); fs.writeFileSync(${JSON.stringify(pidFile)}, String(process.pid));
@@ -369,7 +375,16 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     const endpoints = `ws://127.0.0.1:${clientPort}`;
     try {
       await cluster.event('ready');
-      const holder = new Process(['run', '--endpoints', endpoints, 'paused', '--', process.execPath, '-e', script]);
+      const holder = new LockdProcess([
+        'run',
+        '--endpoints',
+        endpoints,
+        'paused',
+        '--',
+        process.execPath,
+        '-e',
+        script,
+      ]);
       const pid = Number(await until('the command to run', () => readIfThere(pidFile)));
       const isStopped = (of: number | undefined): boolean =>
         execFileSync('ps', ['-o', 'stat=', '-p', `${of}`])
@@ -387,14 +402,14 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test('run keeps waiting after being paused or partitioned for longer than its session TTL', async () => {
     const { args, clientPort } = await clusterFlags('patient', '--nodes', '1');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     const endpoint = `ws://127.0.0.1:${clientPort}`;
     try {
       await cluster.event('ready');
       const client = await connect({ endpoints: [endpoint] });
       const lock = await client.acquire('queue');
       const waiters = async (): Promise<number> => (await client.inspect('queue')).waiters.length;
-      const run = new Process(['run', '--endpoints', endpoint, '--session-ttl', '2s', 'queue', '--', 'true']);
+      const run = new LockdProcess(['run', '--endpoints', endpoint, '--session-ttl', '2s', 'queue', '--', 'true']);
       await run.until('it to wait', async () => (await waiters()) === 1);
       run.child.kill('SIGSTOP');
       await run.until('its session to end', async () => (await waiters()) === 0);
@@ -410,7 +425,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test('output to a slow reader is not truncated, and the process list shows no auth token', async () => {
     const { args, clientPort } = await clusterFlags('slow', '--nodes', '1', '--client-token', 'planted-secret');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     const endpoint = `ws://127.0.0.1:${clientPort}`;
     try {
       const ready = await cluster.event('ready');
@@ -421,7 +436,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
       const metadata = { note: 'x'.repeat(4000) };
       await Promise.all(Array.from({ length: 50 }, (_, i) => client.acquire(`job:${i}`, { metadata })));
       const list = `"$0" "$1" ls --endpoints ${endpoint} --credentials planted-secret -o json | (sleep 2; wc -l)`;
-      const { stdout } = await promisify(execFile)('sh', ['-c', list, process.execPath, LOCKD]);
+      const { stdout } = await promisify(execFile)('sh', ['-c', list, process.execPath, LOCKD_BIN]);
       expect(Number(stdout)).toBe(50);
       await client.close();
     } finally {
@@ -433,14 +448,14 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     const file = join(directory, 'token');
     writeFileSync(file, 'new\nold\n');
     const { args, clientPort } = await clusterFlags('files', '--nodes', '1');
-    const cluster = new Process(args, { LOCKD_CLIENT_TOKEN_FILE: file });
+    const cluster = new LockdProcess(args, { LOCKD_CLIENT_TOKEN_FILE: file });
     const endpoints = ['--endpoints', `ws://127.0.0.1:${clientPort}`];
     try {
       await cluster.event('ready');
       const run = ['run', ...endpoints, 'job', '--', 'true'];
-      expect(await new Process(run, { LOCKD_CREDENTIALS_FILE: file }).ended()).toBe(0);
-      expect(await new Process(run, { LOCKD_CREDENTIALS: 'old' }).ended()).toBe(0);
-      const stranger = new Process(run);
+      expect(await new LockdProcess(run, { LOCKD_CREDENTIALS_FILE: file }).ended()).toBe(0);
+      expect(await new LockdProcess(run, { LOCKD_CREDENTIALS: 'old' }).ended()).toBe(0);
+      const stranger = new LockdProcess(run);
       expect([await stranger.ended(), stranger.stderr]).toEqual([69, expect.stringMatching(/none was given/)]);
     } finally {
       cluster.child.kill('SIGKILL');
@@ -455,7 +470,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     await new Promise<void>((done) => silent.listen(0, '127.0.0.1', done));
     try {
       const endpoints = `ws://127.0.0.1:${(silent.address() as AddressInfo).port}`;
-      const interrupted = new Process(['run', '--endpoints', endpoints, 'x', '--', 'true']);
+      const interrupted = new LockdProcess(['run', '--endpoints', endpoints, 'x', '--', 'true']);
       await until('it to connect', () => isAsked);
       interrupted.child.kill('SIGINT');
       expect(await interrupted.ended()).toBe(130);
@@ -468,14 +483,14 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test('run keeps waiting after an outage longer than its session TTL', async () => {
     const { args, clientPort } = await clusterFlags('away', '--nodes', '1');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     const endpoints = `ws://127.0.0.1:${clientPort}`;
     try {
       const ready = await cluster.event('ready');
       const [{ pid }] = ready['nodes'] as [ReadyNode];
       const holder = await connect({ endpoints: [endpoints], sessionTtl: '1m' });
       const lock = await holder.acquire('away');
-      const waiting = new Process(['run', '--endpoints', endpoints, '--session-ttl', '2s', 'away', '--', 'true']);
+      const waiting = new LockdProcess(['run', '--endpoints', endpoints, '--session-ttl', '2s', 'away', '--', 'true']);
       await until('it to wait', async () => (await holder.inspect('away')).waiters.length === 1);
       process.kill(pid, 'SIGSTOP');
       // Longer than the waiter's session TTL.
@@ -491,12 +506,12 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
 
   test('run kills the command and its descendants when the lock is lost', async () => {
     const { args, clientPort } = await clusterFlags('lost', '--nodes', '1');
-    const cluster = new Process(args);
+    const cluster = new LockdProcess(args);
     const pidFile = join(directory, 'pid');
     await cluster.event('ready');
     // The command ignores SIGTERM, and its child holds no terminal.
     const script = `trap '' TERM; sleep 600 & echo $! > ${pidFile}; wait; wait`;
-    const holder = new Process([
+    const holder = new LockdProcess([
       'run',
       '--endpoints',
       `ws://127.0.0.1:${clientPort}`,

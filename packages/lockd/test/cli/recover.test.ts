@@ -15,10 +15,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, LOCKD_BIN, lockd, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LockNode } from '../../src/node/lock-node.ts';
-import { LOCKD, lockd } from '../support/processes.ts';
 
 const VOLUME_KB = 64;
 /** The user `nobody` on most systems. */
@@ -77,7 +76,8 @@ describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => 
   });
 
   test('a backup can be piped, and fails if the reader exits early', async () => {
-    const sh = (script: string) => promisify(execFile)('bash', ['-c', script, process.execPath, LOCKD, at('piped')]);
+    const sh = (script: string) =>
+      promisify(execFile)('bash', ['-c', script, process.execPath, LOCKD_BIN, at('piped')]);
     const command = `"$0" "$1" backup - --endpoints ${endpoint}`;
     const { stderr } = await sh(`set -o pipefail; ${command} | cat > "$2"`);
     expect(stderr).toMatch(/^the backup contains the state up to entry \d+/);

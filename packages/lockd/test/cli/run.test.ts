@@ -3,21 +3,29 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { run as runInProcess } from '../../src/cli/run/run.ts';
-import { Process } from '../support/processes.ts';
 
 describe('lockd run (built package)', { timeout: 240_000 }, () => {
   let directory: string;
-  let cluster: Process;
+  let cluster: LockdProcess;
   let endpoints: string;
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'lockd-run-'));
     const port = await neighbouringPorts(2);
     const ports = ['--client-port', `${port}`, '--peer-port', `${port + 1}`];
-    cluster = new Process(['cluster', '--nodes', '1', '--data-dir', join(directory, 'data'), ...ports, '-o', 'json']);
+    cluster = new LockdProcess([
+      'cluster',
+      '--nodes',
+      '1',
+      '--data-dir',
+      join(directory, 'data'),
+      ...ports,
+      '-o',
+      'json',
+    ]);
     await cluster.event('ready');
     endpoints = `127.0.0.1:${port}`;
   });
@@ -27,8 +35,8 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  function start(...args: string[]): Process {
-    const run = new Process(['run', ...args], { LOCKD_ENDPOINTS: endpoints, SHELL: '/bin/sh' });
+  function start(...args: string[]): LockdProcess {
+    const run = new LockdProcess(['run', ...args], { LOCKD_ENDPOINTS: endpoints, SHELL: '/bin/sh' });
     onTestFinished(() => void run.child.kill('SIGKILL'));
     return run;
   }
@@ -175,7 +183,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
 });
 
 /** `lockd run` passes the command to its watchdog only after the start. The watchdog then starts a timer process. */
-function untilGuarded({ child }: Process): Promise<unknown> {
+function untilGuarded({ child }: LockdProcess): Promise<unknown> {
   return until('the watchdog to guard the command', () => {
     const table = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8', maxBuffer: 1 << 26 });
     const watchdog = new RegExp(`^ *(\\d+) +${child.pid} .*lockd-watchdog$`, 'm').exec(table)?.[1];

@@ -4,11 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { connect } from '@lockd/client';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, lockd, until } from '@lockd/testkit';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/config/settings.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
-import { lockd } from '../support/processes.ts';
 
 type Name = 'n1' | 'n2' | 'n3';
 

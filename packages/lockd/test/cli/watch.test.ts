@@ -1,7 +1,7 @@
 import { connect, type NameInfo } from '@lockd/client';
+import { LockdProcess } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
-import { Process } from '../support/processes.ts';
 
 let nodes: TestNodes;
 let endpoint: string;
@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.stop());
 
-const linesOf = (watcher: Process, count: number): Promise<string[]> =>
+const linesOf = (watcher: LockdProcess, count: number): Promise<string[]> =>
   watcher.until(`${count} lines`, () => {
     const lines = watcher.stdout.split('\n').slice(0, -1);
     return lines.length >= count ? lines : undefined;
@@ -19,8 +19,8 @@ const linesOf = (watcher: Process, count: number): Promise<string[]> =>
 
 test('lockd watch prints a line for each state, and exits with 0 on SIGINT or when its reader is gone', async () => {
   await using client = await connect({ endpoints: [endpoint] });
-  const text = new Process(['watch', 'job', '--endpoints', endpoint]);
-  const json = new Process(['watch', 'job', '--endpoints', endpoint, '-o', 'json']);
+  const text = new LockdProcess(['watch', 'job', '--endpoints', endpoint]);
+  const json = new LockdProcess(['watch', 'job', '--endpoints', endpoint, '-o', 'json']);
   try {
     await Promise.all([linesOf(text, 1), linesOf(json, 1)]);
     const lock = await client.acquire('job', { metadata: { step: 'one\u001b[2J' } });

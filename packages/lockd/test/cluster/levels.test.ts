@@ -2,12 +2,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, describe, expect, test } from 'vitest';
 import { upgradedSince } from '../../src/cluster/upgrade-record.ts';
 import { FIRST_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { askAdmin } from '../support/ask-admin.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 let cluster: TestNodes | undefined;
 afterEach(async () => {

@@ -2,11 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { EmbeddedClient, EmbedOptions } from '../../src/index.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { Process } from '../support/processes.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 
 describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_000 }, () => {
@@ -33,9 +32,9 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
   }
 
   async function open(flags: readonly string[], environment: Record<string, string> = {}) {
-    const command = new Process(['dashboard', '-o', 'json', ...flags], environment);
+    const command = new LockdProcess(['dashboard', '-o', 'json', ...flags], environment);
     cleanups.push(() => command.child.kill('SIGKILL'));
-    const { url, key } = (await command.event('ready')) as { url: string; key: string };
+    const { url, key } = await command.event<{ url: string; key: string }>('ready');
     const tab = await browser.open({ clientUrl: url });
     tab.page.setDefaultTimeout(60_000);
     const signIn = async (typed: string): Promise<void> => {

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { neighbouringPorts, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ControlConnection } from '../../src/embed/discovery/control-connection.ts';
@@ -16,7 +16,6 @@ import { realClock } from '../../src/support/clock.ts';
 import { startDnsServer } from '../support/dns-server.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { Process } from '../support/processes.ts';
 
 const secret = 's'.repeat(32);
 const cleanups: (() => unknown)[] = [];
@@ -44,7 +43,7 @@ async function embed(offset: number, more: Partial<EmbedOptions> = {}): Promise<
 }
 
 async function lockd(args: readonly string[]) {
-  const run = new Process(args, { LOCKD_SECRET: secret });
+  const run = new LockdProcess(args, { LOCKD_SECRET: secret });
   return { code: await run.ended(), output: run.stdout + run.stderr };
 }
 

@@ -15,7 +15,7 @@ import type * as System from 'node:os';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lockDirectory } from '@lockd/raft/node';
-import { neighbouringPorts } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { adoptDirectory } from '../../src/embed/adoption.ts';
 import { ensureIdentity, lockdDirectoryIn } from '../../src/embed/directory.ts';
@@ -26,7 +26,6 @@ import type { EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { Process } from '../support/processes.ts';
 
 /** Simulates another process: `meanwhile` runs once, just before the file system call with the number `at`. */
 const race = vi.hoisted(() => ({ calls: 0, at: -1, meanwhile: (): void => {} }));
@@ -170,7 +169,7 @@ describe("the directory of a port of 'this-machine'", () => {
     const statuses = await Promise.all(workers.map((worker) => worker.call<InstanceStatus>('status')));
     expect(statuses[0]?.dataDir).toBe(statuses[1]?.dataDir);
     const environment = { NODE_OPTIONS, ACCOUNT_HOME: root, HOME: at('sudo') };
-    const list = new Process(['ls', '--peers', 'this-machine', '--port', `${port}`], environment);
+    const list = new LockdProcess(['ls', '--peers', 'this-machine', '--port', `${port}`], environment);
     expect([await list.ended(), list.stdout]).toEqual([0, expect.stringContaining('invoice')]);
     await Promise.all(workers.map((worker) => worker.call('close')));
   });

@@ -4,13 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { neighbouringPorts, Release, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, Release, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
-import { Process } from '../support/processes.ts';
 
 const NAME = 'shop.test';
 const SECRET = 's'.repeat(32);
@@ -72,9 +71,9 @@ async function kill({ child }: Pod): Promise<void> {
   await once(child, 'exit');
 }
 
-function beginInit(...args: readonly string[]): Process {
+function beginInit(...args: readonly string[]): LockdProcess {
   const environment = { LOCKD_PEERS: `dns:${NAME}`, LOCKD_SECRET: SECRET, NODE_OPTIONS: dns.nodeOptions };
-  const run = new Process(['init', '--port', String(port), ...args], environment);
+  const run = new LockdProcess(['init', '--port', String(port), ...args], environment);
   onTestFinished(() => void run.child.kill('SIGKILL'));
   return run;
 }

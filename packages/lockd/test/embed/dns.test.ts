@@ -2,11 +2,10 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { connect } from '@lockd/client';
-import { neighbouringPorts } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { Process } from '../support/processes.ts';
 
 const secret = 's'.repeat(32);
 const cleanups: (() => unknown)[] = [];
@@ -44,9 +43,9 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
     server.records.set('locks.test', ['127.0.0.2']);
     const environment = { NODE_OPTIONS: server.nodeOptions, LOCKD_SECRET: secret };
     const runs = [
-      new Process(['status', '--endpoints', `dns:locks.test:${port}`], environment),
-      new Process(['ls', '--port', String(port)], { ...environment, LOCKD_PEERS: 'dns:locks.test' }),
-      new Process(['status', '--peers', 'dns:unknown.test'], environment),
+      new LockdProcess(['status', '--endpoints', `dns:locks.test:${port}`], environment),
+      new LockdProcess(['ls', '--port', String(port)], { ...environment, LOCKD_PEERS: 'dns:locks.test' }),
+      new LockdProcess(['status', '--peers', 'dns:unknown.test'], environment),
     ];
     expect(await Promise.all(runs.map((run) => run.ended()))).toEqual([0, 0, 69]);
     expect(runs[0]?.stdout).toContain('n1 is the leader');

@@ -5,13 +5,12 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { neighbouringPorts, until } from '@lockd/testkit';
+import { lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { refuseOrchestrator, warnOfContainer, warnOfOtherApplication } from '../../src/embed/local-checks.ts';
 import { parseOptions } from '../../src/embed/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
-import { lockd } from '../support/processes.ts';
 
 const cleanups: (() => unknown)[] = [];
 let options: EmbedOptions & { readonly dataDir: string; readonly port: number };

@@ -3,12 +3,11 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { neighbouringPorts, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
-import { Process } from '../support/processes.ts';
 
 const NODE_OPTIONS = `--import=${new URL('windows.mjs', import.meta.url).href}`;
 
@@ -43,7 +42,7 @@ describe('lockd under the simulated restrictions of Windows', () => {
     host.child.kill('SIGKILL');
     expect(await other.call<number>('cycle', 'next')).toBeGreaterThan(token);
     expect(await other.call('isHeld', 'invoice')).toBe(true);
-    const list = new Process(['ls', '--peers', 'this-machine', '--port', `${options.port}`], environment);
+    const list = new LockdProcess(['ls', '--peers', 'this-machine', '--port', `${options.port}`], environment);
     expect([await list.ended(), list.stdout]).toEqual([0, expect.stringContaining('invoice')]);
     await other.call('close');
   });
@@ -59,7 +58,7 @@ describe('lockd under the simulated restrictions of Windows', () => {
   });
 
   test('lockd run fails with a message that it does not work on Windows', async () => {
-    const run = new Process(['run', 'name', '--', 'true'], environment);
+    const run = new LockdProcess(['run', 'name', '--', 'true'], environment);
     expect([await run.ended(), run.stderr]).toEqual([64, expect.stringContaining('does not work on Windows')]);
   });
 });

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { hostProblem, originProblem } from '../../src/gateway/browser-origin.ts';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 const members = [
   // Invalid addresses that an earlier version may have stored.
@@ -70,7 +70,7 @@ describe('a node', () => {
   async function answerTo(origin: string, configuration: Partial<NodeConfiguration>): Promise<readonly unknown[]> {
     cluster = await TestNodes.start(1, configuration);
     const { clientUrl } = await cluster.leader();
-    const page = await RawClient.dial(clientUrl, undefined, origin);
+    const page = await RawClient.dial(clientUrl, { origin });
     page.send(['hello', { version: 1, client: 'page', credentials: 'secret' }]);
     return await until('an answer', () => page.received[0]);
   }

@@ -1,11 +1,11 @@
 import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { createNode, NodeStartError } from '../../src/index.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 let cluster: TestNodes;
 let url: string;
@@ -36,8 +36,8 @@ async function connections(): Promise<number> {
 
 describe.each([SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK])('a client with the subprotocol %s', (subprotocol) => {
   test('a WebSocket client can open a session, wait for a held lock, and get it when the holder releases', async () => {
-    const holder = await RawClient.connect(url, {}, subprotocol);
-    const other = await RawClient.connect(url, {}, subprotocol);
+    const holder = await RawClient.connect(url, {}, { subprotocol });
+    const other = await RawClient.connect(url, {}, { subprotocol });
     const name = `shared by two ${subprotocol}`;
     const first = await holder.open(`first ${subprotocol}`);
     const second = await other.open(`second ${subprotocol}`);

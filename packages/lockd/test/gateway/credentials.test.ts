@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { connect } from '@lockd/client';
 import { tokensIn } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { TokenSettings } from '../../src/config/config.ts';
 import type { NodeConfiguration } from '../../src/config/settings.ts';
@@ -13,7 +14,6 @@ import { createLogger } from '../../src/support/log.ts';
 import { configurations } from '../support/embedded.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 let directory: string;
 beforeEach(() => {

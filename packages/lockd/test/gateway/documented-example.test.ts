@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 type Message = readonly [name: string, ...fields: unknown[]];
 

@@ -1,9 +1,9 @@
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, expect, test } from 'vitest';
 import { RefusalLog } from '../../src/gateway/refusal-log.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 let cluster: TestNodes | undefined;
 afterEach(() => cluster?.stop());
@@ -36,7 +36,7 @@ test('a WebSocket from a web page of an unknown origin is logged and counted as 
   const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
   cluster = await TestNodes.start(1, {}, { log });
   const { clientUrl } = await cluster.leader();
-  const page = await RawClient.dial(clientUrl, undefined, 'https://other.example');
+  const page = await RawClient.dial(clientUrl, { origin: 'https://other.example' });
   await page.next('error', ([, , , code]) => code === 'LOCKD_UNAUTHORIZED');
   expect(lines.filter((line) => line.includes('refused a client'))).toHaveLength(1);
   const metrics = await (await fetch(`${clientUrl.replace('ws:', 'http:')}/metrics`)).text();

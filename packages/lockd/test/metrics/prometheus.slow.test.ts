@@ -7,12 +7,11 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
-import { freePorts, neighbouringPorts, until } from '@lockd/testkit';
+import { freePorts, lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
 import { builtPackage } from '../support/embedded.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { lockd } from '../support/processes.ts';
 
 const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const RULES = pathOf('../../../../deploy/prometheus-alerts.yaml');

@@ -1,4 +1,5 @@
 /** Options of the SDK that need a real node, a real socket or a real process. */
+
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent, createServer, type IncomingHttpHeaders } from 'node:http';
@@ -6,9 +7,9 @@ import { type AddressInfo, createConnection, createServer as createTcpServer } f
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
 import { readHeaders } from '@lockd/client/protocol';
+import { lockd } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
-import { lockd } from '../support/processes.ts';
 
 let cluster: TestNodes;
 let url: string;

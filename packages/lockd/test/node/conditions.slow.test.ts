@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, type LockClient } from '@lockd/client';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
-import { until } from '@lockd/testkit';
+import { lockd, until } from '@lockd/testkit';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { verdictOf } from '../../src/dashboard/browser/health.ts';
@@ -24,7 +24,6 @@ import { instanceWarnings } from '../../src/support/conditions.ts';
 import { accessText, tokenOf } from '../security/access-fixture.ts';
 import { canSign, TestAuthority } from '../support/certificates.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { lockd } from '../support/processes.ts';
 
 const RULES = fileURLToPath(new URL('../../../../deploy/prometheus-alerts.yaml', import.meta.url));
 const HAS_PROMTOOL = spawnSync('promtool', ['--version']).status === 0;

@@ -1,9 +1,9 @@
 import { msgpackCodec } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
 
 /*
@@ -60,7 +60,7 @@ describe('frames and writes per operation, with the clock stopped', () => {
   ): Promise<{ client: RawClient; session: number }[]> {
     const connected = [];
     for (let number = 0; number < count; number++) {
-      const client = await RawClient.connect(node.clientUrl, {}, msgpackCodec.subprotocol);
+      const client = await RawClient.connect(node.clientUrl, {}, { subprotocol: msgpackCodec.subprotocol });
       connected.push({ client, session: await client.open(`${name} ${number}`) });
     }
     // A lagging follower gets the commit index from a timer, so wait for that before stopping the clock.

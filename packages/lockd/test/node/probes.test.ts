@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { expect, test } from 'vitest';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 async function probe(node: LockNode, path: string): Promise<[status: number, body: string]> {
   const response = await fetch(node.clientUrl.replace('ws', 'http') + path);

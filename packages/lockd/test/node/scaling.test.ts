@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { freePorts, until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, expect, test } from 'vitest';
 import { LockNode } from '../../src/node/lock-node.ts';
-import { RawClient } from '../support/raw-client.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockd-scaling-'));

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type LogStorage, levelStorage, StorageError } from '@lockd/raft/node';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, expect, test } from 'vitest';
 import { NodeService } from '../../src/node/node-service.ts';
 import { realClock } from '../../src/support/clock.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {

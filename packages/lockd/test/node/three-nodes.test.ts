@@ -1,6 +1,6 @@
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
-import { RawClient } from '../support/raw-client.ts';
 
 describe('three nodes with real sockets and storage', () => {
   let cluster: TestNodes;

@@ -7,11 +7,10 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, lockd, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { canSign, TestAuthority } from '../support/certificates.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { lockd } from '../support/processes.ts';
 
 const PAGE = readFileSync(new URL('../../../../docs/proxies.md', import.meta.url), 'utf8');
 const NAMES = ['n1', 'n2', 'n3'];

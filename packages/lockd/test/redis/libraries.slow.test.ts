@@ -1,5 +1,6 @@
 import { syncBuiltinESMExports } from 'node:module';
 import timers, { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '@lockd/testkit';
 import { registerStoreTestSuite } from '@verrou/core/test_suite';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
@@ -89,7 +90,7 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
     for (const version of versions.slice(1)) {
       for (const [place, old] of instances.entries()) {
         const replacement = await start(version);
-        while (replacement.grants < 20) await sleep(10);
+        await until('20 grants of the new instance', () => replacement.grants >= 20, 600_000);
         old.isStopped = true;
         await old.work;
         instances[place] = replacement;

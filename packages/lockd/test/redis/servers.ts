@@ -1,12 +1,10 @@
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, LockdProcess, Subprocess, until } from '@lockd/testkit';
 import { Redis } from 'ioredis';
-import { Process } from '../support/processes.ts';
 
 /** Whether tests that need a real Redis are skipped. With CI_REQUIRE_ALL=1 they run anyway, and fail. */
 export const LACKS_REDIS: boolean =
@@ -24,25 +22,28 @@ export interface RedisServer {
 /** Starts a Redis on loopback that stores nothing. */
 export async function startRedis(): Promise<RedisServer> {
   const [port] = (await freePorts(1)) as [number];
-  const server = spawn('redis-server', ['--bind', '127.0.0.1', '--port', `${port}`, '--save', '', '--dir', tmpdir()]);
-  let output = '';
-  server.stdout.on('data', (chunk: Buffer) => {
-    output += chunk.toString();
-  });
-  await once(server, 'spawn');
-  await until('Redis to start', () => output.includes('Ready to accept connections'));
+  const server = new Subprocess('redis-server', [
+    '--bind',
+    '127.0.0.1',
+    '--port',
+    `${port}`,
+    '--save',
+    '',
+    '--dir',
+    tmpdir(),
+  ]);
+  await server.until('Redis to start', () => server.stdout.includes('Ready to accept connections'));
   const clients: Redis[] = [];
   return {
     port,
-    signal: (signal) => void server.kill(signal),
+    signal: (signal) => void server.child.kill(signal),
     connect(through = port) {
       clients.push(new Redis(through, '127.0.0.1'));
       return clients.at(-1) as Redis;
     },
     async stop() {
       for (const client of clients) client.disconnect();
-      server.kill();
-      await once(server, 'close');
+      await server.stop();
     },
   };
 }
@@ -51,7 +52,7 @@ export async function startRedis(): Promise<RedisServer> {
 export class LockdProcesses {
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockd-redis-'));
   readonly #ports: readonly number[];
-  readonly #nodes = new Map<string, Process>();
+  readonly #nodes = new Map<string, LockdProcess>();
   readonly #clients: LockClient[] = [];
   readonly #names = ['n1', 'n2', 'n3'];
   readonly #command: string | undefined;
@@ -87,7 +88,7 @@ export class LockdProcesses {
   async killLeader(): Promise<void> {
     const [client] = this.#clients as [LockClient];
     const leader = await until('a leader', async () => (await client.status()).leader ?? undefined);
-    (this.#nodes.get(leader) as Process).child.kill('SIGKILL');
+    (this.#nodes.get(leader) as LockdProcess).child.kill('SIGKILL');
     this.#nodes.delete(leader);
   }
 
@@ -98,10 +99,10 @@ export class LockdProcesses {
       if (this.#nodes.has(name)) continue;
       const addresses = ['--listen-client', this.#address(place), '--listen-peer', this.#address(3 + place)];
       const identity = ['--name', name, '--data-dir', join(this.#directory, name), '--initial-cluster', members];
-      this.#nodes.set(name, new Process(['start', ...identity, ...addresses], {}, [], this.#command));
+      this.#nodes.set(name, new LockdProcess(['start', ...identity, ...addresses], {}, { bin: this.#command }));
     }
     for (const [place, name] of this.#names.entries()) {
-      await (this.#nodes.get(name) as Process).until(`${name} to be ready`, async () => {
+      await (this.#nodes.get(name) as LockdProcess).until(`${name} to be ready`, async () => {
         const response = await fetch(`http://${this.#address(place)}/readyz`).catch(() => undefined);
         await response?.text();
         return response?.ok === true || undefined;

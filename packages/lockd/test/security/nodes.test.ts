@@ -4,7 +4,7 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { type ClientMessage, type TopReport, ticksOf } from '@lockd/client/protocol';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, LockdProcess, lockd, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -12,7 +12,6 @@ import { NodeConnection } from '../../src/support/node-connection.ts';
 import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
 import { HttpClient } from '../support/http-client.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { lockd, Process } from '../support/processes.ts';
 import { runMain } from '../support/run-main.ts';
 import { accessText, type Entries, tokenOf } from './access-fixture.ts';
 
@@ -146,7 +145,7 @@ test('lockd history --prefix lists only the locks that the credential may see, a
     });
     expect((await run('oncall', ...args)).stderr).toBe('');
   }
-  const watching = new Process(['watch', one, '--endpoints', clientUrl], { LOCKD_CREDENTIALS: tokenOf('viewer') });
+  const watching = new LockdProcess(['watch', one, '--endpoints', clientUrl], { LOCKD_CREDENTIALS: tokenOf('viewer') });
   onTestFinished(() => void watching.child.kill());
   await until('the note of watch', () => watching.stderr.includes(note) && watching.stdout.includes('is free'));
 
@@ -225,7 +224,7 @@ test('a running node applies access file changes: it accepts an added credential
   const file = fileWith('{}');
   const [client = 0, peer = 0] = await freePorts(2);
   const endpoint = `ws://127.0.0.1:${client}`;
-  const node = new Process(
+  const node = new LockdProcess(
     ['start', '--name', 'n1', '--data-dir', `${file}.data`, '-o', 'json', '--access-file', file]
       .concat('--listen-client', `127.0.0.1:${client}`, '--listen-peer', `127.0.0.1:${peer}`)
       .concat('--initial-cluster', `n1=127.0.0.1:${peer}`, '--log-level', 'error'),

@@ -1,5 +1,5 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
-import { RawClient } from './raw-client.ts';
+import { RawClient } from '@lockd/testkit/raw-client';
 
 /** Sends an admin operation to the node at `url`, and resolves to the response. */
 export async function askAdmin(url: string, op: string): Promise<AdminAnswer> {

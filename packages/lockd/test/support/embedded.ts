@@ -3,12 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, LOCKD_BIN } from '@lockd/testkit';
 import type { createNode, embed, NodeConfiguration } from '../../src/index.ts';
-import { LOCKD } from './processes.ts';
 
 /** The URL of the built package. A worker thread cannot run the TypeScript sources. */
-export const PACKAGE: string = new URL('../dist/esm/index.js', pathToFileURL(LOCKD)).href;
+export const PACKAGE: string = new URL('../dist/esm/index.js', pathToFileURL(LOCKD_BIN)).href;
 
 export async function builtPackage(): Promise<{
   readonly createNode: typeof createNode;

@@ -145,12 +145,3 @@ export function leaderOf(nodes: readonly TestNode[]): TestNode | undefined {
     ({ driver }) => driver.condition() === 'serving' && driver.status().role === 'leader' && driver.status().isReady,
   );
 }
-
-/** Waits in real time, for tests on real disks. */
-export async function until(condition: () => boolean, withinMs = 25_000): Promise<void> {
-  const deadline = performance.now() + withinMs;
-  while (!condition()) {
-    if (performance.now() > deadline) throw new Error('condition not met in time');
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}

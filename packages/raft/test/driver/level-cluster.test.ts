@@ -1,6 +1,7 @@
 import { cp, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { until as poll } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../src/core/ids.ts';
 import { levelStorage } from '../../src/log/level-storage.ts';
@@ -8,7 +9,9 @@ import { type Clock, realClock } from '../../src/node/clock.ts';
 import type { DriverOptions } from '../../src/node/driver-options.ts';
 import { ManualClock } from '../../src/testing/clock.ts';
 import { MemoryNetwork } from '../../src/testing/memory-network.ts';
-import { IDS, leaderOf, openNode, propose, type TestNode, until } from './harness.ts';
+import { IDS, leaderOf, openNode, propose, type TestNode } from './harness.ts';
+
+const until = (condition: () => boolean) => poll(String(condition), condition, 25_000, 5);
 
 /** A disk write that outlasts the election timeout deposes the leader. */
 const RAFT = { electionTimeoutMs: 1000 };

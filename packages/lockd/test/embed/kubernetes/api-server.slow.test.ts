@@ -3,14 +3,13 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
-import { neighbouringPorts, Release, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, Release, until } from '@lockd/testkit';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ApiClient } from '../../../src/embed/kubernetes/api-client.ts';
 import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
 import type { EmbedOptions, InstanceStatus } from '../../../src/index.ts';
 import { startWorker, type Worker } from '../../support/embed-worker.ts';
 import { KubeApiServer, lacksKubernetes } from '../../support/kube-api-server.ts';
-import { Process } from '../../support/processes.ts';
 
 const PEERS = 'kubernetes:app=shop';
 const SECRET = 'a secret with at least thirty-two characters';
@@ -94,8 +93,8 @@ class Namespace {
     await server.request('DELETE', `${this.pods}/${name}`, { gracePeriodSeconds });
   }
 
-  async lockd({ environment }: TestPod, ...args: string[]): Promise<Process> {
-    const run = new Process([...args, '--port', String(this.port)], { ...environment, LOCKD_SECRET: SECRET });
+  async lockd({ environment }: TestPod, ...args: string[]): Promise<LockdProcess> {
+    const run = new LockdProcess([...args, '--port', String(this.port)], { ...environment, LOCKD_SECRET: SECRET });
     await run.ended();
     return run;
   }

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@lockd/client';
 import { until } from '@lockd/testkit';
+import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { EmbeddedNode } from '../../../src/index.ts';
 import { Application, builtPackage, configurations } from '../../support/embedded.ts';
-import { RawClient } from '../../support/raw-client.ts';
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {

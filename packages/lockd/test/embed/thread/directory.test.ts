@@ -2,11 +2,11 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symli
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { LockdProcess, lockd } from '@lockd/testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { NodeConfiguration } from '../../../src/index.ts';
 import { isOpenToAll } from '../../../src/storage/data-directory.ts';
 import { builtPackage, configurations, PACKAGE } from '../../support/embedded.ts';
-import { lockd, Process } from '../../support/processes.ts';
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -120,7 +120,7 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     const addresses = ['--listen-client', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0'];
     const initialCluster = `${name}=127.0.0.1:1`;
     const flags = ['--name', name, '--data-dir', dataDir, '--initial-cluster', initialCluster, '--output', 'json'];
-    const node = new Process(['start', ...flags, ...addresses]);
+    const node = new LockdProcess(['start', ...flags, ...addresses]);
     await node.event('ready');
     node.child.kill();
     await node.ended();
