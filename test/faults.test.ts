@@ -81,7 +81,7 @@ const FAULTS: readonly Fault[] = [
     what: 'a client treats an expired lock as held',
     shownBy: [
       'packages/client/test/lease.test.ts',
-      'sees an expired lock as lost on first access, before any timer has run',
+      'after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run',
     ],
   },
   {

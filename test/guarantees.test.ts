@@ -59,7 +59,9 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/client/test/window.test.ts': [
       'under random faults, every operation takes effect exactly once and every lock is released',
     ],
-    'packages/client/test/loss.test.ts': ['is `not-applied` if the acquire was still queued'],
+    'packages/client/test/loss.test.ts': [
+      'a wait timeout has the outcome `not-applied` if the acquire was still queued',
+    ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
     ],
@@ -102,20 +104,20 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '7. The holder is notified first': {
     'packages/client/test/lease-renewer.test.ts': [
-      'the client’s lease ends before the server’s, for any clock drift that chrony allows and any delay: %s',
+      'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows: %s',
     ],
     'packages/client/test/lease.test.ts': [
-      'counts its TTL from when the acknowledged renewal was sent, not from when the response arrived',
-      'sees an expired lock as lost on first access, before any timer has run',
-      'aborts its signals before a response that arrived during the freeze settles a promise',
-      'detects an expired session before the server can grant its locks to others',
+      'a client counts the session TTL from when the acknowledged renewal was sent, not from when the response arrived',
+      'after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run',
+      'after a long process pause, lock signals abort before a response that arrived meanwhile resolves its promise',
+      'after a host suspension, a client detects its expired session before the server can grant its locks to others',
     ],
     'packages/client/test/many-losses.test.ts': [
       'the last of 100,000 signals aborts before the server can grant its lock again, with a TTL of %i ms and maximum clock drift',
     ],
     'packages/client/test/loss.test.ts': [
-      'every public method aborts them before it returns',
-      'a session with many signals expires earlier, so that the last signal still aborts in time',
+      'every public SDK method aborts the signals of expired locks before it returns',
+      'a session expires 50 ms earlier if 1,000 lock signals are in use, to leave time to abort them all',
     ],
     'packages/lockd/test/leases/lease-manager.test.ts': [
       'within the supported clock drift, a client considers its session lost before the leader expires it',

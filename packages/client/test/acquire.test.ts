@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
 describe('acquire and release', () => {
-  test('a free lock is granted with its token, and held until it is released', async () => {
+  test('acquire() grants a free lock with a fencing token, and the lock is held until release()', async () => {
     const { world, cluster, client } = await connected();
     const acquiring = client.acquire('a');
     await world.settle();
@@ -36,7 +36,7 @@ describe('acquire and release', () => {
     expect(second.value?.token).toBeGreaterThan((await first).token);
   });
 
-  test('the requests of one event loop turn are sent in one frame', async () => {
+  test('a client sends all requests of one event loop iteration in one frame', async () => {
     const { world, cluster, client } = await connected();
     cluster.frames.length = 0;
     const locks = Promise.all(Array.from({ length: 50 }, (_, index) => client.acquire(`k${index}`)));

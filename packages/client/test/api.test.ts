@@ -16,7 +16,7 @@ afterEach(() => {
 });
 
 describe('withLock', () => {
-  test('runs under the lock, and settles after the release is acknowledged', async () => {
+  test('withLock() runs its callback under the lock, and resolves after the release is acknowledged', async () => {
     const { world, cluster, client } = await connected();
     const running = client.withLock('a', (lock) => {
       expect(lock.held).toBe(true);
@@ -28,7 +28,7 @@ describe('withLock', () => {
     expect(await checked).toEqual([42, undefined]);
   });
 
-  test('rethrows the error of the body after the release', async () => {
+  test('withLock() releases the lock and rethrows if its callback throws', async () => {
     const { world, cluster, client } = await connected();
     const failure = new Error('mine');
     const running = outcome(client.withLock('a', { mode: 'shared' }, () => Promise.reject(failure)));
@@ -37,7 +37,7 @@ describe('withLock', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('rejects with LockLost if the lock is lost before the body has finished', async () => {
+  test('withLock() rejects with LockLost if the lock is stolen while its callback runs', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(
       client.withLock('a', async (lock) => {
@@ -52,7 +52,7 @@ describe('withLock', () => {
     expect(running.error).toMatchObject({ reason: 'stolen' });
   });
 
-  test('rejects with LOCKD_LOST if the body passed the signal to a call that throws its own AbortError', async () => {
+  test('withLock() rejects with LOCKD_LOST, not an AbortError, if losing the lock aborts a call that was given lock.signal', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.withLock('a', (lock) => pause(60_000, undefined, { signal: lock.signal })));
     await world.settle();
@@ -61,7 +61,7 @@ describe('withLock', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
   });
 
-  test('releases the lock if Symbol.asyncDispose is polyfilled after the SDK was loaded', async () => {
+  test('withLock() releases the lock even if Symbol.asyncDispose is polyfilled after the SDK was loaded', async () => {
     vi.resetModules();
     const native = Symbol;
     const symbolOfOldBrowser = Object.setPrototypeOf((text?: string) => native(text), native) as object;
@@ -74,7 +74,7 @@ describe('withLock', () => {
     expect([running.value, cluster.holder('a')]).toEqual([42, undefined]);
   });
 
-  test('accepts undefined as options, and as the value of an option', async () => {
+  test('withLock() accepts undefined as its options, and as the value of an option', async () => {
     const { world, client } = await connected();
     expect(
       await soon(
@@ -94,7 +94,7 @@ describe('withLock', () => {
     await expect(connect(options)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
-  test('a nested call sends the locks that its caller holds, for deadlock detection', async () => {
+  test('a nested withLock() tells the server which locks its caller holds, for deadlock detection', async () => {
     const { world, cluster, client } = await connected();
     const running = client.withLock('a', () => client.withLock('b', async () => {}));
     await world.settle();
@@ -104,7 +104,7 @@ describe('withLock', () => {
     expect(inner?.[7]).toEqual({ holding: [outer?.[2]] });
   });
 
-  test('concurrent calls that are not nested send no held locks', async () => {
+  test('concurrent withLock() calls that are not nested report no held locks to the server', async () => {
     const { world, cluster, client } = await connected();
     const running = client.withLock('a', async () => {});
     const beside = client.withLock('b', async () => {});
@@ -113,7 +113,7 @@ describe('withLock', () => {
     for (const message of cluster.sent('acquire')) expect(message[7]).toBeNull();
   });
 
-  test('a nested call sends no held locks with trackHolding: false', async () => {
+  test('with trackHolding: false, a nested withLock() does not report the outer lock to the server', async () => {
     const { world, cluster, client } = await connected({ trackHolding: false });
     const running = client.withLock('a', () => client.withLock('b', async () => {}));
     await world.settle();
@@ -123,7 +123,7 @@ describe('withLock', () => {
 });
 
 describe('re-entry', () => {
-  test('shares the lock that is passed as `reentrant`, and increments holdCount', async () => {
+  test('acquire() with a held lock as `reentrant` shares that lock, and increments its holdCount', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -143,7 +143,7 @@ describe('re-entry', () => {
     expect(cluster.sent('acquire')[1]?.[7]).toEqual({ holding: [1], reenter: [1] });
   });
 
-  test('is sent before a release that follows in the same turn, so no other client gets the lock in between', async () => {
+  test('a re-entrant acquire is sent before a release that is called right after it, so no other client gets the lock in between', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     cluster.frames.length = 0;
@@ -154,13 +154,13 @@ describe('re-entry', () => {
     expect([inner.token, inner.held]).toEqual([outer.token, true]);
   });
 
-  test('that is cancelled before its grant is confirmed does not share the lock', async () => {
+  test('a re-entrant acquire that is aborted before it resolves no longer counts in holdCount', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire' && message[0] !== 'confirm') return false;
       const detail = { shares: outer.handle, unconfirmed: true };
-      // The confirmation gets no answer.
+      // Drop the client's confirmation of the grant, so that the acquire stays pending.
       if (message[0] === 'acquire') connection.push(['granted', message[1], message[2], outer.token, detail]);
       return true;
     };
@@ -173,7 +173,7 @@ describe('re-entry', () => {
     expect([entering.state, outer.holdCount]).toEqual(['rejected', 1]);
   });
 
-  test('is never sent if the client closes in the same turn', async () => {
+  test('a re-entrant acquire is never sent if close() is called right after it', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const entering = outcome(client.acquire('a', { reentrant: outer }));
@@ -183,7 +183,7 @@ describe('re-entry', () => {
     expect(cluster.sent('acquire')).toHaveLength(1);
   });
 
-  test('shares the hold of an acquireAll by any of its names', async () => {
+  test('a re-entrant acquire of any one name of an acquireAll() shares that lock', async () => {
     const { world, client } = await connected();
     const both = await soon(world, client.acquireAll(['a', 'b']));
     const inner = await soon(world, client.acquire('b', { reentrant: both }));
@@ -191,7 +191,7 @@ describe('re-entry', () => {
     await expect(client.acquire('c', { reentrant: both })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
-  test('is rejected for acquireAll, which would wait for the lock of its own caller', async () => {
+  test('acquireAll() rejects the `reentrant` option with LOCKD_INVALID', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const acquiring = outcome(client.acquireAll(['a', 'b'], { reentrant: lock }));
@@ -200,7 +200,7 @@ describe('re-entry', () => {
     expect(cluster.sent('acquire-all')).toEqual([]);
   });
 
-  test('is lost when the lease of the outer lock expires', async () => {
+  test('a re-entrant acquire loses its lock when the lease of the outer acquire expires', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -210,7 +210,7 @@ describe('re-entry', () => {
     expect(cluster.sent('extend')).toEqual([]);
   });
 
-  test('expires with the lease of the outer lock even after that was released', async () => {
+  test('a re-entrant acquire expires with the lease of the outer acquire, even after that was released', async () => {
     const { world, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -222,7 +222,7 @@ describe('re-entry', () => {
     expect(outer.signal.aborted).toBe(false);
   });
 
-  test('keeps the lease and the right holdCount if the outer lock is released while the request is in flight', async () => {
+  test('a re-entrant acquire keeps the outer lease, with holdCount 1, if the outer acquire is released while the request is in flight', async () => {
     const { world, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     world.delayMs = 50;
@@ -237,7 +237,7 @@ describe('re-entry', () => {
     expect(signal.reason).toMatchObject({ reason: 'lease-expired' });
   });
 
-  test('leaves no request in the session if the lock is stolen after the outer lock was released', async () => {
+  test('the client leaks no request state if a re-entered lock is stolen after its outer acquire was released', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -248,7 +248,7 @@ describe('re-entry', () => {
     expect([inner.held, requests.size]).toEqual([false, 0]);
   });
 
-  test('rejects with LOCKD_LOST if the outer lease expires while the request is in flight', async () => {
+  test('a re-entrant acquire rejects with LOCKD_LOST if the outer lease expires while the request is in flight', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     await world.advance(4750);
@@ -260,13 +260,13 @@ describe('re-entry', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('is not requested with `reentrant: false`', async () => {
+  test('acquire() with `reentrant: false` sends a plain request without options', async () => {
     const { world, cluster, client } = await connected();
     await soon(world, client.acquire('a', { reentrant: false }));
     expect(cluster.sent('acquire')[0]?.[7]).toBeNull();
   });
 
-  test('is rejected for another name, or for a released lock', async () => {
+  test('acquire() rejects a `reentrant` lock that has another name or is already released', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await expect(client.acquire('b', { reentrant: lock })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
@@ -276,7 +276,7 @@ describe('re-entry', () => {
 });
 
 describe('a held lock', () => {
-  test('rejects a second release with LOCKD_NOT_HELD', async () => {
+  test('a second lock.release() rejects with LOCKD_NOT_HELD', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await soon(world, lock.release());
@@ -284,14 +284,14 @@ describe('a held lock', () => {
     expect(() => lock.assertHeld()).toThrow(LockdError);
   });
 
-  test('returns the same signal on every access', async () => {
+  test('lock.signal returns the same AbortSignal on every access', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     expect(lock.signal).toBe(lock.signal);
     expect(lock.signal.aborted).toBe(false);
   });
 
-  test('aborts its signal with the reason `forced` after a forced release', async () => {
+  test('lock.signal aborts with the reason `forced` after an operator force-releases the lock', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.take('a', 'forced');
@@ -299,7 +299,7 @@ describe('a held lock', () => {
     expect(lock.signal.reason).toMatchObject({ reason: 'forced', lockName: 'a', token: lock.token });
   });
 
-  test('is upgraded with a new token, and downgraded with the same', async () => {
+  test('lock.upgrade() gives the lock a new fencing token, and lock.downgrade() keeps it', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { mode: 'shared' }));
     const { token } = lock;
@@ -319,7 +319,7 @@ describe('a held lock', () => {
     expect(lock.held).toBe(true);
   });
 
-  test('sends no release if it is disposed a second time, or after a loss', async () => {
+  test('disposing a lock sends no release if it was already disposed or is lost', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await soon(world, lock[Symbol.asyncDispose]());
@@ -332,7 +332,7 @@ describe('a held lock', () => {
     expect(cluster.sent('release')).toHaveLength(1);
   });
 
-  test('ends its disposal after `releaseTimeout`, and calls onReleaseError instead of throwing', async () => {
+  test('disposing a lock during an outage resolves after `releaseTimeout`, and calls onReleaseError instead of throwing', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({
       onReleaseError: (error) => reported.push(error),
@@ -353,7 +353,7 @@ describe('a held lock', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('is disposed without an error even if onReleaseError throws', async () => {
+  test('disposing a lock does not throw even if onReleaseError throws', async () => {
     const { world, cluster, client } = await connected({
       onReleaseError: () => {
         throw new Error('hook');
@@ -395,7 +395,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(cluster.sent('set-limit')[0]?.slice(4)).toEqual(['api', 5]);
   });
 
-  test('a semaphore sends the limit of its last setLimit, even if it had no holders then', async () => {
+  test('a semaphore uses the limit of its last setLimit() for later acquires, even if it had no holders then', async () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', { limit: 2 });
     for (const limit of [3, 4]) {
@@ -407,7 +407,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(cluster.sent('acquire').map((message) => message[7])).toEqual([{ permits: 3 }, { permits: 4 }]);
   });
 
-  test('once records the completion before the release, and skips a second call with the same key', async () => {
+  test('once() records the job as done before it releases the lock, and skips a second call with the same key', async () => {
     const { world, cluster, client } = await connected();
     const first = client.once('nightly', { key: 'monday', keep: '1h' }, () => 'ran');
     await world.settle();
@@ -420,7 +420,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(await second).toEqual({ ran: false });
   });
 
-  test('once accepts a `keep` of up to 366 days, for yearly jobs', async () => {
+  test('once() accepts a `keep` of up to 366 days, for yearly jobs', async () => {
     const { world, cluster, client } = await connected();
     await soon(
       world,
@@ -433,7 +433,7 @@ describe('acquireAll, semaphores and once', () => {
     });
   });
 
-  test('once records nothing where the body throws', async () => {
+  test('once() does not record the job as done if its callback throws', async () => {
     const { world, cluster, client } = await connected();
     const failing = outcome(client.once('nightly', { key: 'monday' }, () => Promise.reject(new Error('no'))));
     await world.settle();
@@ -441,7 +441,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(cluster.sent('complete')).toEqual([]);
   });
 
-  test('once rejects with a non-retryable LOCKD_LOST if it loses its lock before the completion is recorded', async () => {
+  test('once() rejects with a non-retryable LOCKD_LOST if it loses its lock before the job is recorded as done', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (_connection, message) => {
       if (message[0] !== 'complete') return false;
@@ -453,7 +453,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(paying.error).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
   });
 
-  test('once succeeds if the lock is lost right after the completion is recorded', async () => {
+  test('once() resolves if its lock is lost right after the job is recorded as done', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'complete') return false;
@@ -466,7 +466,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(paying.value).toEqual({ ran: true, value: 'paid' });
   });
 
-  test('a waiting once does not run if another client completes its key', async () => {
+  test('a waiting once() does not run its callback if another client finishes the job with the same key', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('nightly');
     const waiting = outcome(client.once('nightly', { key: 'monday' }, () => 'ran'));
@@ -477,7 +477,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(waiting.value).toEqual({ ran: false });
   });
 
-  test('a waiting once does not run if its key was completed while responses were lost', async () => {
+  test('a waiting once() does not run its callback if another client finished the job and the notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('nightly');
     const waiting = outcome(client.once('nightly', { key: 'monday' }, () => 'ran'));
@@ -523,7 +523,7 @@ describe('acquireAll, semaphores and once', () => {
 });
 
 describe('reads', () => {
-  test('inspect and list return names unescaped', async () => {
+  test('inspect() and list() return a lock name with a lone surrogate exactly as the application wrote it', async () => {
     const { world, client } = await connected();
     const odd = 'x\ud800\ufdd0';
     const lock = client.acquire(odd);
@@ -533,7 +533,7 @@ describe('reads', () => {
     expect((await soon(world, client.list('x'))).map((row) => row.name)).toEqual([odd]);
   });
 
-  test('list fetches a long result in pages', async () => {
+  test('list() fetches more than 1,000 locks in several pages', async () => {
     const { world, cluster, client } = await connected();
     const locks = Promise.all(
       Array.from({ length: 1500 }, (_, index) => client.acquire(`n${String(index).padStart(5, '0')}`)),
@@ -546,7 +546,7 @@ describe('reads', () => {
     expect(cluster.sent('list').map((message) => message[4])).toEqual([null, 'n00999']);
   });
 
-  test("1,000 concurrent reads stay below the server's limit of reads in flight", async () => {
+  test("a client throttles 1,000 concurrent inspect() calls to stay below the server's limit of requests in flight", async () => {
     const { world, cluster, client } = await connected();
     let unanswered = 0;
     let most = 0;
@@ -571,7 +571,7 @@ describe('reads', () => {
 });
 
 describe('closing', () => {
-  test('ends the session, aborts held locks, rejects pending calls, and leaves no timer', async () => {
+  test('client.close() ends the session, aborts the signals of held locks, rejects pending calls, and leaves no timer', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.occupy('b');
@@ -595,7 +595,7 @@ describe('closing', () => {
     await client.close();
   });
 
-  test('rejects unsent calls with the outcome `not-applied`', async () => {
+  test('client.close() rejects unsent acquires with LOCKD_CLOSED and the outcome `not-applied`', async () => {
     const { world, cluster, client } = await connected();
     const calls = [outcome(client.acquire('a'))];
     void client.close();
@@ -605,7 +605,7 @@ describe('closing', () => {
     expect(cluster.sent('acquire')).toEqual([]);
   });
 
-  test('waits for releases in flight', async () => {
+  test('client.close() lets a pending release finish before it ends the session', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const releasing = outcome(lock.release());
@@ -617,7 +617,7 @@ describe('closing', () => {
     expect(kinds).toEqual(['release', 'close']);
   });
 
-  test('rejects an unacknowledged release with the outcome `unknown`', async () => {
+  test('a release that is still unacknowledged when client.close() times out rejects with LOCKD_OUTCOME_UNKNOWN', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -627,7 +627,7 @@ describe('closing', () => {
     expect(releasing.error).toMatchObject({ code: 'LOCKD_OUTCOME_UNKNOWN', outcome: 'unknown' });
   });
 
-  test('resolves if the server pushes session-ended instead of a response', async () => {
+  test('client.close() resolves if the server reports that the session has ended instead of responding', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (_connection, message) => {
       if (message[0] !== 'close') return false;
@@ -639,7 +639,7 @@ describe('closing', () => {
     expect(closing.state).toBe('fulfilled');
   });
 
-  test('resolves after 5 s if no node is reachable', async () => {
+  test('client.close() resolves after 5 s if no node is reachable', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -675,16 +675,19 @@ describe('invalid arguments are rejected with a helpful message', () => {
     ['a', { signal: new AbortController() }, /controller\.signal/],
     ['a', { reentrant: {} }, /`reentrant`/],
     ['a', 5000, /options must be an object/],
-  ])('acquire(%j, %j)', async (name, options, message) => {
-    const { client } = await connected();
-    await expect(client.acquire(name as string, options as never)).rejects.toMatchObject({
-      code: 'LOCKD_INVALID',
-      outcome: 'not-applied',
-    });
-    await expect(client.acquire(name as string, options as never)).rejects.toThrow(message);
-  });
+  ])(
+    'acquire(%j, %j) rejects with LOCKD_INVALID and a message that names the problem',
+    async (name, options, message) => {
+      const { client } = await connected();
+      await expect(client.acquire(name as string, options as never)).rejects.toMatchObject({
+        code: 'LOCKD_INVALID',
+        outcome: 'not-applied',
+      });
+      await expect(client.acquire(name as string, options as never)).rejects.toThrow(message);
+    },
+  );
 
-  test('options that are not an object are rejected', async () => {
+  test('semaphore and latch calls reject options that are not an object', async () => {
     const { world, cluster, client } = await connected();
     const [semaphore, latch] = [client.semaphore('api', { limit: 5 }), client.latch('import', { count: 2 })];
     const calls = [
@@ -714,7 +717,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` must be a string, not number');
   });
 
-  test('the error for a self-deadlock suggests `reentrant: true`', async () => {
+  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: true`', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;
@@ -726,7 +729,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     expect(inner.error).toMatchObject({ message: expect.stringMatching(/`reentrant: true`/) });
   });
 
-  test('calls with a missing name, limit, lease or key are rejected', async () => {
+  test('API calls with a missing or invalid name, limit, lease or key fail with a message that names the problem', async () => {
     const { world, client } = await connected();
     await expect(client.acquireAll([])).rejects.toThrow(/at least one/);
     expect(() => client.semaphore('a', { limit: 0 })).toThrow(/must be an integer/);
@@ -737,12 +740,12 @@ describe('invalid arguments are rejected with a helpful message', () => {
     await expect(client.acquire('b', { wait: 5n as never })).rejects.toThrow(/not bigint/);
   });
 
-  test('connect without endpoints is rejected', async () => {
+  test('connect() rejects if no endpoints are given', async () => {
     for (const options of [undefined, {}, { endpoints: '' }, { endpoints: [] }, { endpoints: 7 }])
       await expect(connect(options as never)).rejects.toThrow(/connect needs `endpoints`/);
   });
 
-  test('a transport factory that is passed without being called is rejected', async () => {
+  test('connect() rejects with a hint if webSocketTransport is passed without being called', async () => {
     const connecting = connect({ endpoints: ['ws://127.0.0.1:7101'], transport: webSocketTransport as never });
     await expect(connecting).rejects.toMatchObject({
       code: 'LOCKD_INVALID',
@@ -750,7 +753,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     });
   });
 
-  test('list rejects a prefix that is not a string or is too long, without sending it', async () => {
+  test('list() rejects a prefix that is not a string or is too long, without sending it', async () => {
     const { world, cluster, client } = await connected();
     for (const prefix of [null, 7, 'x'.repeat(600)]) {
       const listing = outcome(client.list(prefix as string));
@@ -760,7 +763,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     expect(cluster.sent('list')).toEqual([]);
   });
 
-  test('a call without a body function is rejected before it acquires a lock', async () => {
+  test('withLock(), once() and withPermit() reject a missing callback before they acquire a lock', async () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', { limit: 2 });
     const calls = [
@@ -774,7 +777,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
   });
 });
 
-test('metadata is copied at the call, so later changes to the object have no effect', async () => {
+test('acquire() copies its `metadata` option, so later changes to the object have no effect', async () => {
   const { world, cluster, client } = await connected();
   const metadata: Record<string, unknown> = { worker: '7' };
   const acquiring = outcome(client.acquire('a', { metadata: metadata as Record<string, string> }));
@@ -784,7 +787,7 @@ test('metadata is copied at the call, so later changes to the object have no eff
   expect(cluster.sent('acquire')[0]?.[7]).toEqual({ metadata: { worker: '7' } });
 });
 
-test('events: the error of a listener goes to onListenerError, and a removed listener is not called', async () => {
+test('an error of a client event listener goes to onListenerError, and a removed listener is not called', async () => {
   const errors: unknown[] = [];
   const { world, cluster, client } = await connected({ onListenerError: (error) => errors.push(error) });
   const seen: string[] = [];
@@ -802,7 +805,7 @@ test('events: the error of a listener goes to onListenerError, and a removed lis
   expect(seen).toHaveLength(1);
 });
 
-test('events: a listener that adds itself again is called once per event', async () => {
+test('a client event listener that removes and re-adds itself is called only once per event', async () => {
   const { world, cluster, client } = await connected();
   let heard = 0;
   const listen = (): void => {
@@ -817,12 +820,12 @@ test('events: a listener that adds itself again is called once per event', async
   expect(heard).toBe(1);
 });
 
-test('events: connected and disconnected alternate', async () => {
+test('a client emits `disconnected` and `connected` alternately, however many reconnect attempts fail', async () => {
   const { world, cluster, client } = await connected();
   const events: string[] = [];
   client.on('connected', () => events.push('connected'));
   client.on('disconnected', () => events.push('disconnected'));
-  // Attached again, on the same connection.
+  // Make the client attach its session again on the same connection, which must emit no event.
   cluster.session.connection?.push(['reattach', cluster.session.id]);
   await world.settle();
   // These connections close before the session is attached.
@@ -837,7 +840,7 @@ test('events: connected and disconnected alternate', async () => {
   expect(events).toEqual(['disconnected', 'connected']);
 });
 
-test('events: lost and opened alternate, however long there is no leader', async () => {
+test('a client emits `lost` once when its session expires, and `opened` once when the cluster has a leader again', async () => {
   const { world, cluster, client } = await connected();
   const events: string[] = [];
   client.on('lost', () => events.push('lost'));
@@ -856,7 +859,7 @@ test('events: lost and opened alternate, however long there is no leader', async
   expect(events).toEqual(['lost', 'opened']);
 });
 
-test('events: an error thrown by onListenerError becomes an uncaught exception, and the client keeps working', async () => {
+test('an error thrown by onListenerError becomes an uncaught exception, and the client keeps working', async () => {
   const thrown: (() => void)[] = [];
   vi.stubGlobal('queueMicrotask', (callback: () => void) => thrown.push(callback));
   const { world, cluster, client } = await connected({

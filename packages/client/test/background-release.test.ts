@@ -5,12 +5,12 @@ import { connected, outcome, type Scene } from './support/setup.ts';
 
 const inBackground = (options: Partial<ConnectOptions> = {}) => connected({ awaitRelease: false, ...options });
 
-/** Swallows every release. */
+/** Makes the cluster drop every release request. */
 function ignoreReleases({ cluster }: Scene): void {
   cluster.intercept = (_connection, message) => message[0] === 'release';
 }
 
-/** Refuses the next release, so that the client sends it again later under a new number. */
+/** Rejects the next release with a retryable error, so that the client sends it again later. */
 function refuseOneRelease({ cluster }: Scene): void {
   let isDone = false;
   cluster.intercept = (connection, message) => {
@@ -26,7 +26,7 @@ describe('awaitRelease: false', () => {
     ['withLock', (client) => client.withLock('a', () => 7)],
     ['withAll', (client) => client.withAll(['a', 'b'], () => 7)],
     ['withPermit', (client) => client.semaphore('a', { limit: 2 }).withPermit(() => 7)],
-  ])('%s resolves before its release is acknowledged', async (_name, call) => {
+  ])('with awaitRelease: false, %s resolves before its release is acknowledged', async (_name, call) => {
     const scene = await inBackground();
     ignoreReleases(scene);
     const result = outcome(call(scene.client));
@@ -39,7 +39,7 @@ describe('awaitRelease: false', () => {
     ['cronJob', (client) => client.cronJob('a', { key: 'k' }, () => 7)],
     ['an election', (client) => client.election('a').run(() => 7)],
     ['a Web Lock', (client) => client.locks.request('a', () => 7)],
-  ])('%s still waits for its release', async (_name, call) => {
+  ])('with awaitRelease: false, %s still waits for its release', async (_name, call) => {
     const scene = await inBackground();
     ignoreReleases(scene);
     const result = outcome(call(scene.client));
@@ -47,7 +47,7 @@ describe('awaitRelease: false', () => {
     expect([result.state, scene.cluster.sent('release').length]).toEqual(['pending', 1]);
   });
 
-  test("rejects with the body's error, and releases the lock", async () => {
+  test('with awaitRelease: false, withLock() rejects with the error of its callback, and releases the lock', async () => {
     const { world, cluster, client } = await inBackground();
     const error = new Error('failed');
     const result = outcome(client.withLock('a', () => Promise.reject(error)));
@@ -55,7 +55,7 @@ describe('awaitRelease: false', () => {
     expect([result.error, cluster.holder('a')]).toEqual([error, undefined]);
   });
 
-  test('sends the release and the next acquire of the same name in one frame', async () => {
+  test('with awaitRelease: false, a release and the next acquire of the same lock are sent in one frame', async () => {
     const { world, cluster, client } = await inBackground();
     const sees = vi.spyOn(cluster, 'sees');
     const result = outcome(client.withLock('a', () => {}).then(() => client.withLock('a', () => 7)));
@@ -72,13 +72,16 @@ describe('awaitRelease: false', () => {
     ['the Redis adapter', async (client) => (await redisForLocks(client).setnx('b', 'value')) === 1],
     ['inspect', async (client) => (await client.inspect('b')).holderCount === 0],
     ['list', async (client) => (await client.list()).length === 0],
-  ])('%s observes a release that was retried', async (_name, isFree) => {
-    const scene = await inBackground({ prefix: 'app:' });
-    refuseOneRelease(scene);
-    const result = outcome(scene.client.withAll(['a', 'b'], () => {}).then(() => isFree(scene.client)));
-    await scene.world.advance(2000);
-    expect([result.value, scene.cluster.sent('release').length]).toEqual([true, 2]);
-  });
+  ])(
+    'with awaitRelease: false, %s finds a just-released lock free even if the release had to be retried',
+    async (_name, isFree) => {
+      const scene = await inBackground({ prefix: 'app:' });
+      refuseOneRelease(scene);
+      const result = outcome(scene.client.withAll(['a', 'b'], () => {}).then(() => isFree(scene.client)));
+      await scene.world.advance(2000);
+      expect([result.value, scene.cluster.sent('release').length]).toEqual([true, 2]);
+    },
+  );
 
   test.each<[string, (client: LockClient) => Promise<unknown>]>([
     [
@@ -104,15 +107,18 @@ describe('awaitRelease: false', () => {
         expect(await client.unreserve('a')).toBe(1);
       },
     ],
-  ])('%s takes effect after a release that was retried', async (_name, work) => {
-    const scene = await inBackground({ prefix: 'app:' });
-    refuseOneRelease(scene);
-    const result = outcome(work(scene.client));
-    await scene.world.advance(2000);
-    expect([result.state, result.error]).toEqual(['fulfilled', undefined]);
-  });
+  ])(
+    'with awaitRelease: false, %s takes effect after an earlier release, even if that had to be retried',
+    async (_name, work) => {
+      const scene = await inBackground({ prefix: 'app:' });
+      refuseOneRelease(scene);
+      const result = outcome(work(scene.client));
+      await scene.world.advance(2000);
+      expect([result.state, result.error]).toEqual(['fulfilled', undefined]);
+    },
+  );
 
-  test('upgrade still fails if another holder shares the lock', async () => {
+  test('with awaitRelease: false, upgrade() still rejects with LOCKD_CONFLICT if another holder shares the lock', async () => {
     const scene = await inBackground();
     const { client } = scene;
     refuseOneRelease(scene);
@@ -126,7 +132,7 @@ describe('awaitRelease: false', () => {
     expect(result.error).toMatchObject({ code: 'LOCKD_CONFLICT' });
   });
 
-  test('a call waits for the last of several releases of one name', async () => {
+  test("with awaitRelease: false, tryAcquire() waits for all of the client's pending releases of that lock", async () => {
     const scene = await inBackground();
     const { client } = scene;
     refuseOneRelease(scene);
@@ -138,7 +144,7 @@ describe('awaitRelease: false', () => {
     expect(tried.value?.ok).toBe(true);
   });
 
-  test('keeps the order of requests behind one that waits for a release', async () => {
+  test('with awaitRelease: false, a later acquire() does not overtake a tryAcquire() that waits for a pending release', async () => {
     const scene = await inBackground();
     const { client } = scene;
     refuseOneRelease(scene);
@@ -155,7 +161,7 @@ describe('awaitRelease: false', () => {
     expect(tried.value?.ok).toBe(true);
   });
 
-  test('does not delay requests for other names, or `status`', async () => {
+  test('with awaitRelease: false, a pending release does not delay requests for other locks, or status()', async () => {
     const scene = await inBackground();
     const { client } = scene;
     ignoreReleases(scene);
@@ -166,7 +172,7 @@ describe('awaitRelease: false', () => {
     expect(results.value?.[0].ok).toBe(true);
   });
 
-  test('calls that wait for a release keep their own timeouts, and a late release is reported', async () => {
+  test('with awaitRelease: false, calls behind an unacknowledged release still time out, and onReleaseError is called', async () => {
     const onReleaseError = vi.fn<(error: unknown) => void>();
     const scene = await inBackground({ requestTimeout: 300, releaseTimeout: 400, onReleaseError });
     const { client } = scene;
@@ -180,7 +186,7 @@ describe('awaitRelease: false', () => {
     expect(onReleaseError.mock.calls).toMatchObject([[{ code: 'LOCKD_OUTCOME_UNKNOWN' }]]);
   });
 
-  test('a loss during the body rejects, and a loss that is detected at release goes to onReleaseError', async () => {
+  test('with awaitRelease: false, withLock() rejects if the lock is lost during its callback, and reports a later detected loss to onReleaseError', async () => {
     const onReleaseError = vi.fn<(error: unknown) => void>();
     const { world, cluster, client } = await inBackground({ onReleaseError });
     const early = outcome(

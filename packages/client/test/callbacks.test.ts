@@ -2,7 +2,7 @@ import type { Election, HeldLock, LockClient, NameInfo, Semaphore } from '@lockd
 import { expect, test } from 'vitest';
 import { connected, outcome, soon } from './support/setup.ts';
 
-/** Programs pass methods as callbacks, which are called with more than the method takes. Type-checked, and never called. */
+/** Checks at compile time that SDK methods can be passed as callbacks, which receive extra arguments. Never called. */
 export function asCallbacks(client: LockClient, lock: HeldLock, semaphore: Semaphore, election: Election): unknown[] {
   const onSignal = (listener: (signal: 'SIGTERM', value: number) => unknown): unknown => listener;
   const infos: Promise<NameInfo>[] = ['a', 'b'].map(client.inspect.bind(client));
@@ -19,7 +19,7 @@ export function asCallbacks(client: LockClient, lock: HeldLock, semaphore: Semap
   ];
 }
 
-test('an unbound method throws an error that explains the missing `this`', async () => {
+test('calling an unbound SDK method throws an error that explains the missing `this`', async () => {
   const { world, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   const methodOf = (object: object, name: string): (() => void) => Reflect.get(object, name) as () => void;
@@ -30,7 +30,7 @@ test('an unbound method throws an error that explains the missing `this`', async
   expect(lock.held).toBe(true);
 });
 
-test('a method that is used as a callback ignores extra arguments that are not options', async () => {
+test('an SDK method that is passed as a callback, as to Array.map(), ignores extra arguments that are not options', async () => {
   const { world, cluster, client } = await connected();
   const acquired = outcome(client.acquire('a'));
   const infos = outcome(Promise.all(['a', 'b'].map(client.inspect.bind(client))));

@@ -2,7 +2,7 @@ import type { LockClient } from '@lockd/client';
 import { expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
-test('the stack trace of a failed request contains the calling functions', async () => {
+test('the stack trace of a failed acquire contains the application functions that awaited it', async () => {
   const { world, cluster, client } = await connected();
   cluster.occupy('a');
   const limits = { wait: 100 };

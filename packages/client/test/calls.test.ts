@@ -35,7 +35,7 @@ async function silenced(): Promise<Scene & { readonly lock: HeldLock }> {
 }
 
 describe('if no node responds', () => {
-  test.each(CALLS)('%s rejects after its `timeout`', async (_name, call) => {
+  test.each(CALLS)('%s() rejects with LOCKD_NO_QUORUM after its `timeout` if no node responds', async (_name, call) => {
     const { world, client, lock } = await silenced();
     const called = outcome(call(client, lock, { timeout: 300 }));
     await world.advance(299);
@@ -44,7 +44,7 @@ describe('if no node responds', () => {
     expect(called.error).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
   });
 
-  test.each(CALLS)('%s rejects when its signal aborts', async (_name, call) => {
+  test.each(CALLS)('%s() rejects when its `signal` aborts while no node responds', async (_name, call) => {
     const { world, client, lock } = await silenced();
     const reason = new Error('the request was closed');
     const controller = new AbortController();
@@ -58,7 +58,7 @@ describe('if no node responds', () => {
     expect(late.state).toBe('rejected');
   });
 
-  test('connect rejects when its signal aborts, and leaves no timer or listener', async () => {
+  test('connect() rejects when its signal aborts, and leaves no timer or listener', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
@@ -79,7 +79,7 @@ describe('if no node responds', () => {
   });
 });
 
-test('`timeout` limits the wait for the first response, not the wait in the queue', async () => {
+test('the `timeout` option of acquire() limits the wait for the first response, not the wait for a busy lock', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a', { wait: '1m', timeout: '1s' }));
@@ -91,7 +91,7 @@ test('`timeout` limits the wait for the first response, not the wait in the queu
 });
 
 describe('tryLock', () => {
-  test('returns the lock, or undefined if the name is busy', async () => {
+  test('tryLock() resolves with the lock, or with undefined if the lock is busy', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('busy');
     const calls = [client.tryLock('a'), client.tryLock('busy'), client.tryLock('busy', { wait: '5s' })].map(outcome);
@@ -104,7 +104,7 @@ describe('tryLock', () => {
     expect(calls[2]?.value).toMatchObject({ name: 'busy', held: true });
   });
 
-  test('rejects an unknown option, which tryAcquire ignores', async () => {
+  test('tryLock() rejects an unknown option, which tryAcquire() ignores', async () => {
     const { world, client } = await connected();
     await expect(client.tryLock('a', { ttl: 5000 } as never)).rejects.toThrow(/no option `ttl`: did you mean `lease`/);
     const acquired = outcome(client.tryAcquire('a', { ttl: 5000 } as never));
@@ -114,22 +114,25 @@ describe('tryLock', () => {
 });
 
 describe('wait: Infinity', () => {
-  test.each(['acquire', 'tryLock'] as const)('%s queues again when the server ends its wait', async (call) => {
-    const { world, cluster, client } = await connected();
-    const free = cluster.occupy('a');
-    const acquiring = outcome<unknown>(client[call]('a', { wait: Number.POSITIVE_INFINITY }));
-    await world.settle();
-    const [[, session, handle] = []] = cluster.sent('acquire');
-    if (session === undefined || handle === undefined) throw new Error('nothing was asked for');
-    cluster.endWait(session, handle);
-    await world.settle();
-    expect(acquiring.state).toBe('pending');
-    free();
-    await world.settle();
-    expect(acquiring.value).toMatchObject({ held: true });
-  });
+  test.each(['acquire', 'tryLock'] as const)(
+    '%s() with `wait: Infinity` queues again when the server times out its wait',
+    async (call) => {
+      const { world, cluster, client } = await connected();
+      const free = cluster.occupy('a');
+      const acquiring = outcome<unknown>(client[call]('a', { wait: Number.POSITIVE_INFINITY }));
+      await world.settle();
+      const [[, session, handle] = []] = cluster.sent('acquire');
+      if (session === undefined || handle === undefined) throw new Error('nothing was asked for');
+      cluster.endWait(session, handle);
+      await world.settle();
+      expect(acquiring.state).toBe('pending');
+      free();
+      await world.settle();
+      expect(acquiring.value).toMatchObject({ held: true });
+    },
+  );
 
-  test('queues again after its session is lost, without reporting the locks of that session as held', async () => {
+  test("acquire() with `wait: Infinity` queues again after its session is lost, and no longer reports that session's locks as held", async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const running = outcome(
@@ -145,7 +148,7 @@ describe('wait: Infinity', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST' });
   });
 
-  test('rejects instead of retrying if the lock to re-enter is lost', async () => {
+  test('a re-entrant acquire with `wait: Infinity` rejects instead of retrying if the outer lock is lost', async () => {
     const { world, cluster, client } = await connected();
     const acquired = outcome(client.acquire('a'));
     await world.settle();

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { connected, outcome, soon } from './support/setup.ts';
 
 describe('a cancelled wait', () => {
-  test('rejects at once with the signal’s own reason, and is cancelled on the server', async () => {
+  test('aborting a waiting acquire() rejects it immediately with the abort reason, and removes it from the queue on the server', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -18,14 +18,14 @@ describe('a cancelled wait', () => {
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('rejects without sending where the signal had aborted before', async () => {
+  test('acquire() with an already aborted signal rejects without sending a request', async () => {
     const { world, cluster, client } = await connected();
     await expect(client.acquire('a', { signal: AbortSignal.abort('x') })).rejects.toBe('x');
     await world.settle();
     expect(cluster.sent('acquire')).toEqual([]);
   });
 
-  test('sends nothing if it is aborted before the acquire was sent', async () => {
+  test('acquire() sends nothing if its signal aborts before the request was sent', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const acquiring = outcome(client.acquire('a', { signal: controller.signal }));
@@ -36,11 +36,11 @@ describe('a cancelled wait', () => {
     expect(cluster.sent('cancel')).toEqual([]);
   });
 
-  test('releases a lock that was granted before the cancel arrived', async () => {
+  test('an aborted acquire() releases a lock that was granted before its cancellation reached the server', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const acquiring = outcome(client.acquire('a', { signal: controller.signal }));
-    // Sent and granted; the answer has not been read.
+    // Let the server receive and grant the request, but do not deliver the response yet.
     await new Promise((resolve) => setImmediate(resolve));
     for (const callback of world.clock.turns.splice(0)) callback();
     for (const deliver of world.wire.splice(0)) deliver();
@@ -51,7 +51,7 @@ describe('a cancelled wait', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('a cancel is repeated on the next connection until it is acknowledged', async () => {
+  test('the cancellation of an aborted acquire() is resent on the next connection until it is acknowledged', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -69,7 +69,7 @@ describe('a cancelled wait', () => {
     expect(new Set(cluster.sent('cancel').map((message) => message[2])).size).toBe(1);
   });
 
-  test('resends a cancel with a new sequence number after a retryable error', async () => {
+  test('the cancellation of an aborted acquire() is resent with a new sequence number after a retryable error', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -87,12 +87,12 @@ describe('a cancelled wait', () => {
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('does not keep the process alive if it has a maxHold and is aborted before the first response', async () => {
+  test('an acquire() with `maxHold` that is aborted before the first response does not keep the process alive', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
     void outcome(client.acquire('a', { maxHold: '4s', signal: controller.signal }));
-    // It waits, and the answer has not been read.
+    // Let the server receive and queue the request, but do not deliver the response yet.
     await new Promise((resolve) => setImmediate(resolve));
     for (const callback of world.clock.turns.splice(0)) callback();
     for (const deliver of world.wire.splice(0)) deliver();
@@ -105,7 +105,7 @@ describe('a cancelled wait', () => {
     expect([...world.clock.timers].some((timer) => timer.keepsAlive)).toBe(false);
   });
 
-  test('20 waits share one listener on their signal, which is removed afterwards', async () => {
+  test('20 waiting acquires that share an AbortSignal add only one listener to it, and remove that afterwards', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -122,7 +122,7 @@ describe('a cancelled wait', () => {
     expect(getEventListeners(signal, 'abort')).toEqual([]);
   });
 
-  test('a signal has no effect on a held lock', async () => {
+  test('aborting the `signal` option of acquire() has no effect once the lock is held', async () => {
     const { world, client } = await connected();
     const controller = new AbortController();
     const acquiring = client.acquire('a', { signal: controller.signal });
@@ -136,7 +136,7 @@ describe('a cancelled wait', () => {
 });
 
 describe('the wait deadline', () => {
-  test('is sent to the server, and also enforced by the client', async () => {
+  test('the `wait` option of acquire() is sent to the server, and also enforced by the client', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
@@ -149,7 +149,7 @@ describe('the wait deadline', () => {
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('is 30 s by default', async () => {
+  test('acquire() waits 30 s for a busy lock by default', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a'));
@@ -159,7 +159,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('is enforced without a connection', async () => {
+  test('acquire() times out after `wait` even if the client has no connection', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
@@ -167,7 +167,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('produces an error that explains why the client cannot connect', async () => {
+  test('the error of a timed-out acquire() explains that the node rejects the credentials', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'hello') return false;
@@ -191,7 +191,7 @@ describe('the wait deadline', () => {
     expect(String(trying.error)).toMatch(/credentials have expired/);
   });
 
-  test('produces an error that explains why the node opens no session', async () => {
+  test('the error of a timed-out acquire() explains why the node refuses to open a session', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'open') return false;
@@ -206,7 +206,7 @@ describe('the wait deadline', () => {
     expect(String(acquiring.error)).toMatch(/too little space on its disk/);
   });
 
-  test('rejects with LOCKD_WAIT_TIMEOUT if the server ends the wait first', async () => {
+  test('acquire() rejects with LOCKD_WAIT_TIMEOUT if the server times out the wait before the client does', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
@@ -216,7 +216,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('produces an error that names the holder, or the reservation that blocks a free name', async () => {
+  test('the error of a timed-out acquire() names the holder, or the `minHold` that keeps a released lock unavailable', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const own = await soon(world, client.acquire('b', { metadata: { job: 'nightly' } }));
@@ -239,11 +239,12 @@ describe('the wait deadline', () => {
     ]);
     expect(waits[1]?.error).toMatchObject({ because: 'holder', holder: { handle: own.handle } });
     expect(trying.value).toMatchObject({ ok: false, because: 'holder', holder: { handle: 1 } });
-    // Waiters for one name share an inspect request. The last request is sent once `free` has turned out to be free.
+    // Waiters for one lock share an `inspect` request. The last one is sent for the acquireAll, after it has found the
+    // lock `free` available.
     expect(cluster.sent('inspect').map(([, , name]) => name)).toEqual(['a', 'b', 'c', 'free', 'a']);
   });
 
-  test('of 0 rejects with LOCKD_BUSY and the holder if the lock is taken', async () => {
+  test('acquire() with `wait: 0` rejects with LOCKD_BUSY and names the holder if the lock is busy', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: 0 }));
@@ -251,7 +252,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_BUSY', because: 'holder', holder: { handle: 1 } });
   });
 
-  test('of 0 rejects with LOCKD_NO_QUORUM after 10 s if no node is reachable', async () => {
+  test('tryAcquire() rejects with LOCKD_NO_QUORUM after 10 s if no node is reachable', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
     const trying = outcome(client.tryAcquire('a'));
@@ -259,7 +260,7 @@ describe('the wait deadline', () => {
     expect(trying.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('tryAcquire returns `ok: false` for a busy name', async () => {
+  test('tryAcquire() resolves with `ok: false` while the lock is busy, and with the lock once it is free', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const trying = outcome(client.tryAcquire('a'));
@@ -288,7 +289,7 @@ describe('the wait deadline', () => {
     expect(nowhere.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('tryAcquire returns `ok: false` and releases the lock if its grant is not confirmed by the deadline', async () => {
+  test('tryAcquire() resolves with `ok: false` and releases the lock if `wait` ends while the lease of a late grant is being restarted', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const trying = outcome(client.tryAcquire('a', { wait: 1000, lease: 5000 }));
@@ -317,7 +318,7 @@ describe('the wait deadline', () => {
   });
 });
 
-test('a repeat of an aborted keyed acquire is not granted a lock that the cleanup then releases', async () => {
+test('retrying an aborted keyed.acquire() with the same key rejects, instead of returning a lock that the abort then releases', async () => {
   const { world, cluster, client } = await connected();
   const options = { lease: '1m', key: 'k'.repeat(16) } as const;
   const controller = new AbortController();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ChurnMap } from '../src/session/churn-map.ts';
 
-test('keeps its entries and their order through many deletions', () => {
+test('ChurnMap, a Map for frequent deletions, keeps its remaining entries in order through 20,000 deletions', () => {
   const map = new ChurnMap<number, string>();
   for (let key = 0; key < 20_000; key++) {
     map.set(key, `value ${key}`);

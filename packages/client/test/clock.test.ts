@@ -5,14 +5,14 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-test('endOfTurn fires even if timers were faked before the SDK was loaded', async () => {
+test("the SDK's setImmediate() callbacks still run if a test faked the timers before the SDK was loaded", async () => {
   vi.resetModules();
   vi.useFakeTimers();
   const { realClock } = await import('../src/time/clock.ts');
   await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
 });
 
-test('endOfTurn fires in a simulated browser without setImmediate and MessageChannel', async () => {
+test("the SDK's deferred callbacks run in an environment without setImmediate and MessageChannel, such as jsdom", async () => {
   vi.resetModules();
   vi.stubGlobal('setImmediate', undefined);
   vi.stubGlobal('MessageChannel', undefined);

@@ -49,7 +49,7 @@ async function lockedBy(world: World, connecting: ReturnType<typeof outcome<Lock
 }
 
 describe('endpoints of two clusters in one list', () => {
-  test('no lock is granted, whichever node responds first, and the error names addresses and clusters', async () => {
+  test('a client whose endpoints belong to two clusters gets no lock, and its error names the addresses and clusters', async () => {
     const { world, clusters, start } = twoClusters();
     for (let client = 0; client < 8; client++) {
       const result = await lockedBy(world, start());
@@ -60,7 +60,7 @@ describe('endpoints of two clusters in one list', () => {
     expect(clusters.flatMap((cluster) => cluster.grants)).toEqual([]);
   });
 
-  test('a client with `clusterId` acquires locks only in that cluster', async () => {
+  test('a client with `clusterId` acquires locks only in that cluster, even if its endpoints include another one', async () => {
     const { world, clusters, start } = twoClusters();
     for (let client = 0; client < 4; client++) {
       const connecting = start({ clusterId: 'other' });
@@ -71,7 +71,7 @@ describe('endpoints of two clusters in one list', () => {
     expect([clusters[0].grants.length, clusters[1].grants.length]).toEqual([0, 4]);
   });
 
-  test('a client with the ID of a third cluster fails at once, and the error names the clusters of its endpoints', async () => {
+  test('connect() fails immediately if no endpoint belongs to its `clusterId`, and the error names the clusters that it found', async () => {
     const { world, start } = twoClusters();
     const connecting = start({ clusterId: 'third' });
     await world.advance(1000);
@@ -81,7 +81,7 @@ describe('endpoints of two clusters in one list', () => {
     });
   });
 
-  test('a client with `clusterId` keeps retrying while that cluster is down', async () => {
+  test('connect() with `clusterId` keeps retrying while that cluster is down and another one responds', async () => {
     const { world, clusters, start } = twoClusters();
     for (const endpoint of clusters[0].endpoints) clusters[0].kill(endpoint);
     const connecting = start({ clusterId: 'fake' });
@@ -93,7 +93,7 @@ describe('endpoints of two clusters in one list', () => {
     expect(connecting.value?.session).toBe(clusters[0].session.id);
   });
 
-  test('while both clusters bootstrap, at most one of them grants locks', async () => {
+  test('clients whose endpoints belong to two clusters that are both still bootstrapping get locks from at most one', async () => {
     const { world, clusters, start } = twoClusters([1, 1]);
     clusters[0].wipe('fake');
     clusters[1].wipe('other');
@@ -106,7 +106,7 @@ describe('endpoints of two clusters in one list', () => {
     expect(clusters.filter((cluster) => cluster.grants.length > 0).length).toBeLessThanOrEqual(1);
   });
 
-  test('reads are refused as well', async () => {
+  test('inspect() rejects with LOCKD_PROTOCOL if the endpoints turn out to belong to two clusters', async () => {
     const { world, clusters, start } = twoClusters();
     world.delayMs = 5;
     // The second cluster responds only after the session is open.
@@ -146,7 +146,7 @@ describe('one cluster', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('an acquire that is aborted during the cluster ID check is never sent', async () => {
+  test('an acquire that is aborted while the client checks the cluster ID of its endpoints is never sent', async () => {
     const { world, clusters, start } = twoClusters([1, 1]);
     clusters[1].stop('fake://m1');
     const connecting = start({ endpoints: ['fake://n1', 'fake://m1'], random: fixedRandom(5) });
@@ -162,7 +162,7 @@ describe('one cluster', () => {
     expect(clusters[0].sent('acquire')).toEqual([]);
   });
 
-  test('64 endpoints are checked with at most 8 connections at a time, and only one stays open', async () => {
+  test('a client checks the cluster ID of 64 endpoints with at most 8 connections at a time, and keeps only one open', async () => {
     const { world, clusters, start } = twoClusters([64, 1]);
     const [cluster] = clusters;
     let most = 0;
@@ -179,7 +179,7 @@ describe('one cluster', () => {
     expect(cluster.connections.size).toBe(1);
   });
 
-  test('a single endpoint, such as a load balancer, is dialed only once', async () => {
+  test('a client with a single endpoint, such as a load balancer, dials it only once', async () => {
     const { world, clusters, start } = twoClusters([1, 1]);
     start({ endpoints: ['fake://n1'] });
     await world.settle();
@@ -194,18 +194,21 @@ const OPERATIONS = [
   ['count-down', (client: LockClient) => client.latch('a', { count: 1 }).countDown('key')],
 ] as const;
 
-test.each(OPERATIONS)('close() waits for a %s that is held back by the cluster ID check', async (type, call) => {
-  const { world, clusters, start } = twoClusters();
-  clusters[1].stop('fake://m1');
-  const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
-  await world.advance(100);
-  const client = connecting.value as LockClient;
-  const results = outcome(Promise.all([call(client), client.close()]));
-  await world.advance(1000);
-  expect([results.state, clusters[0].sent(type).length, clusters[0].sessions.size]).toEqual(['fulfilled', 1, 0]);
-});
+test.each(OPERATIONS)(
+  'close() waits for a %s request that is delayed while the client checks the cluster ID of its endpoints',
+  async (type, call) => {
+    const { world, clusters, start } = twoClusters();
+    clusters[1].stop('fake://m1');
+    const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
+    await world.advance(100);
+    const client = connecting.value as LockClient;
+    const results = outcome(Promise.all([call(client), client.close()]));
+    await world.advance(1000);
+    expect([results.state, clusters[0].sent(type).length, clusters[0].sessions.size]).toEqual(['fulfilled', 1, 0]);
+  },
+);
 
-test.each(OPERATIONS)('%s reaches neither of two clusters', async (type, call) => {
+test.each(OPERATIONS)('a %s request is never sent if the endpoints belong to two clusters', async (type, call) => {
   const { world, clusters, start } = twoClusters();
   // The node of the second cluster responds after the session is open.
   clusters[1].stop('fake://m1');

@@ -4,20 +4,23 @@ import { connected, connecting, outcome, soon } from './support/setup.ts';
 import { fixedRandom } from './support/world.ts';
 
 describe('release({ permits })', () => {
-  test.each([4, 7, 0, '6', Number.NaN])('rejects %j of six permits, and releases nothing', async (permits) => {
-    const { world, cluster, client } = await connected({ strict: true });
-    const permit = await soon(world, client.semaphore('s', { limit: 10 }).acquire({ permits: 6 }));
-    await expect(permit.release({ permits: permits as number })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-    await world.settle();
-    expect([permit.held, cluster.sent('release')]).toEqual([true, []]);
-    await soon(world, permit.release({ permits: 6, timeout: '1s' }));
-    expect(cluster.holder('s')).toBeUndefined();
-  });
+  test.each([4, 7, 0, '6', Number.NaN])(
+    'release({ permits: %j }) rejects and releases nothing if six permits were acquired together',
+    async (permits) => {
+      const { world, cluster, client } = await connected({ strict: true });
+      const permit = await soon(world, client.semaphore('s', { limit: 10 }).acquire({ permits: 6 }));
+      await expect(permit.release({ permits: permits as number })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+      await world.settle();
+      expect([permit.held, cluster.sent('release')]).toEqual([true, []]);
+      await soon(world, permit.release({ permits: 6, timeout: '1s' }));
+      expect(cluster.holder('s')).toBeUndefined();
+    },
+  );
 });
 
 // Vitest fails the run if a rejection is unhandled.
 describe('a release of a lost lock', () => {
-  test('goes to onReleaseError if it is not awaited, and rejects if it is', async () => {
+  test('release() of a lost lock rejects if it is awaited, and otherwise reports the loss to onReleaseError', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const expired = await soon(world, client.acquire('a', { lease: '1s' }));
@@ -53,26 +56,32 @@ describe('a wait that times out', () => {
     return waits[0]?.error as LockdError;
   }
 
-  test.each([false, true])('names the cycle of two acquires in opposite orders (one client: %s)', async (isOne) => {
-    const { message, cycle } = await errorOf(['a', 'b'], ['b', 'a'], isOne);
-    expect(message).toContain('Possible deadlock: the holder of "b" waits for "a", which this client holds');
-    expect(cycle).toEqual(['app:b', 'app:a']);
-  });
+  test.each([false, true])(
+    'the wait timeout error names the possible deadlock if two locks are acquired in opposite orders (same client: %s)',
+    async (isOne) => {
+      const { message, cycle } = await errorOf(['a', 'b'], ['b', 'a'], isOne);
+      expect(message).toContain('Possible deadlock: the holder of "b" waits for "a", which this client holds');
+      expect(cycle).toEqual(['app:b', 'app:a']);
+    },
+  );
 
-  test('names a longer cycle', async () => {
+  test('the wait timeout error lists the locks of a possible deadlock among three clients', async () => {
     expect((await errorOf(['a', 'b', 'c'], ['b', 'c', 'a'])).cycle).toEqual(['app:b', 'app:c', 'app:a']);
   });
 
   test.each([
-    ['a chain', ['a', 'b', 'c'], ['b', 'c']],
-    ['a cycle of others', ['a', 'b', 'c'], ['b', 'c', 'b']],
+    ['a chain of waiting clients', ['a', 'b', 'c'], ['b', 'c']],
+    ['a deadlock between other clients', ['a', 'b', 'c'], ['b', 'c', 'b']],
     ["the client's own lock", ['a'], ['a']],
-  ])('reports no cycle if the wait is blocked by %s', async (_, held, wanted) => {
+  ])('the wait timeout error reports no deadlock if the wait is blocked by %s', async (_, held, wanted) => {
     expect((await errorOf(held, wanted)).cycle).toBeUndefined();
   });
 });
 
-test.each(['minHold', 'maxHold'])('%s above the limit is refused in days, and points to cronJob', async (option) => {
-  const { client } = await connected();
-  await expect(client.acquire('a', { [option]: '30d' })).rejects.toThrow(/at most 7 days.*not "30d".*cronJob/);
-});
+test.each(['minHold', 'maxHold'])(
+  'acquire() rejects a `%s` above 7 days with a message that suggests cronJob()',
+  async (option) => {
+    const { client } = await connected();
+    await expect(client.acquire('a', { [option]: '30d' })).rejects.toThrow(/at most 7 days.*not "30d".*cronJob/);
+  },
+);

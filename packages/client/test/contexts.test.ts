@@ -7,7 +7,7 @@ import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, connecting, soon } from './support/setup.ts';
 import { World } from './support/world.ts';
 
-test('listeners run in the async context in which they were added', async () => {
+test('client event listeners and lock.signal listeners run in the async context in which they were added', async () => {
   const { world, cluster, client } = await connected();
   const requests = new AsyncLocalStorage<string>();
   const heard: string[] = [];
@@ -24,7 +24,7 @@ test('listeners run in the async context in which they were added', async () => 
   expect(heard).toEqual(['disconnected in start', 'lost in first']);
 });
 
-test('a listener that was added inside withLock does not count as holding that lock', async () => {
+test('a client event listener that was added inside withLock() can wait for the same lock without a self-deadlock error', async () => {
   const { world, cluster, client } = await connected();
   const waiting: Promise<string>[] = [];
   let finish: (() => void) | undefined;
@@ -42,7 +42,7 @@ test('a listener that was added inside withLock does not count as holding that l
   expect(await soon(world, Promise.all(waiting))).toEqual(['had its turn']);
 });
 
-test('connections and timers do not retain the async context that created them', async () => {
+test('the connections and timers of a client do not retain the AsyncLocalStorage data of the call that created them', async () => {
   const requests = new AsyncLocalStorage<string>();
   const world = new World();
   const cluster = new ScriptedCluster(world);
@@ -54,7 +54,7 @@ test('connections and timers do not retain the async context that created them',
     },
   };
   await requests.run('first', () => connecting(world, cluster, { transport }));
-  // Later ones are opened when this test lets messages arrive.
+  // Check only the first connection. Later ones are opened when the test delivers messages, in the test's own context.
   found.length = 1;
   for (const isTracked of [true, false]) {
     const clock = new HoldingContext(isTracked).outside(realClock);

@@ -16,7 +16,7 @@ test('cronJob waits for the instance that runs the job, however long that takes,
   expect(job.value).toEqual({ ran: false });
 });
 
-test('cronJob takes over from an instance that did not complete the job', async () => {
+test('a waiting cronJob() runs the job if the instance that held its lock dies without finishing it', async () => {
   const { world, cluster, client } = await connected();
   const died = cluster.occupy('invoices');
   const job = outcome(client.cronJob('invoices', { key: '2026-12' }, () => 'ran'));
@@ -39,7 +39,7 @@ test.each([
   ['2026-12-24T18', '7d'],
   ['2026-12-24 18:05', '7d'],
   ['18:05', '7d'],
-])('the completion of %s is remembered for %s', (key, keep) => {
+])('cronJob() remembers by default that the job with the key %s has run for %s', (key, keep) => {
   expect(rememberedFor(key)).toBe(keep);
 });
 
@@ -58,7 +58,7 @@ test('cronJob honors `wait` and `keep`, and rejects an unknown option or a missi
   await expect(client.cronJob('a', {} as never, () => {})).rejects.toThrow(/cronJob\(name, \{ key \}, body\) needs/);
 });
 
-test('a key that is probably a mistake causes a warning', () => {
+test('a job key that contains "undefined", "NaN" or, for cronJob(), milliseconds causes a warning', () => {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const warned = (key: string, isCronJob: boolean): number => {
     warnings.mockClear();
@@ -69,7 +69,7 @@ test('a key that is probably a mistake causes a warning', () => {
     expect([key, warned(key, true)]).toEqual([key, 0]);
   for (const key of ['undefined', 'day-NaN', String(new Date(Number.NaN)), 'job [object Object]'])
     expect([key, warned(key, false)]).toEqual([key, 1]);
-  // The time of an event is the same on each machine, and right for `once`.
+  // Milliseconds are fine in a key of `once`, because the timestamp of an event is the same on every machine.
   expect(warned(new Date(1).toISOString(), false)).toBe(0);
   expect(warned(new Date(1).toISOString(), true)).toBe(1);
   expect(warnings.mock.calls).toMatchObject([[expect.stringContaining('use the scheduled time'), {}]]);

@@ -18,7 +18,10 @@ afterEach(() => {
   told.length = 0;
 });
 
-/** One lock that waits 200 ms and is held for 300 ms, one try that finds it taken, and one lock that is stolen after 100 ms. */
+/**
+ * Acquires a lock after 200 ms and holds it for 300 ms, makes a tryAcquire that finds it busy, and acquires another
+ * lock that is stolen after 100 ms.
+ */
 async function work({ world, cluster, client }: Scene): Promise<void> {
   const free = cluster.occupy('a');
   const waiting = client.acquire('a');
@@ -39,7 +42,7 @@ async function work({ world, cluster, client }: Scene): Promise<void> {
   await world.settle();
 }
 
-test('subscribers receive the wait time, hold time and loss of each lock', async () => {
+test('diagnostics channel subscribers receive the wait time, hold time and loss of each lock', async () => {
   listen();
   await work(await connected());
   expect(told).toMatchObject([
@@ -52,7 +55,7 @@ test('subscribers receive the wait time, hold time and loss of each lock', async
   ]);
 });
 
-test('an aborted acquire is published as failed and still rejects, and close() publishes no loss', async () => {
+test('the diagnostics channels report an aborted acquire as failed, and do not report locks ended by close() as lost', async () => {
   listen();
   const { world, client } = await connected();
   const held = client.acquire('a');

@@ -4,11 +4,11 @@ import type { HeldLock } from '@lockd/client';
 import { expect, test } from 'vitest';
 import { connected, connecting, outcome, soon } from './support/setup.ts';
 
-/** A leader's body that returns when its signal aborts. */
+/** A leader callback that returns when its signal aborts. */
 const untilTold = (term: HeldLock): Promise<void> =>
   new Promise((resolve) => term.signal.addEventListener('abort', () => resolve()));
 
-test('a leader that loses its lock campaigns again, and resigns when its body returns', async () => {
+test('election.run() campaigns again after it loses leadership, and resigns when its callback returns', async () => {
   const { world, cluster, client } = await connected();
   const tokens: number[] = [];
   const running = outcome(
@@ -28,7 +28,7 @@ test('a leader that loses its lock campaigns again, and resigns when its body re
   expect(cluster.holder('cron')).toBeUndefined();
 });
 
-test('a candidate keeps campaigning while the cluster is unavailable', async () => {
+test('election.run() keeps campaigning while the cluster is unavailable', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('cron');
   const running = outcome(client.election('cron').run(() => 'elected'));
@@ -42,7 +42,7 @@ test('a candidate keeps campaigning while the cluster is unavailable', async () 
   expect(running).toEqual({ state: 'fulfilled', value: 'elected' });
 });
 
-test('election.run ends when its signal aborts, the client closes, or the body throws', async () => {
+test('election.run() ends when its signal aborts, the client closes, or its callback throws', async () => {
   const { world, cluster, client } = await connected();
   const failure = new Error('mine');
   const failing = outcome(client.election('cron').run(() => Promise.reject(failure)));
@@ -89,7 +89,7 @@ test('a loop of election.run calls ends with LOCKD_CLOSED after close()', async 
   expect([runs, loop.error]).toMatchObject([1, { code: 'LOCKD_CLOSED', outcome: 'not-applied' }]);
 });
 
-test('a loop that retries after close() lets the event loop run', async () => {
+test('a loop that retries election.run() after close() does not starve the event loop', async () => {
   const { world, client } = await connected();
   await soon(world, client.close());
   const loop = { hasTurned: false, runs: 0 };
@@ -104,7 +104,7 @@ test('a loop that retries after close() lets the event loop run', async () => {
   expect(loop.runs).toBe(1);
 });
 
-test('with the hot reloading recipe of the guide, the newest code leads, and only after the old code has stopped', async () => {
+test('with the hot reloading example of the leader election guide, reloaded code leads only after the old code has stopped', async () => {
   const guide = readFileSync(new URL('../../../docs/guides/leader-election.md', import.meta.url), 'utf8');
   const [, recipe] = /## Hot reloading.*?```js\n(.*?)```/s.exec(guide) ?? [];
   const { world, cluster } = await connected();

@@ -26,12 +26,15 @@ const ENDS_GRANTS: readonly EndReason[] = [
   'unknown',
 ];
 
-test.each(ENDS_GRANTS)('an acquire whose first response is its end (%s) has the outcome `unknown`', (reason) => {
-  expect(endError(reason, spec).outcome).toBe('unknown');
-});
+test.each(ENDS_GRANTS)(
+  'an acquire that the server ends with the reason %s before any other response has the outcome `unknown`',
+  (reason) => {
+    expect(endError(reason, spec).outcome).toBe('unknown');
+  },
+);
 
 test.each<EndReason>(['wait-timeout', 'deadlock'])(
-  'an acquire whose wait ends (%s) has the outcome `not-applied`',
+  'an acquire that the server ends with the reason %s has the outcome `not-applied`',
   (reason) => {
     expect(endError(reason, spec).outcome).toBe('not-applied');
   },

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Emitter } from '../src/session/events.ts';
 
-test('a listener that two modules have added is called once, until both have removed it', () => {
+test('an event listener that was added twice is called once per event, until it has been removed twice', () => {
   const heard: number[] = [];
   const emitter = new Emitter(
     () => undefined,

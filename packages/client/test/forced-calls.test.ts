@@ -13,20 +13,23 @@ describe.each([
   ['set-limit', (client: LockClient, options: CallOptions) => client.semaphore('a', { limit: 1 }).setLimit(2, options)],
   ['count-down', (client: LockClient, options: CallOptions) => client.latch('a', { count: 1 }).countDown('k', options)],
 ] as const)('%s', (type, call) => {
-  test.each(['timed out', 'was aborted'])('is dropped if it %s before it could be sent', async (how) => {
-    const { world, cluster, client } = await connected();
-    for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
-    cluster.breakConnections();
-    await world.advance(20_000);
-    const controller = new AbortController();
-    const result = outcome<unknown>(call(client, { timeout: '1s', signal: controller.signal }));
-    await world.settle();
-    if (how === 'was aborted') controller.abort();
-    await world.advance(5000);
-    const keepsAlive = [...world.clock.timers].some((timer) => timer.keepsAlive);
-    cluster.unreachable.clear();
-    await world.advance(5000);
-    expect(client.session).not.toBe(0);
-    expect([result.state, cluster.sent(type), keepsAlive]).toEqual(['rejected', [], false]);
-  });
+  test.each(['timed out', 'was aborted'])(
+    'an operation such as resetCompletion() or setLimit() is never sent if it %s during an outage',
+    async (how) => {
+      const { world, cluster, client } = await connected();
+      for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+      cluster.breakConnections();
+      await world.advance(20_000);
+      const controller = new AbortController();
+      const result = outcome<unknown>(call(client, { timeout: '1s', signal: controller.signal }));
+      await world.settle();
+      if (how === 'was aborted') controller.abort();
+      await world.advance(5000);
+      const keepsAlive = [...world.clock.timers].some((timer) => timer.keepsAlive);
+      cluster.unreachable.clear();
+      await world.advance(5000);
+      expect(client.session).not.toBe(0);
+      expect([result.state, cluster.sent(type), keepsAlive]).toEqual(['rejected', [], false]);
+    },
+  );
 });

@@ -29,12 +29,12 @@ async function failureAt(...endpoints: string[]): Promise<LockdError> {
 }
 
 describe('an error of the SDK', () => {
-  test('escapes line breaks and terminal codes in the message of a server', async () => {
+  test('an SDK error escapes line breaks and terminal control codes in the message of a server', async () => {
     const { message } = await failureAt(`ws://${await strangerWho('\u001b]0;owned\u0007\nFORGED \u009b31m')}`);
     expect(message).toContain('\\u001b]0;owned\\u0007\\u000aFORGED \\u009b31m');
   });
 
-  test('escapes terminal codes in the name of an unknown option, and so does a warning', () => {
+  test('errors and warnings escape terminal control codes in the name of an unknown option', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     checkOptions('connect', { '\u009b31m': 1 }, false);
     expect(() => checkOptions('connect', { '\u009b31m': 1 }, true)).toThrow('no option `\\u009b31m`');
@@ -42,12 +42,12 @@ describe('an error of the SDK', () => {
     warnings.mockRestore();
   });
 
-  test('escapes invisible characters in a lock name', () => {
+  test('the LockLost message escapes invisible characters in the lock name', () => {
     expect(new LockLost('stolen', 'zero\u200bwidth', 7).message).toContain('"zero\\u200bwidth"');
   });
 
   test.each(['ws://user:SECRET@', 'ws://user:SECRET/SECRET@'])(
-    'names the node and not the password in %s',
+    'the error of connect() shows the address but not the password of an endpoint that begins with %s',
     async (login) => {
       const address = await strangerWho('no');
       const { message } = await failureAt(`${login}${address}`);
@@ -63,7 +63,7 @@ test('the error for an invalid URL omits its password', async () => {
   expect(message).not.toContain('SECRET');
 });
 
-test('an overlong or malformed `clientName` still produces a valid hello', async () => {
+test('an overlong or malformed `clientName` still produces a valid handshake message', async () => {
   for (const clientName of ['x'.repeat(300), 'half an emoji \ud83d', 7 as never]) {
     const { cluster } = await connected({ clientName });
     const [message] = cluster.sent('hello');

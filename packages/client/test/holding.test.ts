@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { HeldLock } from '../src/api/held-lock.ts';
 import { HoldingContext } from '../src/api/holding.ts';
 
-test('the context of a task that reschedules itself under its lock drops released locks', () => {
+test('the async context drops a released lock when a timer that was set under it takes the next lock', () => {
   const context = new HoldingContext(true);
   const [enclosing, first, second] = ['enclosing', 'first', 'second'].map((name) => ({ name, held: true }));
   const names = context.run(enclosing as unknown as HeldLock, () =>
@@ -29,7 +29,7 @@ test('creating many clients adds no properties to the async resources of the pro
   expect(await carried()).toBe(before);
 });
 
-test('the context of a task that acquires the next lock before releasing its own drops released locks', () => {
+test('the async context drops released locks when a task keeps acquiring the next lock before releasing its current one', () => {
   const context = new HoldingContext(true);
   const [first, second, third] = ['first', 'second', 'third'].map((name) => ({ name, held: true }));
   const names = context.run(first as unknown as HeldLock, () =>

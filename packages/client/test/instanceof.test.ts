@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { LockdError, LockLost } from '../src/index.ts';
 
-test('errors of another copy of the SDK are instances of the same classes', async () => {
+test('errors from a second copy of the SDK package pass `instanceof LockdError` and `instanceof LockLost`', async () => {
   vi.resetModules();
   const copy = await import('../src/index.ts');
   expect(copy.LockdError).not.toBe(LockdError);
@@ -12,7 +12,7 @@ test('errors of another copy of the SDK are instances of the same classes', asyn
   expect([other instanceof LockLost, other instanceof LockdError]).toEqual([false, true]);
 });
 
-test('instanceof is false for other values, and works normally for subclasses of an application', () => {
+test('`instanceof LockdError` is false for other values, and works normally for subclasses that an application defines', () => {
   class Mine extends LockdError {}
   const options = { retryable: false, outcome: 'unknown' } as const;
   const [mine, plain] = [new Mine('LOCKD_BUSY', '', options), new LockdError('LOCKD_BUSY', '', options)];

@@ -29,19 +29,19 @@ describe('an unknown option', () => {
     ['close', 'timeout', 'drain'],
     ['semaphore', 'permits', 'limit'],
     ['once', 'ttl', 'lease'],
-  ] as const)('of %s: the error for `%s` suggests `%s`', (call, typed, meant) => {
+  ] as const)('the error of %s() for the unknown option `%s` suggests `%s`', (call, typed, meant) => {
     expect(() => checkOptions(call, { [typed]: 1 }, true)).toThrow(
       `\`${call}\` has no option \`${typed}\`: did you mean \`${meant}\`?`,
     );
   });
 
-  test('without a similar name gets an error that lists the valid options', () => {
+  test('the error for an unknown option lists the valid options if none has a similar name', () => {
     expect(() => checkOptions('list', { zebra: 1 }, true)).toThrow(
       /no option `zebra`: the options are limit, after, timeout/,
     );
   });
 
-  test('causes one warning in acquire, which still succeeds', async () => {
+  test('acquire() with an unknown option succeeds, and warns only once', async () => {
     const { world, client } = await connected();
     for (const name of ['a', 'b']) {
       const acquiring = outcome(client.acquire(name, { leaseMs: 1000 } as never));
@@ -51,7 +51,7 @@ describe('an unknown option', () => {
     expect(said()).toEqual(['`acquire` has no option `leaseMs`: did you mean `lease`? It is ignored']);
   });
 
-  test('is rejected by a strict client, and always by tryLock', async () => {
+  test('a client with `strict: true` rejects unknown options, and tryLock() always does', async () => {
     const { world, cluster, client } = await connected({ strict: true });
     const ttl = { ttl: 1000 } as never;
     for (const call of [client.acquire('a', ttl), client.withLock('a', ttl, () => 1), client.inspect('a', ttl)])
@@ -63,7 +63,7 @@ describe('an unknown option', () => {
     expect(said()).toEqual([]);
   });
 
-  test('is not reported for the arguments that events and timers pass to a callback', () => {
+  test('close() does not treat a signal name or an event object that it receives as a callback as unknown options', () => {
     class MouseEvent {
       readonly isTrusted = true;
     }
@@ -71,7 +71,7 @@ describe('an unknown option', () => {
   });
 });
 
-test('the error for a flag that is not a boolean names the flag', () => {
+test('the error for a boolean option with a value of another type names the option', () => {
   expect(() => checkOptions('acquire', { background: 'true' }, true)).toThrow(
     '`background` must be true or false, not "true"',
   );
@@ -84,7 +84,7 @@ test('the error for a flag that is not a boolean names the flag', () => {
   checkOptions('acquire', { steal: true, background: undefined }, true);
 });
 
-test('an event that does not exist causes a warning', async () => {
+test('client.on() warns about an unknown event name', async () => {
   const { client } = await connected();
   client.on('lost', () => {});
   client.on('error' as never, () => {});
@@ -93,7 +93,7 @@ test('an event that does not exist causes a warning', async () => {
   ]);
 });
 
-test('`timeout` without `wait` causes a warning that it does not limit the wait for a lock', async () => {
+test('acquire() warns that `timeout` does not limit the wait for a busy lock if `wait` is not set', async () => {
   const { world, client } = await connected();
   void client.acquire('a', { timeout: 300 });
   void client.acquire('a', { timeout: 300, wait: 300 }).catch(() => {});
@@ -102,7 +102,7 @@ test('`timeout` without `wait` causes a warning that it does not limit the wait 
 });
 
 describe('calls in the style of other libraries', () => {
-  test('are rejected with an error that shows the correct form', async () => {
+  test('calls in the style of other lock libraries, such as withLock() with an array, fail with an error that shows the correct form', async () => {
     const { client } = await connected();
     const calls: readonly (readonly [() => unknown, RegExp])[] = [
       [() => client.withLock(['a', 'b'] as never, () => 1), /`withAll` for several names/],
@@ -125,7 +125,7 @@ describe('calls in the style of other libraries', () => {
   });
 });
 
-test('a listener that throws, or is not a function, causes a warning', async () => {
+test('a client event listener that throws, or is not a function, causes a process warning', async () => {
   const { world, cluster, client } = await connected();
   client.on('disconnected', () => {
     throw new TypeError('logger.wran is not a function');

@@ -8,7 +8,7 @@ async function connectedToLatches(): Promise<Scene> {
   return scene;
 }
 
-test('a latch wait resolves after a reconnect if the notification was lost', async () => {
+test('latch.wait() resolves after a reconnect if the notification that the latch opened was lost', async () => {
   const { world, cluster, client } = await connectedToLatches();
   const latch = client.latch('import', { count: 1 });
   const waiting = outcome(latch.wait({ wait: '1h' }));
@@ -23,7 +23,7 @@ test('a latch wait resolves after a reconnect if the notification was lost', asy
   expect(waiting).toEqual({ state: 'fulfilled', value: undefined });
 });
 
-test('a latch wait survives the loss of its session, and keeps its original deadline', async () => {
+test('latch.wait() survives the loss of its session, and keeps its original deadline', async () => {
   const { world, cluster, client } = await connectedToLatches();
   const latch = client.latch('import', { count: 1 });
   const waits = ['1m', '1h', Number.POSITIVE_INFINITY] as const;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
-test('the lease of a queued acquire counts from when its confirmation was sent', async () => {
+test('the lease of a lock that is granted after a wait counts from when the client sent its confirmation of the grant', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));
@@ -14,7 +14,7 @@ test('the lease of a queued acquire counts from when its confirmation was sent',
   expect(acquiring.value?.remaining).toBeLessThanOrEqual(5000 * 0.98 - 100 - 800);
 });
 
-test('a waiting acquire is queried again after a second reconnect if the first query got no response', async () => {
+test('after each reconnect, the client asks again for the state of a waiting acquire until it gets a response', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a'));
@@ -33,10 +33,10 @@ test('a waiting acquire is queried again after a second reconnect if the first q
   expect(acquiring.value?.held).toBe(true);
 });
 
-test('buffered acquires are still sent after 1,100 others between them were aborted', async () => {
+test('acquires that are buffered in the client are still sent after 1,100 others between them were aborted', async () => {
   const { world, cluster, client } = await connected();
   cluster.isDeaf = true;
-  // The send window is full, so later requests are buffered in the client.
+  // Reach the limit of 1,024 operations in flight, so that later requests are buffered in the client.
   for (let count = 0; count < 1024; count++) client.acquire(`full ${count}`).catch(() => {});
   const first = outcome(client.acquire('first'));
   const giveUp = new AbortController();
@@ -62,7 +62,7 @@ test('an extended lease counts from when the extension was sent, however late th
   expect(acquiring.value?.remaining).toBeLessThanOrEqual(10_000 * 0.98 - 100 - 900);
 });
 
-test('a duplicate of `once` resolves if its key completes before the cancel of its timed-out wait arrives', async () => {
+test('a waiting once() resolves with `ran: false` if another client finishes the job just as the wait times out', async () => {
   const { world, cluster, client } = await connected();
   cluster.occupy('a');
   const duplicate = outcome(client.once('a', { key: 'k', wait: 500 }, () => {}));

@@ -9,16 +9,16 @@ import { elapsedMs, MIN_LEASE_MS } from '../src/time/lease-clock.ts';
 const at = (ms: number, wallMs = ms): { monotonicMs: number; wallMs: number } => ({ monotonicMs: ms, wallMs });
 
 describe('counting a lease', () => {
-  test('elapsed time is the larger of the monotonic and the wall clock difference', () => {
+  test('the client measures a lease by the monotonic clock or the wall clock, whichever has advanced more', () => {
     expect(elapsedMs(at(0), at(10, 500))).toBe(500);
     expect(elapsedMs(at(0), at(10, -500))).toBe(10);
   });
 
   test.each([
-    ['a leader with grace', true, withGrace],
-    ['a leader without, as of the first version', false, (leaseMs: number): number => leaseMs],
+    ['a leader that adds a grace period', true, withGrace],
+    ['a leader of version 0.1, which adds none', false, (leaseMs: number): number => leaseMs],
   ])(
-    'the client’s lease ends before the server’s, for any clock drift that chrony allows and any delay: %s',
+    'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows: %s',
     (_who, hasGrace, keptMs) => {
       fc.assert(
         fc.property(
@@ -40,7 +40,7 @@ describe('counting a lease', () => {
 });
 
 describe('LeaseRenewer', () => {
-  test('an acknowledgement of an unknown or an older stamp changes nothing', () => {
+  test('the session lease ignores the acknowledgement of an unknown or older renewal', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     const first = renewer.renew(at(5000));
     const second = renewer.renew(at(6000));
@@ -51,7 +51,7 @@ describe('LeaseRenewer', () => {
     expect(renewer.since).toEqual(at(6000));
   });
 
-  test('renews after a third of the TTL, and sooner while a renewal is unacknowledged', () => {
+  test('a session is renewed after a third of its TTL, and sooner while a renewal is unacknowledged', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     expect(renewer.dueMs(at(0))).toBe(5000);
     const stamp = renewer.renew(at(5000));
@@ -60,7 +60,7 @@ describe('LeaseRenewer', () => {
     expect(renewer.dueMs(at(6000))).toBe(10_000);
   });
 
-  test('tracks only a bounded number of unacknowledged renewals', () => {
+  test('the client remembers only a bounded number of unacknowledged session renewals', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     for (let ms = 1; ms <= 1000; ms++) renewer.renew(at(ms));
     renewer.acknowledged(1, true);
@@ -69,7 +69,7 @@ describe('LeaseRenewer', () => {
     expect(renewer.since).toEqual(at(1000));
   });
 
-  test('changes from held to suspect at half of the TTL, and to lost shortly before its end', () => {
+  test('an unrenewed session changes from `held` to `suspect` at half of its TTL, and to `lost` shortly before the end', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     expect([7499, 7500, 14_599, 14_600].map((ms) => renewer.state(at(ms)))).toEqual([
       'held',
@@ -83,7 +83,7 @@ describe('LeaseRenewer', () => {
 });
 
 describe('DeadlineHeap', () => {
-  test('returns due items in order, after any removals', () => {
+  test('the timer heap returns due deadlines in order, after any removals', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(1000), fc.boolean()), { maxLength: 200 }), (entries) => {
         const heap = new DeadlineHeap();
@@ -113,26 +113,26 @@ describe('DeadlineHeap', () => {
 describe('LeaderRouting', () => {
   const routing = (endpoints = ['a', 'b', 'c']): LeaderRouting => new LeaderRouting(endpoints, () => 0);
 
-  test('tries endpoints round-robin, and a known leader first', () => {
+  test('a client tries its endpoints round-robin, and a known leader first', () => {
     const routes = routing();
     expect([routes.next(0), routes.next(0), routes.next(0), routes.next(0)]).toEqual(['a', 'b', 'c', 'a']);
     routes.learnLeader('c');
     expect(routes.next(0)).toBe('c');
   });
 
-  test('skips an unreachable endpoint, and does not try it as the leader until it has responded', () => {
+  test('a client skips an unreachable endpoint, and retries it as the leader after 5 s only if it has ever responded', () => {
     const routes = routing();
     routes.learnLeader('a');
     routes.failed('a', 0);
     expect(routes.leaderToTry(100)).toBeUndefined();
     expect([routes.next(100), routes.next(100), routes.next(100)]).toEqual(['b', 'c', 'b']);
-    // It has never answered.
+    // An endpoint that has never responded is skipped for longer.
     expect(routes.leaderToTry(6000)).toBeUndefined();
     routes.answered('a');
     expect(routes.leaderToTry(6000)).toBe('a');
   });
 
-  test('tries an unreachable endpoint at once if it is then elected', () => {
+  test('a client retries an unreachable endpoint immediately if that node becomes the leader', () => {
     const routes = routing();
     routes.learnLeader('a');
     routes.failed('b', 0);
@@ -145,7 +145,7 @@ describe('LeaderRouting', () => {
     expect(routes.leaderToTry(300)).toBe('b');
   });
 
-  test('does not retry an unreachable leader only because it is still reported as the leader', () => {
+  test('a client does not retry an unreachable leader just because other nodes still report it as the leader', () => {
     const routes = routing();
     routes.learnLeader('a');
     routes.lost('a', 5000);
@@ -154,7 +154,7 @@ describe('LeaderRouting', () => {
     expect(routes.leaderToTry(100)).toBeUndefined();
   });
 
-  test('after a lost connection another one is tried first', () => {
+  test('after a connection is lost, a client tries another endpoint first, without a backoff', () => {
     const routes = routing(['a', 'b']);
     routes.learnLeader('a');
     routes.lost('a', 5000);
@@ -164,7 +164,7 @@ describe('LeaderRouting', () => {
     expect(routes.next(0)).toBe('a');
   });
 
-  test('backs off exponentially within a bound', () => {
+  test('the reconnect delay of a client grows exponentially up to 2 s', () => {
     const routes = new LeaderRouting(['a'], () => 0.999);
     const delays = Array.from({ length: 12 }, () => {
       routes.failed('a', 0);
@@ -176,7 +176,7 @@ describe('LeaderRouting', () => {
     expect(routes.next(0)).toBe('a');
   });
 
-  test('adds and removes discovered members, and keeps the configured endpoints', () => {
+  test('a client adds and removes the addresses of discovered members, and keeps its configured endpoints', () => {
     const routes = routing(['a']);
     const members = [
       { name: 'n1', client: 'a', role: 'voter' },

@@ -11,7 +11,7 @@ describe('if a member that adds no grace period to leases may become leader', ()
   /** The TTL that the client assumes for 15 s without a grace period. */
   const WITHOUT_GRACE_MS = (15_000 * 6) / 7;
 
-  test('the client shortens the session TTL, leases and maxHold by a seventh', async () => {
+  test('the client shortens the session TTL, leases and maxHold by a seventh if a member adds no grace period to leases', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.givesLeaseGrace = false;
@@ -25,7 +25,7 @@ describe('if a member that adds no grace period to leases may become leader', ()
     for (const [place, lock] of locks.entries()) expect(lock.remaining).toBeCloseTo(remaining[place] as number, 0);
   });
 
-  test('the client applies each change of `lease-grace` from the next acknowledged renewal on', async () => {
+  test('the client adjusts its session deadline at the next renewal when the server turns its lease grace period on or off', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     for (const hasGrace of [false, true]) {
@@ -40,14 +40,14 @@ describe('if a member that adds no grace period to leases may become leader', ()
 });
 
 describe('the session', () => {
-  test('is renewed every third of its TTL, with rising stamps', async () => {
+  test('a session is renewed every third of its TTL, with increasing renewal numbers', async () => {
     const { world, cluster } = await connected();
     cluster.frames.length = 0;
     await world.advance(30_100);
     expect(cluster.sent('renew').map(([, , stamp]) => stamp)).toEqual([1, 2, 3, 4, 5, 6]);
   });
 
-  test('keeps a lock for as long as renewals are acknowledged', async () => {
+  test("a lock stays held for as long as the session's renewals are acknowledged", async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await world.advance(300_000);
@@ -55,7 +55,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeGreaterThan(USABLE_MS - 5001);
   });
 
-  test('with a TTL of 3 minutes survives in a hidden browser tab, whose timers run once a minute', async () => {
+  test('a session with a TTL of 3 minutes survives in a hidden browser tab, whose timers run once a minute', async () => {
     const { world, client } = await connected({ sessionTtl: '3m' });
     const lock = await soon(world, client.acquire('a'));
     const { clock } = world;
@@ -68,7 +68,7 @@ describe('the session', () => {
     expect(lock.held).toBe(true);
   });
 
-  test('is suspect after half of the TTL, and recovers with the next acknowledgement', async () => {
+  test('a session becomes `suspect` after half of its TTL without an acknowledged renewal, and recovers with the next one', async () => {
     const { world, cluster, client } = await connected();
     const events: string[] = [];
     client.on('suspect', () => events.push('suspect'));
@@ -88,7 +88,7 @@ describe('the session', () => {
     expect(events).toEqual(['suspect', 'recovered']);
   });
 
-  test('counts its TTL from when the acknowledged renewal was sent, not from when the response arrived', async () => {
+  test('a client counts the session TTL from when the acknowledged renewal was sent, not from when the response arrived', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.delayMs = 400;
@@ -98,7 +98,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs - sentMs), -2);
   });
 
-  test('counts a late acknowledgement from when its own renewal was sent, not a newer one', async () => {
+  test('a late renewal acknowledgement extends the session from when that renewal was sent, not a newer one', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const held: (() => void)[] = [];
@@ -118,7 +118,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs - startMs - 5000), -2);
   });
 
-  test('is lost if no renewal is acknowledged, and lock signals abort before the TTL ends', async () => {
+  test('a session is lost if no renewal is acknowledged, and its lock signals abort before the TTL ends', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const { signal } = lock;
@@ -135,7 +135,7 @@ describe('the session', () => {
     await expect(lock.release()).rejects.toMatchObject({ code: 'LOCKD_LOST' });
   });
 
-  test('expires, and aborts lock signals, without a connection', async () => {
+  test('lock signals abort when the session expires, even if the client has no connection', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -143,7 +143,7 @@ describe('the session', () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test('is closed and replaced after it is lost, and its locks stay lost', async () => {
+  test('a client closes an expired session and opens a new one, and the old locks stay lost', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const old = cluster.session;
@@ -162,7 +162,7 @@ describe('the session', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('repeats the close request for a lost session until it is acknowledged', async () => {
+  test('a client repeats the request to close an expired session until it is acknowledged', async () => {
     const { world, cluster } = await connected();
     const old = cluster.session;
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -184,7 +184,7 @@ describe('the session', () => {
     expect(cluster.sent('close')).toEqual([]);
   });
 
-  test('a session that the service ended is lost at once', async () => {
+  test('locks are lost immediately when the server ends their session', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.endSession(cluster.session.id, true);
@@ -194,7 +194,7 @@ describe('the session', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
   });
 
-  test('is detected as ended at the next attach if the notification was lost', async () => {
+  test('a client detects at its next reconnect that the server has ended its session, if the notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.endSession(cluster.session.id, false);
@@ -204,7 +204,7 @@ describe('the session', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
   });
 
-  test('fails its queued acquires with a retryable error when it is lost, and unsent ones move to the next session', async () => {
+  test('when a session expires, its waiting acquires fail with a retryable error, and unsent ones move to the next session', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const waiting = outcome(client.acquire('a', { wait: '1m' }));
@@ -222,7 +222,7 @@ describe('the session', () => {
   });
 });
 
-test('a re-entry into a lock of a lost session fails instead of moving to the next session', async () => {
+test('an unsent re-entrant acquire fails when its session expires, instead of moving to the next session', async () => {
   const { world, cluster, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -257,7 +257,7 @@ test('a release that is waiting for a retry rejects when its session ends', asyn
 });
 
 describe('a process that was frozen', () => {
-  test('sees an expired lock as lost on first access, before any timer has run', async () => {
+  test('after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.clock.freeze(20_000);
@@ -268,7 +268,7 @@ describe('a process that was frozen', () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test('gets an aborted signal from `lock.signal`, even if it read the property before the freeze', async () => {
+  test('reading lock.signal after a long process pause returns an aborted signal, before any timer has run', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const leased = await soon(world, client.acquire('b', { lease: '5s' }));
@@ -279,7 +279,7 @@ describe('a process that was frozen', () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test('for less than the TTL renews its session, and emits `suspect` only if the renewal gets no response', async () => {
+  test('after a pause shorter than the TTL, a client renews its session, and emits `suspect` only if that gets no response', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const suspicions: number[] = [];
@@ -293,7 +293,7 @@ describe('a process that was frozen', () => {
     expect(suspicions).toHaveLength(1);
   });
 
-  test('detects the loss if only the wall clock advanced during the suspension', async () => {
+  test('a client detects that its session expired during a host suspension in which only the wall clock advanced', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const { signal } = lock;
@@ -301,7 +301,7 @@ describe('a process that was frozen', () => {
     expect(lock.held).toBe(false);
     await soon(world, client.inspect('x'));
     expect(signal.aborted).toBe(true);
-    // The client cannot distinguish this from a clock correction.
+    // The message names both causes, because the client cannot distinguish a suspension from a clock correction.
     expect(String(signal.reason)).toMatch(/the clock jumped forward, or the machine was suspended/);
   });
 
@@ -315,13 +315,14 @@ describe('a process that was frozen', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('aborts its signals before a response that arrived during the freeze settles a promise', async () => {
+  test('after a long process pause, lock signals abort before a response that arrived meanwhile resolves its promise', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const order: string[] = [];
     lock.signal.addEventListener('abort', () => order.push('aborted'));
     const reading = client.inspect('x').then(() => order.push('settled'));
-    // The answer is on the wire; then the process stops for longer than the lease, and reads the socket first.
+    // Put the response in flight. The process then pauses for longer than the TTL, and reads the socket before any
+    // timer runs.
     await drain(world, 1);
     world.clock.freeze(20_000);
     await world.settle();
@@ -329,7 +330,7 @@ describe('a process that was frozen', () => {
     expect(order).toEqual(['aborted', 'settled']);
   });
 
-  test('its signals abort before a call made after the freeze settles', async () => {
+  test('after a long process pause, lock signals abort before any new call settles', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const { signal } = lock;
@@ -340,19 +341,19 @@ describe('a process that was frozen', () => {
     await expect(rejected).resolves.toBe(true);
   });
 
-  test('reads pending responses from its socket before it times out a wait', async () => {
+  test('after a process pause, a client reads the responses in its socket before it times out an acquire', async () => {
     const { world, client } = await connected();
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
     await drain(world, 1);
     world.clock.freeze(2000);
-    // A timer comes first, then the sockets, and then the end of the turn.
+    // Follow the order of Node's event loop: timers, then sockets, then `setImmediate` callbacks.
     world.clock.takeTimer(world.clock.nowMs)?.callback();
     for (const deliver of world.wire.splice(0)) deliver();
     await world.settle();
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('rejects an acquire whose grant arrives after the session is lost', async () => {
+  test('acquire() rejects if its session expires during a process pause before the grant is read', async () => {
     const { world, cluster, client } = await connected();
     const acquiring = outcome(client.acquire('a'));
     await drain(world, 1);
@@ -383,7 +384,7 @@ test('an abort listener of one lock sees the other locks of the ended session as
 });
 
 describe('a lock with its own lease', () => {
-  test('counts the lease from when the acquire was sent if it is granted at once, and is not renewed automatically', async () => {
+  test('the `lease` of an immediately granted lock counts from when the acquire was sent, and is not renewed automatically', async () => {
     const { world, cluster, client } = await connected();
     world.delayMs = 300;
     const acquiring = client.acquire('a', { lease: '5s' });
@@ -399,7 +400,7 @@ describe('a lock with its own lease', () => {
     expect((await world.advance(1000), cluster.holder('a'))).toBeUndefined();
   });
 
-  test('counts an extended lease from when the extension was sent', async () => {
+  test('lock.extend() counts the new lease from when the request was sent', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     await world.advance(3000);
@@ -414,14 +415,14 @@ describe('a lock with its own lease', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('is confirmed once if it is granted from the queue, and counts the lease from the confirmation', async () => {
+  test('if a lock with a `lease` is granted after a wait, the client restarts the lease once before acquire() resolves', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));
     await world.advance(20_000);
     world.delayMs = 200;
     free();
-    // The push has arrived, the confirmation has not been answered.
+    // The grant has arrived, but the `extend` that restarts the lease has no response yet.
     await world.advance(300);
     expect(acquiring.state).toBe('pending');
     expect(cluster.sent('extend').map((message) => message.slice(4))).toEqual([[1, 5000]]);
@@ -430,7 +431,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBeCloseTo(5000 * 0.98 - 100 - 500, -3);
   });
 
-  test('rejects the acquire if the lease ends before the grant is confirmed', async () => {
+  test('acquire() rejects with LOCKD_LOST if the lease of a lock granted after a wait expires before the client can restart it', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));
@@ -445,7 +446,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_LOST', retryable: true });
   });
 
-  test('is confirmed if the acquire was resent, because the grant may be old', async () => {
+  test('the client restarts the lease of a lock if the acquire was resent, because the grant may be old', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a', { lease: '5s' }));
@@ -457,7 +458,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('is lost if only the wall clock passes the end of the lease', async () => {
+  test('a lock is lost if its lease expires by the wall clock only, as during a host suspension', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     const { signal } = lock;
@@ -467,7 +468,7 @@ describe('a lock with its own lease', () => {
     expect(signal.aborted).toBe(true);
   });
 
-  test('maxHold ends a lock that renewals would keep', async () => {
+  test('a lock expires after `maxHold` even though its session is being renewed', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: '20s' }));
     await world.advance(19_000);
@@ -476,7 +477,7 @@ describe('a lock with its own lease', () => {
     expect(lock.signal.reason).toMatchObject({ reason: 'max-hold' });
   });
 
-  test('maxHold of a queued acquire counts, via a follower, from the last request that was committed before the grant', async () => {
+  test("via a follower, the `maxHold` of a waiting acquire counts from the client's last request committed before the grant", async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.hidesAddresses = true;
@@ -493,7 +494,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBe(8000 * 0.98 - 100 - 2000);
   });
 
-  test('most of maxHold remains after a long wait via a follower', async () => {
+  test("most of a lock's `maxHold` remains after a long wait, if the client is connected to a follower", async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.hidesAddresses = true;
@@ -506,7 +507,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(4000 * 0.98 - 100 - 1001);
   });
 
-  test('maxHold of a queued acquire counts from the last renewal before the grant, if connected to the leader', async () => {
+  test('via the leader, the `maxHold` of a waiting acquire counts from the last session renewal before the grant', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: '4s', wait: '1m' }));
@@ -516,7 +517,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(4000 * 0.98 - 100 - 1001);
   });
 
-  test('most of a short maxHold remains after a wait, because renewals are frequent from the start', async () => {
+  test('most of a `maxHold` of 500 ms remains after the acquire has waited for almost that long', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: 500 }));
@@ -526,7 +527,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(500 * 0.98 - 100 - 126);
   });
 
-  test('renewals are frequent only while an acquire with a maxHold is waiting', async () => {
+  test('a client renews its session more often only while an acquire with `maxHold` is waiting', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     cluster.occupy('b');
@@ -542,7 +543,7 @@ describe('a lock with its own lease', () => {
     expect(cluster.sent('renew').length).toBeLessThanOrEqual(6);
   });
 
-  test('the renewal interval follows the maxHold of the acquires that are still waiting', async () => {
+  test('a client renews its session less often again once its acquire with the shortest `maxHold` stops waiting', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     cluster.occupy('b');
@@ -566,14 +567,14 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBe(10_000 * 0.98 - 100 - 2000);
   });
 
-  test('maxHold counts from when the acquire was sent if the grant is discovered after a reconnect', async () => {
+  test('`maxHold` counts from when the acquire was sent if the client learns of the grant only after a reconnect', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     const client = await connecting(world, cluster, { endpoints: ['fake://n1'] });
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: '10s', wait: '1m' }));
     await world.settle();
-    // The push gets lost, renewals are acknowledged.
+    // Drop the grant notification, while renewals are still acknowledged.
     cluster.loses = ([type]) => type === 'granted';
     free();
     await world.advance(6000);
@@ -584,13 +585,13 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBe(10_000 * 0.98 - 100 - 6000);
   });
 
-  test('the response to a long extension does not override a shorter one that is still in flight', async () => {
+  test('the response to a long extend() does not override a shorter extend() that is still in flight', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     const longer = outcome(lock.extend('10s'));
     const shorter = outcome(lock.extend('2s'));
     cluster.intercept = (_connection, message) => {
-      // Carried out, and its answer is lost.
+      // The server applies the shorter extend, but its response is lost.
       cluster.isMute ||= message[0] === 'extend' && message[5] === 2000;
       return false;
     };
@@ -601,7 +602,7 @@ describe('a lock with its own lease', () => {
     expect(signal.reason).toMatchObject({ reason: 'lease-expired' });
   });
 
-  test('a retried extension that is applied after a later one determines the lease', async () => {
+  test('a retried extend() that the server applies after a later one determines the lease', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     cluster.isDeaf = true;
@@ -626,7 +627,7 @@ describe('a lock with its own lease', () => {
     expect(lock.remaining).toBeLessThan(2000);
   });
 
-  test('an extension rejects with LOCKD_LOST if the lock is stolen before it arrives', async () => {
+  test('extend() rejects with LOCKD_LOST if the lock is stolen before the request arrives', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     const extending = outcome(lock.extend('5s'));
@@ -635,7 +636,7 @@ describe('a lock with its own lease', () => {
     expect(extending.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
   });
 
-  test('a rejected extension leaves the lease unchanged', async () => {
+  test('an extend() that the server rejects leaves the lease unchanged', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     cluster.intercept = (connection, message) => {
@@ -650,7 +651,7 @@ describe('a lock with its own lease', () => {
     expect(lock.remaining).toBeGreaterThan(4000);
   });
 
-  test('an extension that shortens the lease takes effect in the client before its response arrives', async () => {
+  test('an extend() that shortens the lease takes effect in the client before its response arrives', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '1m' }));
     const { signal } = lock;
@@ -667,18 +668,19 @@ describe('a lock with its own lease', () => {
 });
 
 describe('a host that was suspended together with its timers', () => {
-  test('renews its session right after it resumes, and keeps its locks', async () => {
+  test('after a host suspension shorter than the TTL, a client renews its session immediately and keeps its locks', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await world.advance(1000);
-    // By the monotonic clock the next renewal is due in four seconds; the lock has less than two.
+    // After this suspension, the monotonic clock puts the next renewal four seconds away, but the lock has less than
+    // two left.
     world.clock.suspend(12_000);
     await world.advance(200);
     expect(cluster.sent('renew')).toHaveLength(1);
     expect(lock.remaining).toBeGreaterThan(USABLE_MS - 201);
   });
 
-  test('detects an expired session before the server can grant its locks to others', async () => {
+  test('after a host suspension, a client detects its expired session before the server can grant its locks to others', async () => {
     const { world, cluster, client } = await connected();
     const { signal } = await soon(world, client.acquire('a'));
     await world.advance(2000);
@@ -688,7 +690,7 @@ describe('a host that was suspended together with its timers', () => {
     expect(signal.reason).toMatchObject({ reason: 'session-expired' });
   });
 
-  test('is detected by a polling timer that runs only while a lock is held', async () => {
+  test('a client polls the wall clock to detect a host suspension only while it holds a lock', async () => {
     const { world, client } = await connected();
     const timers = vi.spyOn(world.clock, 'after');
     await world.advance(10_000);
@@ -698,7 +700,7 @@ describe('a host that was suspended together with its timers', () => {
     expect(timers.mock.calls.length).toBeGreaterThan(9);
   });
 
-  test('counts the suspension toward a lease that ends after it resumes', async () => {
+  test('the time for which the host was suspended counts towards the lease of a lock', async () => {
     const { world, client } = await connected();
     const { signal } = await soon(world, client.acquire('a', { lease: '30s' }));
     world.clock.suspend(12_000);
@@ -709,7 +711,10 @@ describe('a host that was suspended together with its timers', () => {
   });
 });
 
-/** Runs ends of turns and deliveries a limited number of times. */
+/**
+ * Runs this many event loop iterations, and delivers the messages of each, so that a test can stop between a request
+ * and its response.
+ */
 async function drain(world: World, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) {
     await new Promise((resolve) => setImmediate(resolve));
@@ -719,7 +724,7 @@ async function drain(world: World, rounds: number): Promise<void> {
 }
 
 describe('a lost lock with a lockDelay, which a release would bypass,', () => {
-  test('is not released when its lease expires', async () => {
+  test('a client does not release a lock whose lease has expired if that would bypass its `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
     const other = await soon(world, client.acquire('b', { lease: 3000 }));
@@ -731,7 +736,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(client.session).toBe(session);
   });
 
-  test('is not released when its maxHold expires', async () => {
+  test('a client does not release a lock whose `maxHold` has expired if that would bypass its `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await world.advance(3000);
@@ -739,7 +744,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('release')).toEqual([]);
   });
 
-  test('prevents the client from closing its expired session', async () => {
+  test('a client does not close its expired session if that would bypass the `lockDelay` of a lock', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lockDelay: 5000 }));
     const lost = client.session;
@@ -750,7 +755,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(client.session).not.toBe(lost);
   });
 
-  test('prevents closing an expired session if the server has not confirmed the end of its maxHold', async () => {
+  test('a client does not close its expired session while the server may still hold an expired lock with a `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: 10_000, lockDelay: 5000 }));
     cluster.loses = ([type]) => ['renewed', 'ended', 'requests'].includes(type);
@@ -761,7 +766,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('close')).toEqual([]);
   });
 
-  test('no longer prevents closing an expired session once the server has reported its end', async () => {
+  test('a client closes its expired session once the server has reported the expiry of its lock with a `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
     await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await world.advance(4000);
@@ -771,7 +776,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('close').map(([, session]) => session)).toEqual([lost]);
   });
 
-  test('makes close() release the other locks one by one, and leave the session to expire', async () => {
+  test('to preserve the `lockDelay` of a lost lock, close() releases the other locks one by one and lets the session expire', async () => {
     const { world, cluster, client } = await connected();
     const lost = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     const held = await soon(world, client.acquire('b', { lockDelay: 5000 }));
@@ -798,7 +803,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     ]);
   });
 
-  test('makes close() retry the release of another lock after a retryable error', async () => {
+  test('when close() releases locks one by one to preserve a `lockDelay`, it retries a release after a retryable error', async () => {
     const { world, cluster, client } = await connected();
     await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await soon(world, client.acquire('b'));
@@ -816,7 +821,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect([closing.state, cluster.holder('b')]).toEqual(['fulfilled', undefined]);
   });
 
-  test('lets close() end the session once the server has ended the lock', async () => {
+  test('close() ends the session once the server has expired a lost lock that has a `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await world.advance(4000);
@@ -827,7 +832,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('close').map(([, session]) => session)).toEqual([client.session]);
   });
 
-  test('prevents close() from ending the session if only a re-entry still held it', async () => {
+  test('close() does not end the session if an expired lock with a `lockDelay` was last held by a re-entrant acquire', async () => {
     const { world, cluster, client } = await connected();
     const root = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
     const inner = await soon(world, client.acquire('a', { reentrant: root }));
@@ -840,7 +845,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('close')).toEqual([]);
   });
 
-  test('does not include a grant that was cancelled before acquire resolved', async () => {
+  test('close() ends the session if a lock with a `lockDelay` was granted, but its acquire() was aborted before it resolved', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const controller = new AbortController();
@@ -863,7 +868,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('close')).toHaveLength(1);
   });
 
-  test('does not include a lock that was released before its session expired', async () => {
+  test('a client closes its expired session if its lock with a `lockDelay` was released before the expiry', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lockDelay: 5000 }));
     await soon(world, lock.release());

@@ -5,7 +5,7 @@ import { Link } from '../src/connection/link.ts';
 const names = Array.from({ length: LIMITS.maxNamesPerAcquire }, (_, index) => String(index).padEnd(500, 'n'));
 const metadata = { note: 'ü'.repeat(4000) };
 
-/** Returns the frames that a link sends for `messages`. */
+/** Returns the frames that a connection sends for `messages`. */
 function framesOf(messages: readonly ClientMessage[]): readonly (Uint8Array | string)[] {
   const frames: (Uint8Array | string)[] = [];
   const ignore = (): void => {};
@@ -30,7 +30,7 @@ test.each<{ readonly count: number; readonly message: ClientMessage }>([
   { count: 10, message: ['redis-delete', 1, 1, 0, names] },
   { count: 600, message: ['keyed-acquire', 1, ['doc'], 'k'.repeat(16), 0, 1000, { metadata }] },
   { count: 600, message: ['reset-latch', 1, 1, 0, 'import', metadata] },
-])('splits a burst of large $message.0 messages into frames within the size limit', ({ count, message }) => {
+])('a client splits a burst of large $message.0 messages into frames within the size limit', ({ count, message }) => {
   const frames = framesOf(Array.from({ length: count }, () => message));
   expect(Math.max(...frames.map(({ length }) => length))).toBeLessThanOrEqual(LIMITS.maxFrameBytes);
   expect(frames.flatMap((frame) => msgpackCodec.decode(frame))).toHaveLength(count);

@@ -7,14 +7,14 @@ import { describe, expect, test } from 'vitest';
 import type { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, outcome, type Scene, soon } from './support/setup.ts';
 
-/** Every call that runs a body under a lock of the name `a`. */
+/** Every API call that runs a callback under a lock, here the lock `a`. */
 const CALLS: readonly [string, (client: LockClient, body: () => Promise<string>) => Promise<unknown>][] = [
   ['withLock', (client, body) => client.withLock('a', body)],
   ['withPermit', (client, body) => client.semaphore('a', { limit: 1 }).withPermit(body)],
   ['once', (client, body) => client.once('a', { key: 'monday' }, body)],
 ];
 
-/** A body that resolves when the test calls `finish`. */
+/** Returns a lock callback that resolves when the test calls `finish`. */
 function work(): { readonly body: () => Promise<string>; readonly finish: () => void } {
   let finish = (): void => {};
   const done = new Promise<string>((resolve) => {
@@ -30,44 +30,53 @@ function stealSilently(cluster: ScriptedCluster, name = 'a'): void {
 }
 
 describe('a lock that ended while the body ran is a loss', () => {
-  test.each(CALLS)('%s rejects if only the response to the release reveals the loss', async (_name, call) => {
-    const { world, cluster, client } = await connected();
-    const { body, finish } = work();
-    const running = outcome(call(client, body));
-    await world.settle();
-    stealSilently(cluster);
-    finish();
-    await world.settle();
-    expect(running.error).toBeInstanceOf(LockLost);
-    expect(running.error).toMatchObject({ code: 'LOCKD_LOST', outcome: 'applied' });
-  });
+  test.each(CALLS)(
+    '%s() rejects with LockLost if only the response to its release reveals that the lock was lost',
+    async (_name, call) => {
+      const { world, cluster, client } = await connected();
+      const { body, finish } = work();
+      const running = outcome(call(client, body));
+      await world.settle();
+      stealSilently(cluster);
+      finish();
+      await world.settle();
+      expect(running.error).toBeInstanceOf(LockLost);
+      expect(running.error).toMatchObject({ code: 'LOCKD_LOST', outcome: 'applied' });
+    },
+  );
 
-  test.each(CALLS)('%s rejects if the notification arrives after the release was sent', async (_name, call) => {
-    const { world, cluster, client } = await connected();
-    const { body, finish } = work();
-    const running = outcome(call(client, body));
-    await world.settle();
-    world.delayMs = 200;
-    cluster.take('a', 'stolen');
-    await world.advance(100);
-    finish();
-    await world.advance(1000);
-    expect(running.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
-  });
+  test.each(CALLS)(
+    '%s() rejects with LOCKD_LOST if the notification of a steal arrives after its release was sent',
+    async (_name, call) => {
+      const { world, cluster, client } = await connected();
+      const { body, finish } = work();
+      const running = outcome(call(client, body));
+      await world.settle();
+      world.delayMs = 200;
+      cluster.take('a', 'stolen');
+      await world.advance(100);
+      finish();
+      await world.advance(1000);
+      expect(running.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
+    },
+  );
 
-  test.each(CALLS)('%s rejects if the host was suspended and neither clock advanced', async (_name, call) => {
-    const { world, cluster, client } = await connected();
-    const { body, finish } = work();
-    const running = outcome(call(client, body));
-    await world.settle();
-    // The whole TTL has passed on the server, but no time has passed on the client.
-    cluster.endSession(cluster.session.id, false);
-    finish();
-    await world.advance(1000);
-    expect(running.error).toMatchObject({ code: 'LOCKD_LOST' });
-  });
+  test.each(CALLS)(
+    '%s() rejects with LOCKD_LOST if the session expired during a host suspension that neither clock showed',
+    async (_name, call) => {
+      const { world, cluster, client } = await connected();
+      const { body, finish } = work();
+      const running = outcome(call(client, body));
+      await world.settle();
+      // The whole TTL has passed on the server, but no time has passed on the client.
+      cluster.endSession(cluster.session.id, false);
+      finish();
+      await world.advance(1000);
+      expect(running.error).toMatchObject({ code: 'LOCKD_LOST' });
+    },
+  );
 
-  test('release() rejects with LOCKD_LOST after acquire and acquireAll', async () => {
+  test('release() rejects with LOCKD_LOST if the server no longer has the lock, after acquire() or acquireAll()', async () => {
     const { world, cluster, client } = await connected();
     const acquired = [outcome(client.acquireAll(['a', 'b'])), outcome(client.acquire('c'))];
     await world.settle();
@@ -78,7 +87,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     for (const { error } of released) expect(error).toMatchObject({ code: 'LOCKD_LOST', outcome: 'not-applied' });
   });
 
-  test('locks.request rejects with an AbortError, as for a steal', async () => {
+  test('locks.request() rejects with an AbortError if its release reveals that the lock was lost', async () => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     const running = outcome(client.locks.request('a', body));
@@ -89,7 +98,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.error).toMatchObject({ name: 'AbortError', cause: { code: 'LOCKD_LOST' } });
   });
 
-  test('election.run campaigns again', async () => {
+  test('election.run() campaigns again if its release reveals that it had lost leadership', async () => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     let terms = 0;
@@ -101,7 +110,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.value).toBe('second term');
   });
 
-  test('disposal calls onReleaseError once, unless assertHeld has already thrown', async () => {
+  test('disposing a lost lock calls onReleaseError once, unless assertHeld() has already thrown the loss', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const locks = ['a', 'b', 'c'].map((name) => outcome(client.acquire(name)));
@@ -117,7 +126,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(reported).toMatchObject([{ lockName: 'b' }, { lockName: 'a' }]);
   });
 
-  test('an error of the body is rethrown, and the loss goes to onReleaseError', async () => {
+  test('if the callback throws after its lock is lost, withLock() rethrows that error and reports the loss to onReleaseError', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const failure = new Error('card refused');
@@ -134,7 +143,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(reported).toMatchObject([{ code: 'LOCKD_LOST', reason: 'stolen' }]);
   });
 
-  test("a library's cancellation error without a cause is replaced by LOCKD_LOST", async () => {
+  test('withLock() rejects with LOCKD_LOST if losing the lock makes a library throw a CanceledError without a cause', async () => {
     const { world, cluster, client } = await connected();
     const cancelled = Object.assign(new Error('canceled'), { name: 'CanceledError' });
     const running = outcome(
@@ -182,7 +191,7 @@ describe('withLock resolves if its body finished while the lock was held', () =>
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
   };
 
-  test('and the release gets no response', async () => {
+  test('withLock() resolves if its callback finished under the lock, even if the release gets no response', async () => {
     const running = await finished({}, async ({ world, cluster }) => {
       away(cluster);
       await world.advance(6000);
@@ -190,7 +199,7 @@ describe('withLock resolves if its body finished while the lock was held', () =>
     expect(running).toEqual({ state: 'fulfilled', value: 'done' });
   });
 
-  test('and the lease then expires during an outage', async () => {
+  test('withLock() resolves if its callback finished under the lock, even if the lease then expires during an outage', async () => {
     const running = await finished({ lease: '1s' }, async ({ world, cluster }) => {
       away(cluster);
       await world.advance(1500);
@@ -201,7 +210,7 @@ describe('withLock resolves if its body finished while the lock was held', () =>
     expect(running).toEqual({ state: 'fulfilled', value: 'done' });
   });
 
-  test('and the session then expires during an outage', async () => {
+  test('withLock() resolves if its callback finished under the lock, even if the session then expires during an outage', async () => {
     const scene = await connected({ sessionTtl: '2s' });
     const { world, cluster, client } = scene;
     const running = outcome(client.withLock('a', () => 'done'));
@@ -212,7 +221,7 @@ describe('withLock resolves if its body finished while the lock was held', () =>
     expect(running).toEqual({ state: 'fulfilled', value: 'done' });
   });
 
-  test('and the session then ends with its connection (`onDisconnect`)', async () => {
+  test('withLock() resolves if its callback finished under the lock, even if a disconnect then ends the session (`onDisconnect`)', async () => {
     const { world, cluster, client } = await connected({ onDisconnect: 'release' });
     const running = outcome(client.withLock('a', () => 'done'));
     cluster.intercept = (connection, message) => {
@@ -226,7 +235,7 @@ describe('withLock resolves if its body finished while the lock was held', () =>
 });
 
 describe('the outcome of a wait that times out', () => {
-  test('is `not-applied` if the acquire was still queued', async () => {
+  test('a wait timeout has the outcome `not-applied` if the acquire was still queued', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -234,7 +243,7 @@ describe('the outcome of a wait that times out', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('is `unknown` if the lock is granted at the same moment, and the lock is released', async () => {
+  test('a wait timeout has the outcome `unknown` if the lock is granted at the same moment, and the lock is released', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -246,7 +255,7 @@ describe('the outcome of a wait that times out', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('is `unknown` if no node responds, and is reported about a second late at most', async () => {
+  test('a wait timeout has the outcome `unknown` if no node responds, and is reported at most about a second late', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -279,7 +288,7 @@ describe('signals of expired locks abort before any call settles', () => {
     };
   }
 
-  /** Names of the classes in `index.ts`, except errors. */
+  /** Returns the names of the classes that the SDK's `index.ts` exports, except error classes. */
   async function publicClasses(): Promise<string[]> {
     const sources = new URL('../src/', import.meta.url);
     const index = readFileSync(new URL('index.ts', sources), 'utf8');
@@ -295,12 +304,12 @@ describe('signals of expired locks abort before any call settles', () => {
     return classes;
   }
 
-  test('the test covers every exported class', async () => {
+  test('the test that SDK methods abort the signals of expired locks covers every exported class', async () => {
     const { all } = await publicObjects();
     expect(all.map((target) => target.constructor.name).toSorted()).toEqual((await publicClasses()).toSorted());
   });
 
-  test('every public method aborts them before it returns', async () => {
+  test('every public SDK method aborts the signals of expired locks before it returns', async () => {
     const { all } = await publicObjects();
     const called: string[] = [];
     for (const [index, target] of all.entries()) {
@@ -314,7 +323,7 @@ describe('signals of expired locks abort before any call settles', () => {
         try {
           void outcome(Promise.resolve(Reflect.apply(method, objects[index], [])));
         } catch {
-          // What returns no promise may throw.
+          // A synchronous method may throw, because it is called without arguments.
         }
         called.push(`${target.constructor.name}.${String(key)}`);
         expect([called.at(-1), signal.aborted]).toEqual([called.at(-1), true]);
@@ -324,7 +333,7 @@ describe('signals of expired locks abort before any call settles', () => {
   });
 });
 
-test('once rejects `mode: shared`, which would let two bodies run at a time', async () => {
+test('once() rejects `mode: shared`, which would let two callers run the job at the same time', async () => {
   const { client } = await connected();
   const running = client.once('a', { key: 'monday', mode: 'shared' }, () => 'ran');
   await expect(running).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
@@ -343,7 +352,7 @@ test('the signal of a lost lock is not garbage-collected, because AbortSignal.an
   const source = await signalOf();
   collectGarbage();
   cluster.take('a', 'stolen');
-  // Replace the most recent promise, which the client still references.
+  // Make another call, because the client still references its most recent promise, and through it the lock.
   void outcome(client.inspect('a'));
   await world.settle();
   for (let turn = 0; turn < 10; turn++) {
@@ -366,7 +375,7 @@ test('the signal of a lost lock drops its listeners after they have run', async 
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
-test('a session with many signals expires earlier, so that the last signal still aborts in time', async () => {
+test('a session expires 50 ms earlier if 1,000 lock signals are in use, to leave time to abort them all', async () => {
   const { world, client } = await connected({ sessionTtl: '10s' });
   const acquired = Array.from({ length: 1000 }, (_, index) => outcome(client.acquire(`a${index}`)));
   await world.settle();
@@ -380,7 +389,7 @@ test('a session with many signals expires earlier, so that the last signal still
   expect([first.held, signals.every(({ aborted }) => aborted)]).toEqual([false, false]);
   expect(() => first.assertHeld()).toThrow(LockLost);
   expect(signals.every(({ aborted }) => aborted)).toBe(true);
-  // Capturing a stack trace for each signal would dominate the time.
+  // The abort reason has no stack trace, because capturing one for each signal would take most of the time.
   expect((first.signal.reason as Error).stack).not.toMatch(/\n\s+at /);
 });
 

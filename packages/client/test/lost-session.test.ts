@@ -5,7 +5,10 @@ import { connected, outcome, soon } from './support/setup.ts';
 const EXTEND =
   "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('pexpire',KEYS[1],ARGV[2]) else return 0 end";
 
-/** Loses the session in an outage, while an extend of the Redis adapter has no response. Then restarts the nodes. */
+/**
+ * Expires the client's session in an outage, while an extend of the Redis adapter is unanswered. Then restarts the
+ * nodes.
+ */
 async function afterOutage() {
   const { world, cluster, client } = await connected();
   const redis = redisForLocks(client);
@@ -22,7 +25,7 @@ async function afterOutage() {
   return { world, cluster, lostId, extended };
 }
 
-test('a client closes its lost session, and resumes a Redis extend, even if reattaching it is refused at first', async () => {
+test('a client closes its expired session and completes a pending Redis extend, even if reattaching that session fails at first', async () => {
   const { world, cluster, lostId, extended } = await afterOutage();
   let refusalCount = 0;
   cluster.intercept = (connection, message) => {
@@ -40,7 +43,7 @@ test('a client closes its lost session, and resumes a Redis extend, even if reat
   expect(extended.value).toBe(1);
 });
 
-test('a Redis extend resumes if the lost session expires while its refused close waits to be repeated', async () => {
+test('a pending Redis extend completes if the server ends the old session while the client waits to retry closing it', async () => {
   const { world, cluster, lostId, extended } = await afterOutage();
   cluster.intercept = (connection, message) => {
     if (message[0] !== 'close') return false;

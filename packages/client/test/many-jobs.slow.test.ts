@@ -13,7 +13,9 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed;
 }
 
-/** Returns a function that resolves with the number of calls of the SDK's functions since its last call. */
+/**
+ * Returns a function that resolves with the number of SDK function calls, from V8 coverage, since it was last called.
+ */
 async function callCounter(): Promise<() => Promise<number>> {
   const session = new Session();
   session.connect();
@@ -45,7 +47,10 @@ const SHUTDOWNS: Readonly<Record<string, Shutdown>> = {
   },
 };
 
-/** Runs `count` concurrent jobs of a leader, each of which reads its signal. Returns the memory that they use. */
+/**
+ * Runs `count` concurrent `once` jobs inside an election leader, each of which reads its signal, and then shuts down.
+ * Returns the memory that they used.
+ */
 async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown): Promise<number> {
   const { world, cluster, client } = await connected({ trackHolding });
   let finish = (): void => {};
@@ -77,7 +82,7 @@ async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown)
 
 describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
   test.each(Object.entries(SHUTDOWNS))(
-    '10,000 concurrent jobs and %s cost about ten times as much as 1,000',
+    'running 10,000 concurrent once() jobs and shutting down with %s costs about ten times as much as for 1,000',
     async (_what, shutdown) => {
       const takeCalls = await callCounter();
       const cost = async (count: number): Promise<{ bytes: number; calls: number }> => ({

@@ -4,7 +4,7 @@ import { withGrace } from '../src/protocol/index.ts';
 import { LeaseRenewer } from '../src/session/lease-renewer.ts';
 import { connected } from './support/setup.ts';
 
-/** The minimum time to abort one signal, and the time that a session reserves for it. */
+/** The minimum time that aborting one lock signal takes, and the time that a session sets aside for each signal. */
 const ABORT_MS = 0.01;
 const ALLOWED_MS = 0.05;
 
@@ -19,7 +19,7 @@ test.each([10_000, 15_000, 60_000, 3_600_000])(
   },
 );
 
-test('each signal that was accessed shortens the remaining time until its lock is released', async () => {
+test("each lock.signal that was read slightly shortens the session's remaining time, until that lock is released", async () => {
   const { world, client } = await connected();
   const acquiring = Promise.all(Array.from({ length: 1000 }, (_, number) => client.acquire(`lock ${number}`)));
   await world.settle();
@@ -33,7 +33,7 @@ test('each signal that was accessed shortens the remaining time until its lock i
   expect(locks[0]?.remaining).toBeCloseTo(remaining - ALLOWED_MS);
 });
 
-test('the abort reason of a signal has no stack trace, and other errors keep theirs', async () => {
+test('the abort reason of lock.signal has no stack trace, and errors created afterwards still have one', async () => {
   const { world, client } = await connected();
   const acquiring = client.acquire('a');
   await world.settle();

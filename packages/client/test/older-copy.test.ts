@@ -5,10 +5,10 @@ const TTL_MS = 15_000;
 const FIRST = 1_800_000_000_000_000;
 
 test.each([
-  ['knows the session', 0, 0],
-  ['does not know it', 1, TTL_MS],
+  ['contains its session', 0, 0],
+  ['lacks its session', 1, TTL_MS],
 ])(
-  'a client takes no lock from an older copy of its cluster that %s, however long it retries, and follows a successor',
+  'a client refuses a cluster restored from an older disk copy that %s, but accepts a properly recovered one',
   async (_, missing, awayMs) => {
     const { world, cluster, client } = await connected();
     for (let other = 0; other < 50; other++) cluster.occupy(`other ${other}`);
@@ -27,7 +27,7 @@ test.each([
     });
     expect(cluster.holder('b')).toBeUndefined();
 
-    // The copy's log grows past everything that the client has seen.
+    // Let the restored cluster's log grow past every index that the client has seen.
     for (let other = 0; other < 100; other++) cluster.occupy(`later ${other}`);
     const waiting = outcome(client.acquire('b', { wait: '5m' }));
     await world.advance(60_000);

@@ -47,7 +47,7 @@ describe('a client that connects in the background', () => {
   const codesOf = (calls: readonly ReturnType<typeof outcome>[]): unknown[] =>
     calls.map(({ state, error }) => (error as LockdError | undefined)?.code ?? state);
 
-  test('fails calls at their deadlines, never sends them, and works when the cluster is back', async () => {
+  test('with `background: true` and the cluster down, calls time out without being sent, and later calls work once it is back', async () => {
     const { world, cluster, client } = await startedWhileDown();
     const calls = callsOf(client).map(outcome);
     const short = outcome(client.inspect('a', { timeout: '1s' }));
@@ -72,16 +72,19 @@ describe('a client that connects in the background', () => {
   test.each([
     [2, 'fulfilled'],
     [1, 'LOCKD_UNSUPPORTED'],
-  ])('checks early calls against the level of the cluster (%s): %s', async (level, expected) => {
-    const { world, cluster, client } = await startedWhileDown({}, level);
-    const calls = callsOf(client).map(outcome);
-    await world.advance(1000);
-    cluster.unreachable.clear();
-    await world.advance(4000);
-    expect(codesOf(calls)).toEqual([...Array(4).fill(expected), ...Array(5).fill('fulfilled')]);
-  });
+  ])(
+    'a call that needs feature level 2, made while the client is still connecting to a cluster at level %s, ends as %s',
+    async (level, expected) => {
+      const { world, cluster, client } = await startedWhileDown({}, level);
+      const calls = callsOf(client).map(outcome);
+      await world.advance(1000);
+      cluster.unreachable.clear();
+      await world.advance(4000);
+      expect(codesOf(calls)).toEqual([...Array(4).fill(expected), ...Array(5).fill('fulfilled')]);
+    },
+  );
 
-  test('sends no call if the endpoints belong to two clusters', async () => {
+  test('a client with `background: true` sends no request if its endpoints belong to two clusters', async () => {
     const world = new World();
     const [one, other] = [
       new ScriptedCluster(world, ['fake://n1']),
@@ -103,7 +106,7 @@ describe('a client that connects in the background', () => {
     expect([one, other].flatMap((cluster) => [...cluster.sent('acquire'), ...cluster.sent('count-down')])).toEqual([]);
   });
 
-  test('rejects early calls when it is closed, and stops dialing', async () => {
+  test('closing a client that is still connecting in the background rejects its pending calls, and stops dialing', async () => {
     const { world, client } = await startedWhileDown();
     const calls = callsOf(client).map(outcome);
     await soon(world, client.close());
@@ -111,7 +114,7 @@ describe('a client that connects in the background', () => {
     expect(world.clock.timers.size).toBe(0);
   });
 
-  test('limits the number of early calls', async () => {
+  test('a client that is still connecting in the background rejects calls beyond `maxPending`', async () => {
     const { world, client } = await startedWhileDown({ maxPending: 1 });
     const calls = [client.status(), client.status()].map(outcome);
     await world.settle();
@@ -127,7 +130,7 @@ describe('a wait that times out', () => {
     },
   };
 
-  test('has no cause and counts as busy if the lock is held', async () => {
+  test('a wait timeout on a held lock has no `cause`, and the diagnostics channel reports it as busy', async () => {
     const { world, cluster, client } = await connected();
     const outcomes = recordOutcomes();
     cluster.occupy('a');
@@ -138,24 +141,27 @@ describe('a wait that times out', () => {
     expect(outcomes).toEqual(['busy']);
   });
 
-  test.each(Object.entries(outages))('has a cause and counts as failed if the cluster %s', async (_, begin) => {
-    const { world, cluster, client } = await connected();
-    const outcomes = recordOutcomes();
-    cluster.occupy('a');
-    const queued = outcome(client.acquire('a', { wait: '1s' }));
-    await world.settle();
-    begin(cluster);
-    const calls = [
-      queued,
-      outcome(client.acquire('free', { wait: '1s' })),
-      outcome(client.tryLock('free', { wait: '1s' })),
-      outcome(client.latch('l', { count: 1 }).wait({ wait: '1s' })),
-    ];
-    await world.advance(2500);
-    for (const { error } of calls)
-      expect(error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', cause: { code: 'LOCKD_NO_QUORUM' } });
-    expect(outcomes).toEqual(['failed', 'failed', 'failed', 'failed']);
-  });
+  test.each(Object.entries(outages))(
+    'a wait timeout has a LOCKD_NO_QUORUM `cause`, and the diagnostics channel reports a failure, if the cluster %s',
+    async (_, begin) => {
+      const { world, cluster, client } = await connected();
+      const outcomes = recordOutcomes();
+      cluster.occupy('a');
+      const queued = outcome(client.acquire('a', { wait: '1s' }));
+      await world.settle();
+      begin(cluster);
+      const calls = [
+        queued,
+        outcome(client.acquire('free', { wait: '1s' })),
+        outcome(client.tryLock('free', { wait: '1s' })),
+        outcome(client.latch('l', { count: 1 }).wait({ wait: '1s' })),
+      ];
+      await world.advance(2500);
+      for (const { error } of calls)
+        expect(error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', cause: { code: 'LOCKD_NO_QUORUM' } });
+      expect(outcomes).toEqual(['failed', 'failed', 'failed', 'failed']);
+    },
+  );
 });
 
 describe('the error of an expired lock', () => {
@@ -165,19 +171,22 @@ describe('the error of an expired lock', () => {
     ['`sessionTtl`', {}],
     ['`lease`', { lease: '2s' }],
     ['`maxHold`', { maxHold: '2s' }],
-  ] as const)('states how long the event loop was blocked, and names %s', async (option, options) => {
-    const { world, client } = await connected({ sessionTtl: option === '`sessionTtl`' ? '3s' : '60s' });
-    const { signal } = await soon(world, client.acquire('a', options));
-    await world.advance(500);
-    world.clock.freeze(6000);
-    await world.advance(0);
-    // The block is measured from the next timer, which is due within 75 ms.
-    expect(messageOf(signal)).toMatch(/event loop was blocked.* for (59[2-9]\d|6000) ms/);
-    expect(messageOf(signal)).toContain(`Raise ${option}`);
-    expect(messageOf(signal)).toContain('lockd run');
-  });
+  ] as const)(
+    'the error of a lock that expired while the event loop was blocked states for how long, and suggests raising %s',
+    async (option, options) => {
+      const { world, client } = await connected({ sessionTtl: option === '`sessionTtl`' ? '3s' : '60s' });
+      const { signal } = await soon(world, client.acquire('a', options));
+      await world.advance(500);
+      world.clock.freeze(6000);
+      await world.advance(0);
+      // The blocked time is measured from when the next timer was due, which is up to 75 ms after the block began.
+      expect(messageOf(signal)).toMatch(/event loop was blocked.* for (59[2-9]\d|6000) ms/);
+      expect(messageOf(signal)).toContain(`Raise ${option}`);
+      expect(messageOf(signal)).toContain('lockd run');
+    },
+  );
 
-  test('names a jump of the clock, and lockd/testing', async () => {
+  test('the error of a lock that expired because the clock jumped forward says so, and suggests lockd/testing', async () => {
     const { world, client } = await connected();
     const { signal } = await soon(world, client.acquire('a'));
     world.clock.suspend(86_400_000);
@@ -185,7 +194,7 @@ describe('the error of an expired lock', () => {
     expect(messageOf(signal)).toMatch(/clock jumped forward.* 86400000 ms.*lockd\/testing/);
   });
 
-  test('does not blame a block that the session survived for a later outage', async () => {
+  test('the error of a lock that expired in an outage does not blame an earlier event loop stall', async () => {
     const { world, cluster, client } = await connected();
     const { signal } = await soon(world, client.acquire('a'));
     world.clock.freeze(6000);

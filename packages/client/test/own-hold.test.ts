@@ -4,7 +4,7 @@ import { connected, outcome } from './support/setup.ts';
 const never = new Promise<void>(() => {});
 
 describe('a call under a lock that asks for the same lock', () => {
-  test('is granted after the outer body returns, if that body did not await it', async () => {
+  test('a nested withLock() for the same lock is granted after the outer callback returns, if that did not await it', async () => {
     const { world, client } = await connected();
     let listener: ReturnType<typeof outcome<string>> | undefined;
     const body = client.withLock('a', async () => {
@@ -22,21 +22,24 @@ describe('a call under a lock that asks for the same lock', () => {
     [{}, 3000],
     [{ wait: '1s' } as const, 1000],
     [{ wait: Number.POSITIVE_INFINITY }, 3000],
-  ])('with %j rejects as a self-deadlock if the outer body has not returned in time', async (options, afterMs) => {
-    const { world, cluster, client } = await connected();
-    const running = outcome(client.withLock('a', () => client.withLock('a', options, () => {})));
-    await world.advance(afterMs - 1);
-    expect(running.state).toBe('pending');
-    await world.advance(10);
-    expect(running.error).toMatchObject({
-      code: 'LOCKD_SELF_DEADLOCK',
-      retryable: false,
-      message: expect.stringMatching(/`reentrant: true`.*`background: true`/),
-    });
-    expect([cluster.holder('a'), cluster.waiters('a')]).toEqual([undefined, 0]);
-  });
+  ])(
+    'an awaited nested withLock() for the same lock, with the options %j, rejects with LOCKD_SELF_DEADLOCK',
+    async (options, afterMs) => {
+      const { world, cluster, client } = await connected();
+      const running = outcome(client.withLock('a', () => client.withLock('a', options, () => {})));
+      await world.advance(afterMs - 1);
+      expect(running.state).toBe('pending');
+      await world.advance(10);
+      expect(running.error).toMatchObject({
+        code: 'LOCKD_SELF_DEADLOCK',
+        retryable: false,
+        message: expect.stringMatching(/`reentrant: true`.*`background: true`/),
+      });
+      expect([cluster.holder('a'), cluster.waiters('a')]).toEqual([undefined, 0]);
+    },
+  );
 
-  test('is a deadlock also if the cluster answers later than `deadlockAfter`', async () => {
+  test('a nested acquire() of the same lock rejects with LOCKD_SELF_DEADLOCK even if the server responds later than `deadlockAfter`', async () => {
     const { world, client } = await connected({ deadlockAfter: 100 });
     world.delayMs = 100;
     const running = outcome(client.withLock('a', () => client.acquire('a', { wait: Number.POSITIVE_INFINITY })));
@@ -44,14 +47,14 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('is a deadlock for tryAcquire with an infinite wait', async () => {
+  test('a nested tryAcquire() of the same lock with `wait: Infinity` rejects with LOCKD_SELF_DEADLOCK', async () => {
     const { world, client } = await connected();
     const running = outcome(client.withLock('a', () => client.tryAcquire('a', { wait: Number.POSITIVE_INFINITY })));
     await world.advance(3100);
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('is a deadlock for acquireAll, but only busy for tryAcquire with a finite wait', async () => {
+  test('inside withLock(), acquireAll() of the same lock is a self-deadlock, but tryAcquire() with a finite wait only finds it busy', async () => {
     const { world, client } = await connected();
     const all = outcome(client.withLock('b', () => client.acquireAll(['a', 'b'])));
     const tried = outcome(client.withLock('c', () => client.tryAcquire('c', { wait: '5s' })));
@@ -63,7 +66,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(tried.value).toMatchObject({ ok: false });
   });
 
-  test('keeps waiting for a semaphore, because another holder may release a permit', async () => {
+  test('a nested acquire of the same semaphore is not a self-deadlock, because another holder may release a permit', async () => {
     const { world, client } = await connected();
     const semaphore = client.semaphore('a', { limit: 1 });
     const inner = outcome(semaphore.withPermit(() => semaphore.acquire()));
@@ -71,7 +74,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(inner.state).toBe('pending');
   });
 
-  test('keeps waiting for other holders after the outer body has returned', async () => {
+  test('a nested withLock() for the same lock keeps waiting behind other clients after the outer callback has returned', async () => {
     const { world, cluster, client } = await connected();
     let inner: ReturnType<typeof outcome<void>> | undefined;
     await Promise.all([
@@ -85,7 +88,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(inner?.state).toBe('pending');
   });
 
-  test('waits for the normal timeout with `background: true`', async () => {
+  test('a nested withLock() for the same lock with `background: true` waits for its normal timeout', async () => {
     const { world, client } = await connected();
     let inner: ReturnType<typeof outcome<void>> | undefined;
     void client.withLock('a', () => {
@@ -98,7 +101,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(inner?.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('sends the held lock to the server with `deadlockAfter: 0`', async () => {
+  test('with `deadlockAfter: 0`, a nested acquire() of the same lock reports the held lock to the server', async () => {
     const { world, cluster, client } = await connected({ deadlockAfter: 0 });
     void client.withLock('a', () => client.acquire('a')).catch(() => {});
     await world.settle();

@@ -6,7 +6,7 @@ import { connected, outcome, soon } from './support/setup.ts';
 
 const adapterOf = (client: LockClient) => redisForLocks(client, { onError: () => {} });
 
-test('each kind of call has `maxPending` to itself, and operations of a connected client have no limit', async () => {
+test('`maxPending` limits acquires, reads, keyed acquires and Redis commands separately, and does not limit countDown()', async () => {
   const { world, client } = await connected({ maxPending: 2 });
   const redis = adapterOf(client);
   const thrice = (call: (name: string) => Promise<unknown>) => ['a', 'b', 'c'].map((name) => outcome(call(name)));
@@ -25,7 +25,7 @@ test('each kind of call has `maxPending` to itself, and operations of a connecte
   expect(await soon(world, client.inspect('a'))).toMatchObject({ holderCount: 1 });
 });
 
-test('Redis commands keep their order while they are held for a background release', async () => {
+test('Redis commands keep their order while they wait for an unacknowledged release (awaitRelease: false)', async () => {
   const { world, client } = await connected({ awaitRelease: false });
   const redis = adapterOf(client);
   const commands = () => [redis.setnx('a', 'one'), redis.del('a'), redis.setnx('a', 'two'), redis.get('a')];
@@ -34,7 +34,7 @@ test('Redis commands keep their order while they are held for a background relea
   expect(results.value).toEqual([1, 1, 1, 'two']);
 });
 
-test('an operation that times out has the outcome `unknown` only if it was sent', async () => {
+test('a countDown() that times out has the outcome `unknown` only if it was sent', async () => {
   const { world, cluster, client } = await connected();
   const countDown = () => outcome(client.latch('a', { count: 1 }).countDown('key', { timeout: 300 }));
   cluster.isMute = true;
@@ -51,7 +51,7 @@ test('an operation that times out has the outcome `unknown` only if it was sent'
   ]);
 });
 
-test('a downgrade that is held for a background release is not sent if the lock is re-entered meanwhile', async () => {
+test('a downgrade() that waits for an unacknowledged release rejects without being sent if the lock is re-entered meanwhile', async () => {
   const { world, cluster, client } = await connected({ awaitRelease: false });
   const lock = await soon(world, client.acquire('a'));
   const calls = () => Promise.allSettled([lock.downgrade(), client.acquire('a', { reentrant: lock })]);
@@ -61,7 +61,7 @@ test('a downgrade that is held for a background release is not sent if the lock 
   expect(cluster.sent('downgrade')).toEqual([]);
 });
 
-test('calls on one name keep their order while background releases are acknowledged one by one', async () => {
+test('with awaitRelease: false, two setLimit() calls keep their order while earlier releases are acknowledged one by one', async () => {
   const { world, cluster, client } = await connected({ awaitRelease: false });
   const semaphore = client.semaphore('a', { limit: 2 });
   let releaseCount = 0;
@@ -78,7 +78,7 @@ test('calls on one name keep their order while background releases are acknowled
   expect(cluster.sent('set-limit').map((message) => message.at(-1))).toEqual([3, 5]);
 });
 
-test('a barrier wakes only its own waiters, once all earlier writes have settled', () => {
+test('a call that waits for a pending write resumes only when that write and all earlier ones are acknowledged', () => {
   const woken = new Set<string>();
   const writes = new PendingWrites(woken);
   const [a, b, c] = ['a', 'b', 'c'].map((name) => writes.add(name)) as [number, number, number];
@@ -89,7 +89,7 @@ test('a barrier wakes only its own waiters, once all earlier writes have settled
 });
 
 test.each(['unsent', 'sent'])(
-  'a keyed acquire that is %s when the cleanup of its key begins does not return the released lock',
+  'a keyed.acquire() retry that is %s when the first attempt is aborted does not return the lock that the abort releases',
   async (when) => {
     const { world, cluster, client } = await connected();
     const options = { lease: '1m', key: 'a key that the caller chose' } as const;
@@ -109,10 +109,10 @@ test.each(['unsent', 'sent'])(
   },
 );
 
-test('an endless wait is not renewed if a drain begins as its session is lost', async () => {
+test('acquire() with `wait: Infinity` rejects with LOCKD_CLOSED if close() is called just as its session is lost', async () => {
   const { world, cluster, client } = await connected();
   await soon(world, client.acquire('a'));
-  // This body keeps the client draining.
+  // This callback never returns, so `close()` stays in its drain phase.
   outcome(client.withLock('work', () => new Promise(() => {})));
   const waiting = outcome(client.acquire('a', { wait: Number.POSITIVE_INFINITY }));
   await world.settle();

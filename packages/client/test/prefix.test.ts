@@ -10,7 +10,7 @@ async function twoClients(): Promise<Scene & { readonly other: LockClient }> {
   return { ...scene, other: await connecting(scene.world, scene.cluster, { random: fixedRandom(2) }) };
 }
 
-test('the same name is a different lock for clients with and without a prefix', async () => {
+test('the same name is a different lock for clients with and without the `prefix` option', async () => {
   const { world, client, other } = await twoClients();
   const all = Promise.all([client.acquire('a'), other.acquire('a'), client.acquireAll(['b', 'c'])]);
   await world.settle();
@@ -22,7 +22,7 @@ test('the same name is a different lock for clients with and without a prefix', 
   expect(await trying).toMatchObject({ ok: false });
 });
 
-test('every call adds the prefix to names, and results omit it', async () => {
+test('a client with the `prefix` option adds it to the lock names of every call, and removes it from results', async () => {
   const { world, client, other } = await twoClients();
   const names = async (of: LockClient, prefix?: string): Promise<string[]> => {
     const listing = of.list(prefix);
@@ -44,7 +44,7 @@ test('every call adds the prefix to names, and results omit it', async () => {
   expect(await asking).toMatchObject([{ name: 'job', holderCount: 1 }, {}, { held: [{ name: 'tab' }] }]);
 });
 
-test('error messages show names without the prefix and without wire escaping', async () => {
+test("error messages show lock names as the application wrote them, unescaped and without the client's `prefix`", async () => {
   const { world, client } = await twoClients();
   for (const name of ['a', '\ud800']) {
     void client.acquire(name);
@@ -57,7 +57,7 @@ test('error messages show names without the prefix and without wire escaping', a
   }
 });
 
-test('the prefix counts toward the length limit of a name, and an empty name is still rejected', async () => {
+test("the client's `prefix` counts toward the length limit of a name, and an empty name is still rejected", async () => {
   const { client } = await connected({ prefix: PREFIX });
   await expect(client.acquire('x'.repeat(510))).rejects.toThrow(/512 bytes/);
   await expect(client.acquire('')).rejects.toThrow(/empty/);

@@ -20,35 +20,47 @@ const ACQUIRES: [string, (client: LockClient, name: string) => Promise<unknown>]
   ['acquire', (client, name) => client.acquire(name)],
   ['tryLock', (client, name) => client.tryLock(name)],
   ['acquireAll', (client, name) => client.acquireAll([name])],
-  ['a keyed try', (client, name) => client.keyed.acquire(name, { lease: '1m', wait: 0 })],
-  ['a keyed wait', (client, name) => client.keyed.acquire(name, { lease: '1m', wait: Number.POSITIVE_INFINITY })],
+  ['keyed.acquire with wait: 0', (client, name) => client.keyed.acquire(name, { lease: '1m', wait: 0 })],
+  [
+    'keyed.acquire with wait: Infinity',
+    (client, name) => client.keyed.acquire(name, { lease: '1m', wait: Number.POSITIVE_INFINITY }),
+  ],
   ['the Redis adapter', (client, name) => redisForLocks(client, { onError: () => {} }).setnx(name, 'value')],
 ];
 
-test.each(ACQUIRES)('%s fails at once beyond the quota', async (_name, acquire) => {
-  const { world, client } = await withQuota(1);
-  const result = outcome(client.acquire('a').then(() => acquire(client, 'b')));
-  await world.settle();
-  expect(result.error).toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true, outcome: 'not-applied' });
-});
+test.each(ACQUIRES)(
+  "%s fails immediately with LOCKD_OVERLOADED if the credential's lock quota is used up",
+  async (_name, acquire) => {
+    const { world, client } = await withQuota(1);
+    const result = outcome(client.acquire('a').then(() => acquire(client, 'b')));
+    await world.settle();
+    expect(result.error).toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true, outcome: 'not-applied' });
+  },
+);
 
-test.each(ACQUIRES)('%s can use the quota that a background release frees', async (_name, acquire) => {
-  const { world, cluster, client } = await withQuota(1, { awaitRelease: false });
-  const result = outcome(client.withLock('a', () => {}).then(() => acquire(client, 'b')));
-  await world.advance(500);
-  expect([result.error, cluster.holder('b')]).toEqual([undefined, expect.anything()]);
-});
+test.each(ACQUIRES)(
+  'with awaitRelease: false, %s can use the lock quota that a pending release frees',
+  async (_name, acquire) => {
+    const { world, cluster, client } = await withQuota(1, { awaitRelease: false });
+    const result = outcome(client.withLock('a', () => {}).then(() => acquire(client, 'b')));
+    await world.advance(500);
+    expect([result.error, cluster.holder('b')]).toEqual([undefined, expect.anything()]);
+  },
+);
 
-test.each(ACQUIRES)('%s still fails if a background release frees too little', async (_name, acquire) => {
-  const { world, client } = await withQuota(1, { awaitRelease: false });
-  const results = outcome(
-    client.withLock('a', () => {}).then(() => Promise.allSettled([acquire(client, 'b'), acquire(client, 'c')])),
-  );
-  await world.advance(500);
-  expect(results.value).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'LOCKD_OVERLOADED' } }]);
-});
+test.each(ACQUIRES)(
+  'with awaitRelease: false, %s still fails if a pending release frees too little of the lock quota',
+  async (_name, acquire) => {
+    const { world, client } = await withQuota(1, { awaitRelease: false });
+    const results = outcome(
+      client.withLock('a', () => {}).then(() => Promise.allSettled([acquire(client, 'b'), acquire(client, 'c')])),
+    );
+    await world.advance(500);
+    expect(results.value).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'LOCKD_OVERLOADED' } }]);
+  },
+);
 
-test('as many workers as the quota allows never fail with background releases', async () => {
+test('with awaitRelease: false, four workers that repeatedly lock never exceed a quota of four locks', async () => {
   const { world, client } = await withQuota(4, { awaitRelease: false });
   world.delayMs = 1;
   const work = async (worker: number): Promise<void> => {

@@ -6,7 +6,7 @@ import { connected, connecting, outcome, soon } from './support/setup.ts';
 import { World } from './support/world.ts';
 
 describe('finding the leader', () => {
-  test('the first frame contains only a hello with `onlyLeader`', async () => {
+  test("a client's first frame contains only the `hello` handshake, which asks for the leader", async () => {
     const { cluster } = await connected();
     expect(cluster.frames[0]?.messages).toHaveLength(1);
     expect(cluster.sent('hello')[0]?.[1]).toMatchObject({
@@ -17,13 +17,13 @@ describe('finding the leader', () => {
     });
   });
 
-  test('a follower names the leader, and the session is opened there', async () => {
+  test('a client that reaches a follower opens its session at the leader, and keeps only that connection', async () => {
     const { cluster } = await connected();
     expect(cluster.session.connection?.endpoint).toBe(cluster.leader);
     expect(cluster.connections.size).toBe(1);
   });
 
-  test('where the leader cannot be reached, the follower forwards', async () => {
+  test('a client that cannot reach the leader sends its requests through a follower', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.elect('fake://n1');
@@ -50,7 +50,7 @@ describe('finding the leader', () => {
     expect(shown).toEqual(['its own', 'its own', 'given', 'given']);
   });
 
-  test('where the address of the leader is not known, the follower forwards', async () => {
+  test("a client sends its requests through a follower if the leader's address is unknown", async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.hidesAddresses = true;
@@ -67,13 +67,13 @@ describe('finding the leader', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
     cluster.elect('ws://other');
     await world.advance(70_000);
-    // The same holds after it has lost its only endpoint.
+    // The client must not dial a ws:// address even after it has lost its only wss:// endpoint.
     cluster.kill('wss://proxy');
     await world.advance(5000);
     expect(new Set(cluster.dials)).toEqual(new Set(['wss://proxy']));
   });
 
-  test('after a leader change, the client sends goodbye on the old connection and attaches its session on the new one', async () => {
+  test('after a leader change, the client closes its old connection cleanly, and resumes its session at the new leader', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const old = cluster.session.connection;
@@ -86,7 +86,7 @@ describe('finding the leader', () => {
     await soon(world, lock.release());
   });
 
-  test('the old node forwards the first operations after an election, before the client dials the new leader', async () => {
+  test('for 100 ms after an election, the client sends requests through its old node before it dials the new leader', async () => {
     const { world, cluster, client } = await connected();
     const dials = cluster.dials.length;
     cluster.elect('fake://n2');
@@ -120,7 +120,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('the client reconnects at once when its node sends goodbye', async () => {
+  test('the client reconnects at once to another node when its node announces a shutdown', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     cluster.elect('fake://n2');
@@ -130,7 +130,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).not.toBe('fake://n1');
   });
 
-  test('the first attempt after a broken connection has no back-off; later ones have', async () => {
+  test('the client reconnects without delay after a broken connection, and backs off on later attempts', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -139,11 +139,11 @@ describe('finding the leader', () => {
     await world.advance(10_000);
     const attempts = cluster.dials.length - dials;
     expect(attempts).toBeGreaterThan(5);
-    // 2 s at most between two of them, more than half of that between late ones.
+    // The backoff grows to between 1 and 2 s, which bounds the attempts in 10 s.
     expect(attempts).toBeLessThan(20);
   });
 
-  test('the client backs off if nodes close each connection right after the attach', async () => {
+  test('the client backs off if nodes close each connection right after the session is resumed', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     cluster.intercept = (connection, [type]) => {
@@ -172,7 +172,7 @@ describe('finding the leader', () => {
 
   test.each([
     ['lists no members', []],
-    ['has left', ['fake://n1']],
+    ['has left the cluster', ['fake://n1']],
   ])('the client keeps discovered members after contacting a node that %s', async (_, members) => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
@@ -211,7 +211,7 @@ describe('finding the leader', () => {
     expect(world.clock.timers.size).toBe(0);
   });
 
-  test('without a connection, the client keeps the process alive only while a call is pending', async () => {
+  test('a disconnected client keeps the process alive only while a call is pending', async () => {
     const { world, cluster, client } = await connected();
     const keepsAlive = (): boolean => [...world.clock.timers].some((timer) => timer.keepsAlive);
     await world.advance(3000);
@@ -227,7 +227,7 @@ describe('finding the leader', () => {
     expect(keepsAlive()).toBe(false);
   });
 
-  test('a pending release or extension keeps the process alive, but a background cancel does not', async () => {
+  test('during an outage, a pending release() or extend() keeps the process alive, but the cancellation of an aborted acquire does not', async () => {
     const { world, cluster, client } = await connected();
     const keepsAlive = (): boolean => [...world.clock.timers].some((timer) => timer.keepsAlive);
     const lock = await soon(world, client.acquire('a'));
@@ -252,7 +252,7 @@ describe('finding the leader', () => {
     expect(keepsAlive()).toBe(false);
   });
 
-  test('without a connection, an accessed signal of a held lock keeps the process alive until it aborts', async () => {
+  test('a disconnected client keeps the process alive for a held lock whose signal was read, until that signal aborts', async () => {
     const { world, cluster, client } = await connected();
     const keepsAlive = (): boolean => [...world.clock.timers].some((timer) => timer.keepsAlive);
     const [first, second] = [await soon(world, client.acquire('a')), await soon(world, client.acquire('b'))];
@@ -306,7 +306,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe(changed);
   });
 
-  test('the client sends its cluster ID in the hello when it reconnects', async () => {
+  test('the client sends its cluster ID in the handshake when it reconnects', async () => {
     const { world, cluster } = await connected();
     cluster.frames.length = 0;
     cluster.breakConnections();
@@ -366,7 +366,7 @@ describe('behind a load balancer, with unreachable advertised addresses', () => 
     return { world, cluster, client: await connect, dials, at };
   }
 
-  test('the client reconnects within 4.5 s even after minutes of failed dials to the leader', async () => {
+  test('behind a load balancer, a client reconnects within 4.5 s even after minutes of failed dials to the advertised leader', async () => {
     const { world, cluster, client, dials, at } = await balanced();
     await world.advance(300_000);
     // Break the connection while a dial is in progress.
@@ -378,7 +378,7 @@ describe('behind a load balancer, with unreachable advertised addresses', () => 
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('later reconnects do not wait for the unreachable addresses again', async () => {
+  test('behind a load balancer, later reconnects do not wait again for advertised addresses that are unreachable', async () => {
     const { world, cluster, client } = await balanced();
     for (let round = 0; round < 4; round++) {
       cluster.breakConnections();
@@ -391,7 +391,7 @@ describe('behind a load balancer, with unreachable advertised addresses', () => 
 });
 
 describe('after a broken connection', () => {
-  test('an unanswered operation is resent unchanged, and takes effect once', async () => {
+  test('after a reconnect, an unanswered acquire is resent unchanged, and takes effect once', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a'));
@@ -406,7 +406,7 @@ describe('after a broken connection', () => {
     expect(acquiring.value?.token).toBe(cluster.grants[0]);
   });
 
-  test('each hello attaches the session with the next epoch', async () => {
+  test('each reconnect handshake resumes the session with the next epoch number', async () => {
     const { world, cluster } = await connected();
     const { id } = cluster.session;
     const nonce = cluster.sent('open')[0]?.[2];
@@ -418,7 +418,7 @@ describe('after a broken connection', () => {
     expect(cluster.session.epoch).toBe(hellos.length + 1);
   });
 
-  test('nothing is sent for a session before it is attached', async () => {
+  test('after a reconnect, the client sends no acquire before its session is resumed', async () => {
     const { world, cluster, client } = await connected();
     cluster.breakConnections();
     cluster.frames.length = 0;
@@ -429,7 +429,7 @@ describe('after a broken connection', () => {
     expect(kinds.indexOf('acquire')).toBeGreaterThan(kinds.lastIndexOf('hello'));
   });
 
-  test('unanswered operations are repeated in order before new ones', async () => {
+  test('after a reconnect, unanswered operations are resent in order, before new ones', async () => {
     const { world, cluster, client } = await connected();
     cluster.isDeaf = true;
     for (let index = 0; index < 5; index++) void outcome(client.acquire(`k${index}`));
@@ -450,7 +450,7 @@ describe('after a broken connection', () => {
     ]);
   });
 
-  test('a grant whose notification was lost is discovered with `ask`', async () => {
+  test('after a reconnect, the client discovers that a lock was granted while the notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a'));
@@ -468,7 +468,7 @@ describe('after a broken connection', () => {
     expect(cluster.sent('acquire')).toHaveLength(0);
   });
 
-  test('many grants are queried in growing batches, so that a new acquire does not wait for all of them', async () => {
+  test('after a reconnect, the client checks its 2,500 locks in growing batches, so that a new acquire need not wait for all', async () => {
     const { world, cluster, client } = await connected();
     const names = Array.from({ length: 2500 }, (_, i) => `k${i}`);
     const acquired = Promise.all(names.map((name) => client.acquire(name)));
@@ -480,7 +480,7 @@ describe('after a broken connection', () => {
     await world.settle();
     const asked = cluster.sent('ask').map((message) => message[2].length);
     expect(asked).toEqual([64, 128, 256, 512, 1000, 540]);
-    // The frame with the first ask has the acquire, and no frame has two of them.
+    // No frame has two `ask` queries, and the new acquire is sent in the same frame as the first one.
     const perFrame = cluster.frames.map(({ messages }) => messages.filter((message) => message[0] === 'ask').length);
     expect(Math.max(...perFrame)).toBe(1);
     const first = cluster.frames.find(({ messages }) => messages.some((message) => message[0] === 'ask'));
@@ -489,7 +489,7 @@ describe('after a broken connection', () => {
     expect(locks.every((lock) => lock.held)).toBe(true);
   });
 
-  test('waiting acquires are queried before held locks', async () => {
+  test('after a reconnect, the client checks the state of its waiting acquires before that of its held locks', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('busy');
     const [before, waiting, after] = ['before', 'busy', 'after'].map((name) => outcome(client.acquire(name)));
@@ -505,7 +505,7 @@ describe('after a broken connection', () => {
     ]);
   });
 
-  test('a forced release whose notification was lost is discovered with `ask`', async () => {
+  test('after a reconnect, the client discovers that its lock was force-released while the notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.isMute = true;
@@ -519,7 +519,7 @@ describe('after a broken connection', () => {
     expect(lock.signal.reason).toMatchObject({ code: 'LOCKD_LOST' });
   });
 
-  test('a release without an answer is repeated, and resolves', async () => {
+  test('after a reconnect, an unanswered release is resent, and resolves', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.isMute = true;
@@ -532,7 +532,7 @@ describe('after a broken connection', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('unanswered reads are resent', async () => {
+  test('after a reconnect, unanswered reads are resent', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const reading = outcome(client.inspect('a'));
@@ -577,7 +577,7 @@ describe('after a broken connection', () => {
     const acquiring = outcome(client.acquire('a'));
     await world.settle();
     cluster.intercept = undefined;
-    // Other answers keep coming.
+    // Other requests keep getting responses, so the connection looks healthy.
     for (let second = 0; second < 7; second++) {
       void outcome(client.inspect('x'));
       await world.advance(1000);
@@ -585,7 +585,7 @@ describe('after a broken connection', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('a refused epoch is followed by a higher one', async () => {
+  test("if the server rejects a session's epoch as too low, the client retries with higher ones until it is resumed", async () => {
     const { world, cluster, client } = await connected();
     cluster.attachElsewhere(5);
     cluster.breakConnections();
@@ -594,7 +594,7 @@ describe('after a broken connection', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
   });
 
-  test('an open without an answer is repeated with the same secret, and opens one session', async () => {
+  test('an unanswered request to open a session is resent with the same secret, and opens only one session', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.isMute = true;
@@ -613,7 +613,7 @@ describe('after a broken connection', () => {
 });
 
 describe("with onDisconnect: 'release'", () => {
-  test('a session whose open got no response is not reused on the next connection', async () => {
+  test("with onDisconnect: 'release', a session that was opened without a response is not reused on the next connection", async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.isMute = true;
@@ -639,7 +639,7 @@ describe("with onDisconnect: 'release'", () => {
     return { ...scene, lock, signal: lock.signal };
   }
 
-  test('all locks are lost with the connection, and the client continues with a new session', async () => {
+  test("with onDisconnect: 'release', all locks are lost with the connection, and the client continues with a new session", async () => {
     const { world, cluster, client, lock, signal } = await bound();
     const first = cluster.session.id;
     cluster.breakConnections();
@@ -650,7 +650,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.attachesAsked).toEqual([]);
   });
 
-  test('after a leader change, the client stays on the old node until it holds no locks', async () => {
+  test("with onDisconnect: 'release', the client stays on the old leader after an election until it holds no locks", async () => {
     const { world, cluster, lock } = await bound();
     cluster.elect('fake://n2');
     await world.advance(20_000);
@@ -660,7 +660,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('while an operator ends its session, it keeps the connection until its locks are released', async () => {
+  test("with onDisconnect: 'release', a client whose session an operator ends keeps its connection until its locks are released", async () => {
     const { world, cluster, lock } = await bound();
     const { connection, id } = cluster.session;
     connection?.push(['session-ended', id, SESSION_ENDING]);
@@ -674,7 +674,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('locks survive if the leader pauses, is replaced, and resumes', async () => {
+  test("with onDisconnect: 'release', locks survive if the leader pauses, is replaced, and resumes", async () => {
     const { world, cluster, client, lock } = await bound();
     cluster.stop('fake://n1');
     const reading = outcome(client.inspect('a'));
@@ -689,7 +689,7 @@ describe("with onDisconnect: 'release'", () => {
   test.each([
     ['stops responding', (cluster: ScriptedCluster) => cluster.stop('fake://n1')],
     ['is cut off from the others', (cluster: ScriptedCluster) => cluster.believe('fake://n1', undefined)],
-  ])('the client leaves a node that %s before the session expires', async (_, fail) => {
+  ])("with onDisconnect: 'release', the client leaves a node that %s before the session expires", async (_, fail) => {
     const { world, cluster, lock, signal } = await bound();
     fail(cluster);
     cluster.elect('fake://n2');
@@ -700,7 +700,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('the client stays on a follower until it holds no locks, even if the leader becomes reachable', async () => {
+  test("with onDisconnect: 'release', the client stays on a follower until it holds no locks, even if the leader becomes reachable", async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.unreachable.add('fake://n1');
@@ -714,7 +714,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n1');
   });
 
-  test('a `reattach` message ends the session instead of attaching it again', async () => {
+  test("with onDisconnect: 'release', a server's request to reattach the session ends it instead", async () => {
     const { world, cluster, client, signal } = await bound();
     cluster.session.connection?.push(['reattach', cluster.session.id]);
     await world.settle();
@@ -724,7 +724,7 @@ describe("with onDisconnect: 'release'", () => {
   });
 
   test.each(['lost', 'disconnected'] as const)(
-    'a client that a `%s` listener closes during a move to the leader leaves no connection open',
+    'no connection stays open if a `%s` listener calls close() while the client switches to a new leader',
     async (event) => {
       const { world, cluster, client } = await connected({ onDisconnect: 'release' });
       client.on(event, () => void client.close());
@@ -734,7 +734,7 @@ describe("with onDisconnect: 'release'", () => {
     },
   );
 
-  test('a pending close() resolves when the connection closes', async () => {
+  test("with onDisconnect: 'release', a pending close() resolves when the connection closes", async () => {
     const { world, cluster, client } = await bound();
     cluster.isMute = true;
     const closing = outcome(client.close());
@@ -744,10 +744,11 @@ describe("with onDisconnect: 'release'", () => {
   });
 });
 
-test('an open that is rejected as too old is retried on a new connection, with a newer index', async () => {
+test('a request to open a session whose log index is rejected as too old is retried on a new connection', async () => {
   const { world, cluster, client } = await connected();
   const first = cluster.session.id;
-  // Simulate many sessions since the client connected: the server retains only the newest.
+  // Simulate that many sessions were opened since the client connected, so that the server rejects the log index in its
+  // `open` as too old.
   cluster.occupy('x');
   const watermark = cluster.lastIndex;
   cluster.intercept = (connection, message) => {

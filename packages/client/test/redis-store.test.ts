@@ -51,7 +51,7 @@ async function open(options: Partial<ConnectOptions> = {}, accessText?: string) 
       (['redis-acquire', 'redis-extend', 'redis-release', 'redis-delete'] as const).flatMap((type) =>
         cluster.sent(type),
       ).length,
-    /** Holds back the requests of these types. The returned function ends that, and delivers them. */
+    /** Delays requests of these types. The returned function stops delaying, and delivers the delayed ones. */
     delay: (...types: string[]): (() => void) => {
       const delayed: (() => void)[] = [];
       cluster.intercept = (connection, message) =>
@@ -66,13 +66,15 @@ async function open(options: Partial<ConnectOptions> = {}, accessText?: string) 
       cluster.isDeaf = true;
       await world.advance(ms);
       cluster.isDeaf = false;
-      // Requests were lost, and are repeated only after a stall.
+      // The dropped requests are resent only after the client's stall timeout, so wait for that.
       await world.advance(STALL_MS + 1000);
     },
   };
 }
 
-/** A Redis that records its commands, and answers them unless it is stalled. */
+/**
+ * Returns a fake Redis for the `also` option. It records releases, and replies to every command unless it is stalled.
+ */
 function recordedRedis(client: LockClient) {
   const redis: { isStalled: boolean; reply: number; releases: (readonly string[])[]; old: OldRedis } = {
     isStalled: false,
@@ -91,25 +93,28 @@ describe('release', () => {
     ['DEL', JOB, null],
     ['DEL of several keys', keysOf('free', 'job'), null],
     ['a release by value', JOB, VALUE],
-  ])('a late %s of an own lock does not release the next holder', async (_name, keys, value) => {
-    const { world, store, rival, now, delay } = await open();
-    await now(store.acquire(JOB, VALUE, 1000));
-    const deliver = delay('redis-release', 'redis-delete');
-    const released = outcome(store.release(keys, value));
-    await world.advance(1500);
-    expect(await now(rival.acquire(JOB, VALUE, 60_000))).toBe(true);
-    deliver();
-    expect([await now(rival.get('job')), released.value]).toEqual([VALUE, 0]);
-  });
+  ])(
+    "in the Redis adapter, %s that arrives after its own lock has expired does not release the next holder's lock",
+    async (_name, keys, value) => {
+      const { world, store, rival, now, delay } = await open();
+      await now(store.acquire(JOB, VALUE, 1000));
+      const deliver = delay('redis-release', 'redis-delete');
+      const released = outcome(store.release(keys, value));
+      await world.advance(1500);
+      expect(await now(rival.acquire(JOB, VALUE, 60_000))).toBe(true);
+      deliver();
+      expect([await now(rival.get('job')), released.value]).toEqual([VALUE, 0]);
+    },
+  );
 
-  test('DEL counts own and other locks, and refuses part of an own lock', async () => {
+  test("the Redis adapter's DEL counts the deleted keys of any holder, and rejects deleting only part of its own multi-key lock", async () => {
     const { store, rival, now } = await open();
     await now(Promise.all([store.acquire(keysOf('a', 'b'), 'x', 9000), rival.acquire(keysOf('c'), 'y', null)]));
     await expect(now(store.release(keysOf('a'), null))).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
     expect(await now(store.release(keysOf('c', 'b', 'a', 'a', 'free'), null))).toBe(3);
   });
 
-  test('DEL deletes any lock once the own one was deleted, or expired over a minute ago', async () => {
+  test("the Redis adapter's DEL deletes another holder's lock once its own lock on that key was deleted, or expired over a minute ago", async () => {
     const { world, store, rival, now } = await open();
     await now(
       Promise.all([store.acquire(keysOf('a'), VALUE, 1000), store.acquire(JOB, VALUE, null), store.release(JOB, null)]),
@@ -119,7 +124,7 @@ describe('release', () => {
     expect(await now(store.release(keysOf('a', 'job'), null))).toBe(2);
   });
 
-  test('an own release that times out continues in the next session, even for a lock without expiry', async () => {
+  test('the Redis adapter keeps releasing its own lock in the next session after DEL has timed out', async () => {
     const { cluster, store, now, outage } = await open();
     await now(store.acquire(JOB, VALUE, null));
     const released = outcome(store.release(JOB, null));
@@ -127,7 +132,7 @@ describe('release', () => {
     expect([released.error, cluster.holder('job')]).toMatchObject([{ code: 'LOCKD_NO_QUORUM' }, undefined]);
   });
 
-  test('an own release whose response is lost with the session succeeds', async () => {
+  test('the Redis adapter reports a successful release of its own lock if the response was lost with the session', async () => {
     const { world, cluster, store, now } = await open();
     await now(store.acquire(JOB, VALUE, 300_000));
     cluster.isMute = true;
@@ -143,18 +148,21 @@ describe('release', () => {
     ['acquire', (store) => store.acquire(keysOf('free'), VALUE, null)],
     ['DEL of another lock', (store) => store.release(JOB, null)],
     ['release of another lock by value', (store) => store.release(JOB, VALUE)],
-  ])('an uncertain %s rejects, and is neither repeated nor undone', async (_name, command) => {
-    const { world, store, rival, now, delay, writeCount } = await open();
-    await now(rival.acquire(JOB, VALUE, null));
-    delay('redis-acquire', 'redis-release', 'redis-delete');
-    const result = outcome(command(store));
-    await world.settle();
-    world.clock.freeze(20_000);
-    await world.advance(20_000);
-    expect([result.error, writeCount()]).toMatchObject([{ outcome: 'unknown' }, 2]);
-  });
+  ])(
+    'the Redis adapter neither repeats nor undoes a command with an unknown outcome (%s), and rejects it',
+    async (_name, command) => {
+      const { world, store, rival, now, delay, writeCount } = await open();
+      await now(rival.acquire(JOB, VALUE, null));
+      delay('redis-acquire', 'redis-release', 'redis-delete');
+      const result = outcome(command(store));
+      await world.settle();
+      world.clock.freeze(20_000);
+      await world.advance(20_000);
+      expect([result.error, writeCount()]).toMatchObject([{ outcome: 'unknown' }, 2]);
+    },
+  );
 
-  test('close() waits for a release that is queued behind a poll', async () => {
+  test('close() waits for a Redis adapter release that is queued behind a retried acquire of the same key', async () => {
     const { cluster, client, store, rival, now } = await open();
     await now(rival.acquire(JOB, 'theirs', null));
     await now(store.acquire(JOB, 'mine', null));
@@ -187,22 +195,28 @@ describe('after the own lease has ended', () => {
         await Promise.allSettled([store.release(JOB, null), outage(20_000)]);
       },
     ],
-  ])('EXPIRE and the first DEL after %s spare the next holder', async (_name, beLate) => {
-    const setup = await open();
-    const { store, rival, errors, now } = setup;
-    await now(store.acquire(JOB, VALUE, 1000));
-    await beLate(setup);
-    expect(await now(rival.acquire(JOB, VALUE, null))).toBe(true);
-    expect([await now(store.expire('job', 1000)), await now(store.release(keysOf('free', 'job'), null))]).toEqual([
-      false,
-      0,
-    ]);
-    expect(await now(rival.ttl('job'))).toBe(-1);
-    expect(errors.at(-1)).toMatchObject({ code: 'LOCKD_CONFLICT', message: expect.stringContaining('send DEL again') });
-    expect(await now(store.release(JOB, null))).toBe(1);
-  });
+  ])(
+    'if a Redis adapter lock has expired after %s, EXPIRE and the first DEL do not affect the next holder',
+    async (_name, beLate) => {
+      const setup = await open();
+      const { store, rival, errors, now } = setup;
+      await now(store.acquire(JOB, VALUE, 1000));
+      await beLate(setup);
+      expect(await now(rival.acquire(JOB, VALUE, null))).toBe(true);
+      expect([await now(store.expire('job', 1000)), await now(store.release(keysOf('free', 'job'), null))]).toEqual([
+        false,
+        0,
+      ]);
+      expect(await now(rival.ttl('job'))).toBe(-1);
+      expect(errors.at(-1)).toMatchObject({
+        code: 'LOCKD_CONFLICT',
+        message: expect.stringContaining('send DEL again'),
+      });
+      expect(await now(store.release(JOB, null))).toBe(1);
+    },
+  );
 
-  test('DEL deletes the next lock if this adapter has only extended the previous one', async () => {
+  test("the Redis adapter's DEL deletes the next holder's lock if the adapter had only extended, not acquired, the expired one", async () => {
     const { world, store, rival, now } = await open();
     await now(rival.acquire(JOB, 'first', null));
     await now(store.extend(JOB, 'first', 1000));
@@ -211,7 +225,7 @@ describe('after the own lease has ended', () => {
     expect(await now(store.release(JOB, null))).toBe(1);
   });
 
-  test('DEL spares the next holder after a jump of the wall clock', async () => {
+  test("the Redis adapter's delayed DEL does not delete the next holder's lock after a jump of the wall clock", async () => {
     const { world, store, rival, now, delay } = await open();
     await now(store.acquire(JOB, VALUE, 1000));
     world.clock.suspend(3_600_000);
@@ -224,7 +238,7 @@ describe('after the own lease has ended', () => {
     expect(await now(rival.get('job'))).toBe(VALUE);
   });
 
-  test('DEL does not delete the key of the next holder in Redis', async () => {
+  test('with the `also` option, the Redis adapter does not send DEL to the real Redis after its own lock has expired', async () => {
     const { world, client, storeOf, now } = await open();
     const redis = recordedRedis(client);
     const store = storeOf(portOf(client), redis.old);
@@ -233,7 +247,7 @@ describe('after the own lease has ended', () => {
     expect([await now(store.release(JOB, null)), redis.releases]).toEqual([0, []]);
   });
 
-  test('DEL releases the grant if another process has extended it, also during close()', async () => {
+  test("the Redis adapter's DEL releases its lock after the original lease if another process has extended it, even during close()", async () => {
     const { world, client, store, rival, now } = await open();
     await now(store.acquire(JOB, VALUE, 1000));
     await now(rival.extend(JOB, VALUE, 60_000));
@@ -241,7 +255,7 @@ describe('after the own lease has ended', () => {
     expect(await now(Promise.all([store.release(JOB, null), client.close()]))).toEqual([1, undefined]);
   });
 
-  test('commands that are not awaited apply to the new lock', async () => {
+  test('after a Redis adapter lock has expired, pipelined SET, DEL and GET commands apply in order to the new lock', async () => {
     const { world, store, errors, now } = await open();
     await now(store.acquire(JOB, VALUE, 1000));
     await world.advance(1500);
@@ -263,29 +277,32 @@ describe('after another process has released the own lock and taken the name', (
   ];
 
   describe.each([false, true])('with `also`: %s', (hasRedis) => {
-    test.each(COMMANDS)('%s applies to the new lock only if it has the same value', async (_name, command) => {
-      for (const value of [VALUE, 'other']) {
-        const { world, client, storeOf, rival, now } = await open();
-        const store = storeOf(portOf(client), hasRedis ? recordedRedis(client).old : undefined);
-        await now(store.acquire(JOB, VALUE, 60_000));
-        await now(Promise.all([rival.release(JOB, VALUE), rival.acquire(JOB, value, null)]));
-        const reply = Number(await now(command(store)));
-        await world.advance(1500);
-        expect(await now(rival.get('job'))).toBe(value === VALUE ? null : value);
-        // The recorded Redis replies with 1 to everything.
-        if (!hasRedis) expect(reply).toBe(Number(value === VALUE));
-      }
-    });
+    test.each(COMMANDS)(
+      'in the Redis adapter, %s affects a lock that another process has released and retaken only if it has the same value',
+      async (_name, command) => {
+        for (const value of [VALUE, 'other']) {
+          const { world, client, storeOf, rival, now } = await open();
+          const store = storeOf(portOf(client), hasRedis ? recordedRedis(client).old : undefined);
+          await now(store.acquire(JOB, VALUE, 60_000));
+          await now(Promise.all([rival.release(JOB, VALUE), rival.acquire(JOB, value, null)]));
+          const reply = Number(await now(command(store)));
+          await world.advance(1500);
+          expect(await now(rival.get('job'))).toBe(value === VALUE ? null : value);
+          // Check the reply only without the fake Redis, which replies with 1 to everything.
+          if (!hasRedis) expect(reply).toBe(Number(value === VALUE));
+        }
+      },
+    );
   });
 
-  test('DEL spares another value after an extend has reported the loss', async () => {
+  test("the Redis adapter's DEL does not delete another holder's lock after an extend has reported its own lock as lost", async () => {
     const { store, rival, now } = await open();
     await now(store.acquire(JOB, VALUE, 60_000));
     await now(Promise.all([rival.release(JOB, null), rival.acquire(JOB, 'other', null)]));
     expect([await now(store.extend(JOB, VALUE, 1000)), await now(store.release(JOB, null))]).toEqual([false, 0]);
   });
 
-  test('an extend that is repeated just before the end of the old lease waits for its response', async () => {
+  test('the Redis adapter waits for the response to a repeated extend of a released lock, even if the old lease ends meanwhile', async () => {
     const { world, store, rival, errors, delay, now } = await open();
     await now(store.acquire(JOB, VALUE, 60_000));
     await now(rival.release(JOB, null));
@@ -298,7 +315,7 @@ describe('after another process has released the own lock and taken the name', (
     expect([await now(repeated), errors]).toEqual([false, []]);
   });
 
-  test('a release spares the lock of a later acquire that is not awaited', async () => {
+  test("the Redis adapter's release of an already released lock does not free the lock of an acquire pipelined after it", async () => {
     const { store, rival, now } = await open();
     await now(store.acquire(JOB, VALUE, 60_000));
     await now(rival.release(JOB, VALUE));
@@ -311,21 +328,24 @@ describe('with `also`', () => {
   test.each([
     ['DEL', null],
     ['a release', VALUE],
-  ])('%s reaches Redis after 50 ms, by value, if lockd stalls', async (_name, value) => {
-    const { world, cluster, client, storeOf, now } = await open();
-    const redis = recordedRedis(client);
-    const store = storeOf(portOf(client), redis.old);
-    redis.reply = 5000;
-    await now(store.acquire(JOB, VALUE, 3000));
-    cluster.isDeaf = true;
-    outcome(store.release(JOB, value));
-    await world.advance(49);
-    expect(redis.releases).toEqual([]);
-    await world.advance(1);
-    expect(redis.releases).toEqual([['', VALUE, '8000']]);
-  });
+  ])(
+    "with the Redis adapter's `also` option, %s reaches the real Redis after 50 ms if lockd does not respond",
+    async (_name, value) => {
+      const { world, cluster, client, storeOf, now } = await open();
+      const redis = recordedRedis(client);
+      const store = storeOf(portOf(client), redis.old);
+      redis.reply = 5000;
+      await now(store.acquire(JOB, VALUE, 3000));
+      cluster.isDeaf = true;
+      outcome(store.release(JOB, value));
+      await world.advance(49);
+      expect(redis.releases).toEqual([]);
+      await world.advance(1);
+      expect(redis.releases).toEqual([['', VALUE, '8000']]);
+    },
+  );
 
-  test('DEL of another lock reaches Redis after 50 ms, even behind an acquire that stalls', async () => {
+  test("with the Redis adapter's `also` option, DEL reaches the real Redis after 50 ms, even behind an unanswered acquire", async () => {
     const { world, cluster, client, storeOf } = await open();
     const redis = recordedRedis(client);
     const store = storeOf(portOf(client), redis.old);
@@ -336,7 +356,7 @@ describe('with `also`', () => {
     expect(redis.releases).toHaveLength(1);
   });
 
-  test('a release is not sent to Redis if the event loop was blocked until the lease had ended', async () => {
+  test("with the Redis adapter's `also` option, a release is not sent to the real Redis if the lease ended during an event loop stall", async () => {
     const { world, cluster, client, storeOf, now } = await open();
     const redis = recordedRedis(client);
     const store = storeOf(portOf(client), redis.old);
@@ -349,7 +369,7 @@ describe('with `also`', () => {
     expect(redis.releases).toEqual([]);
   });
 
-  test('an extend reports a loss in Redis at once while lockd stalls', async () => {
+  test("with the Redis adapter's `also` option, an extend fails immediately if the real Redis has lost the lock while lockd is silent", async () => {
     const { cluster, client, storeOf, now } = await open();
     const redis = recordedRedis(client);
     const store = storeOf(portOf(client), redis.old);
@@ -358,7 +378,7 @@ describe('with `also`', () => {
     expect(await now(store.extend(JOB, VALUE, 60_000))).toBe(false);
   });
 
-  test('an extend gives up shortly before the lease ends while Redis stalls', async () => {
+  test("with the Redis adapter's `also` option, an extend fails shortly before the lease ends if the real Redis does not respond", async () => {
     const { world, client, storeOf, now } = await open();
     const redis = recordedRedis(client);
     const store = storeOf(portOf(client), redis.old);
@@ -376,8 +396,8 @@ describe('extend', () => {
   test.each<[string, Partial<ConnectOptions>, boolean]>([
     ['a plain session', {}, false],
     ['a session that ends with its connection', { onDisconnect: 'release' }, false],
-    ['a session that is left to expire for a lock delay', {}, true],
-  ])('outlasts the loss of %s', async (_name, options, hasDelay) => {
+    ['a session that is left to expire because of a lockDelay', {}, true],
+  ])("the Redis adapter's extend succeeds after an outage ends %s", async (_name, options, hasDelay) => {
     const { world, client, store, errors, now, outage } = await open(options);
     if (hasDelay) await now(client.acquire('other', { lockDelay: '5s' }));
     await now(store.acquire(keysOf('a', 'b'), VALUE, 120_000));
@@ -389,7 +409,7 @@ describe('extend', () => {
     expect(client.session).not.toBe(session);
   });
 
-  test('returns false only shortly before the lease ends, however many sessions are lost', async () => {
+  test("during an outage, the Redis adapter's extend keeps trying across sessions, and fails only shortly before the lease ends", async () => {
     const { world, cluster, store, now } = await open();
     await now(store.acquire(JOB, VALUE, 60_000));
     cluster.isDeaf = true;
@@ -400,7 +420,7 @@ describe('extend', () => {
     expect(extended.value).toBe(false);
   });
 
-  test('is repeated with its token, and only after the cluster has confirmed the end of the old session', async () => {
+  test('the Redis adapter resends an extend with the same fencing token, and only after the cluster has ended the old session', async () => {
     const { world, cluster, store, now, delay } = await open({ sessionTtl: '60s' });
     await now(store.acquire(JOB, VALUE, 600_000));
     const deliver = delay('redis-extend', 'close');
@@ -415,14 +435,14 @@ describe('extend', () => {
     expect([extended.value, cluster.sent('redis-extend').map((message) => message[6])]).toEqual([true, [token, token]]);
   });
 
-  test('a late one does not shorten the lease of a later one', async () => {
+  test('in the Redis adapter, a delayed short extend does not shorten the lease that a later extend has set', async () => {
     const { world, cluster, client, store, now } = await open({ sessionTtl: '3s' });
     await now(store.acquire(JOB, VALUE, 600_000));
     const { session } = client;
     const late: (() => void)[] = [];
     cluster.intercept = (connection, message) =>
       message[0] !== 'renew' && message[1] === session && late.push(() => connection.pass(message)) > 0;
-    // The client gives up the session, while its renewals keep it open in the cluster.
+    // Drop the renewal responses: the client gives up the session, while its renewals keep it open in the cluster.
     cluster.loses = (message) => message[0] === 'renewed' && message[1] === session;
     const [short, long] = [5000, 600_000].map((durationMs) => outcome(store.extend(JOB, VALUE, durationMs)));
     // Other responses keep the connection alive.
@@ -435,7 +455,7 @@ describe('extend', () => {
     expect([short?.value, long?.value, await now(store.get('job'))]).toEqual([true, true, VALUE]);
   });
 
-  test('a late one does not shorten the lock of the next holder', async () => {
+  test('in the Redis adapter, a delayed extend does not shorten the lease of the next holder', async () => {
     const { world, store, rival, now, delay } = await open();
     await now(store.acquire(JOB, VALUE, 1000));
     const deliver = delay('redis-extend');
@@ -447,7 +467,7 @@ describe('extend', () => {
     expect(await now(rival.get('job'))).toBe(VALUE);
   });
 
-  test('outlasts a failover with its request in flight', async () => {
+  test("the Redis adapter's extend succeeds if the leader fails while the request is in flight", async () => {
     const { world, cluster, store, now } = await open();
     await now(store.acquire(JOB, VALUE, 8000));
     cluster.isMute = true;
@@ -460,7 +480,7 @@ describe('extend', () => {
     expect([extended.value, await now(store.get('job'))]).toEqual([true, VALUE]);
   });
 
-  test('of a lock that was handed over reads its token first, and then keeps trying too', async () => {
+  test('the Redis adapter can extend a lock of another process by its value, even through an outage', async () => {
     const { store, rival, now, outage } = await open();
     await now(rival.acquire(JOB, VALUE, 5000));
     expect(await now(Promise.all([store.extend(JOB, 'wrong', 1000), store.extend(JOB, VALUE, 60_000)]))).toEqual([
@@ -472,7 +492,7 @@ describe('extend', () => {
     expect(extended.value).toBe(true);
   });
 
-  test('of a lock without expiry rejects in an outage, because the lock is not lost', async () => {
+  test("during an outage, the Redis adapter's EXPIRE on a lock without expiry rejects, instead of reporting the lock as lost", async () => {
     const { store, now, outage } = await open();
     await now(store.acquire(JOB, VALUE, null));
     const extended = outcome(store.expire('job', 5000));
@@ -480,7 +500,7 @@ describe('extend', () => {
     expect(extended.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('ends with close()', async () => {
+  test('a Redis adapter extend that is retrying during an outage resolves with false after close()', async () => {
     const { world, cluster, client, store, now } = await open();
     await now(store.acquire(JOB, VALUE, 600_000));
     cluster.isDeaf = true;
@@ -491,13 +511,13 @@ describe('extend', () => {
     expect(extended.value).toBe(false);
   });
 
-  test('yields to the event loop before it repeats that a lock is lost', async () => {
+  test("the Redis adapter's extend yields to the event loop before it reports a lost lock, so a retry loop cannot starve it", async () => {
     const { world, client, store, now } = await open();
     await now(store.acquire(JOB, VALUE, 60_000));
     await now(client.close());
     for (const _attempt of ['first', 'retry']) {
       const extended = outcome(store.extend(JOB, VALUE, 60_000));
-      // The virtual turn does not end meanwhile.
+      // Run all microtasks, without ending the event loop iteration of the simulated clock.
       await new Promise((resolve) => setImmediate(resolve));
       expect(extended.state).toBe('pending');
       await world.settle();
@@ -507,7 +527,7 @@ describe('extend', () => {
 });
 
 describe('EXPIRE and TTL', () => {
-  test('EXPIRE gives a lock of any adapter an expiry, or releases it', async () => {
+  test("the Redis adapter's EXPIRE sets the expiry of its own or another adapter's lock, and releases the lock for 0", async () => {
     const { world, store, rival, now } = await open();
     await now(Promise.all(['own', 'gone'].map((key) => store.acquire(keysOf(key), VALUE, null))));
     await now(rival.acquire(JOB, VALUE, null));
@@ -525,19 +545,22 @@ describe('EXPIRE and TTL', () => {
     expect(await values()).toEqual([null, null, null]);
   });
 
-  test.each([1000, 0])('EXPIRE %i changes only the grant that it has read', async (durationMs) => {
-    const { world, store, rival, now, delay } = await open();
-    await now(rival.acquire(JOB, VALUE, 1000));
-    const deliver = delay('redis-extend', 'redis-release');
-    const expired = outcome(store.expire('job', durationMs));
-    await world.advance(1500);
-    await now(rival.acquire(JOB, VALUE, 60_000));
-    deliver();
-    await world.advance(3000);
-    expect([expired.value, await now(rival.get('job'))]).toEqual([false, VALUE]);
-  });
+  test.each([1000, 0])(
+    "the Redis adapter's EXPIRE %i does not affect the next holder if the request is delayed",
+    async (durationMs) => {
+      const { world, store, rival, now, delay } = await open();
+      await now(rival.acquire(JOB, VALUE, 1000));
+      const deliver = delay('redis-extend', 'redis-release');
+      const expired = outcome(store.expire('job', durationMs));
+      await world.advance(1500);
+      await now(rival.acquire(JOB, VALUE, 60_000));
+      deliver();
+      await world.advance(3000);
+      expect([expired.value, await now(rival.get('job'))]).toEqual([false, VALUE]);
+    },
+  );
 
-  test('EXPIRE refuses locks of the SDK and of other credentials', async () => {
+  test("the Redis adapter's EXPIRE rejects locks that were taken through the SDK or with other credentials", async () => {
     const entryOf = (token: string) => ({ sha256: createHash('sha256').update(token).digest('hex'), force: '' });
     const access = JSON.stringify({ app: entryOf('app'), rival: entryOf('rival') });
     const { client, store, rival, now, writeCount } = await open({ credentials: 'app' }, access);
@@ -555,7 +578,7 @@ describe('EXPIRE and TTL', () => {
     expect(await now(store.extend(JOB, VALUE, 1000)), 'the value hands the lock over').toBe(true);
   });
 
-  test('commands that are not awaited take effect in order, although EXPIRE reads first', async () => {
+  test('pipelined Redis adapter commands take effect in order, although EXPIRE needs a read first', async () => {
     const { store, now } = await open();
     const commands = [
       store.acquire(JOB, VALUE, null),
@@ -566,7 +589,7 @@ describe('EXPIRE and TTL', () => {
     expect(await now(Promise.all(commands))).toEqual([true, true, true, 9000]);
   });
 
-  test('TTL is a lower bound for own locks, and an upper bound for others', async () => {
+  test("the Redis adapter's TTL returns a lower bound for its own locks, and an upper bound for others", async () => {
     const { world, client, store, rival, now } = await open();
     await now(
       Promise.all([
@@ -583,7 +606,7 @@ describe('EXPIRE and TTL', () => {
     expect(other).toBeLessThan(49_500 + 7000);
   });
 
-  test('TTL allows for an extend that shortens the lease, but has failed', async () => {
+  test("the Redis adapter's TTL assumes that an unanswered EXPIRE has shortened the lease", async () => {
     const { world, store, now, delay } = await open();
     await now(store.acquire(JOB, VALUE, null));
     delay('redis-extend');
@@ -595,13 +618,13 @@ describe('EXPIRE and TTL', () => {
 
 describe('polling', () => {
   test.each([[JOB], [keysOf('free', 'job')]])(
-    'writes only the first attempt and the one that can succeed: %j',
+    'repeated Redis adapter acquires of the busy lock %j write to the log only on the first attempt and once it is free',
     async (keys) => {
       const { world, cluster, store, rival, now, writeCount } = await open();
       await now(rival.acquire(JOB, 'theirs', 60_000));
       expect([await now(store.acquire(keys, 'first', 1000)), cluster.sent('redis-get')]).toEqual([false, []]);
       for (let attempt = 0; attempt < 10; attempt++) {
-        // Redlock releases after each refusal.
+        // Redlock sends a release after each failed acquire.
         expect(await now(store.acquire(keys, `${attempt}`, 1000))).toBe(false);
         expect(await now(store.release(keys, `${attempt}`))).toBe(0);
         await world.advance(200);
@@ -618,7 +641,7 @@ describe('polling', () => {
     },
   );
 
-  test('a poll observes earlier commands, and later ones observe the poll', async () => {
+  test('a retried Redis adapter acquire takes effect in order with the commands that are pipelined around it', async () => {
     const { store, rival, now } = await open();
     await now(rival.acquire(JOB, 'theirs', null));
     await now(store.acquire(JOB, 'mine', null));
@@ -627,7 +650,7 @@ describe('polling', () => {
     expect(await now(Promise.all(commands))).toEqual([false, 1, true, 1, true, 'mine']);
   });
 
-  test('concurrent polls share their reads', async () => {
+  test('100 concurrent Redis adapter retries of a busy lock share two reads', async () => {
     const { cluster, store, rival, now, writeCount } = await open();
     await now(rival.acquire(JOB, 'theirs', null));
     await now(store.acquire(JOB, 'mine', null));
@@ -635,13 +658,13 @@ describe('polling', () => {
     expect([cluster.sent('redis-get').length, writeCount()]).toEqual([2, 2]);
   });
 
-  test('a refused value can still release the lock that has it', async () => {
+  test('the Redis adapter can release a lock by its value after an acquire with that same value found it busy', async () => {
     const { store, rival, now } = await open();
     await now(rival.acquire(JOB, VALUE, null));
     expect([await now(store.acquire(JOB, VALUE, null)), await now(store.release(JOB, VALUE))]).toEqual([false, 1]);
   });
 
-  test('a poll outlasts an election, and is refused like an acquire if it is invalid', async () => {
+  test('a retried Redis adapter acquire of a busy lock waits through a leader election, and still validates its arguments', async () => {
     const { world, cluster, store, rival, now } = await open();
     await now(rival.acquire(JOB, 'theirs', null));
     await now(store.acquire(JOB, 'mine', null));
@@ -654,7 +677,7 @@ describe('polling', () => {
     expect(poll.value).toBe(false);
   });
 
-  test('polls that wait for each other are limited by `maxPending`', async () => {
+  test('concurrent Redis adapter retries of a busy lock are limited by `maxPending`', async () => {
     const { store, rival, now } = await open({ maxPending: 2 });
     await now(rival.acquire(JOB, 'theirs', null));
     await now(store.acquire(JOB, 'mine', null));
@@ -669,7 +692,7 @@ describe('polling', () => {
 });
 
 describe('bounds', () => {
-  test('the oldest refusals are forgotten, and so are those of a minute ago', async () => {
+  test('the Redis adapter remembers at most 10,000 failed acquires, for at most a minute', async () => {
     const { world, client } = await open();
     const refusals = new Refusals(portOf(client), () => 0);
     for (let each = 0; each <= 10_000; each++) refusals.add([`${each}`], `${each}`);
@@ -681,7 +704,7 @@ describe('bounds', () => {
   test.each([
     ['have ended', 1000, 1001],
     ['have no expiry', Number.POSITIVE_INFINITY, 125_001],
-  ])('the oldest grants that %s are forgotten', (_name, lengthMs, count) => {
+  ])('the Redis adapter bounds its memory by forgetting its oldest locks that %s', (_name, lengthMs, count) => {
     const grants = new Grants(10_000);
     const ageMs = () => 70_000;
     for (let each = 1; each <= count; each++) {
@@ -692,7 +715,7 @@ describe('bounds', () => {
     expect([grants.of('1'), grants.of(`${count}`)?.token]).toEqual([undefined, count]);
   });
 
-  test('an acquire and a release of one key create eight promises and no timer', async () => {
+  test('a Redis adapter acquire and release of one key create only eight promises and no timer', async () => {
     const { world, cluster, client, now } = await open();
     const redis = redisForLocks(client);
     const release = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
@@ -705,7 +728,7 @@ describe('bounds', () => {
     ]) {
       const stop = promiseHooks.onInit(() => promiseCount++) as () => void;
       void command();
-      // The turns of `settle`, without its promises.
+      // Deliver the messages as `world.settle()` does, but without creating promises, which would be counted.
       for (let turn = 0; turn < 10; turn++)
         for (const step of [...world.clock.turns.splice(0), ...world.wire.splice(0)]) step();
       stop();
@@ -716,7 +739,7 @@ describe('bounds', () => {
   });
 });
 
-test('the store works with the port of a client of version 0.3', async () => {
+test('the Redis adapter works with a client from version 0.3 of the SDK', async () => {
   const { client, storeOf, rival, now } = await open();
   const port = portOf(client);
   const store = storeOf({

@@ -21,7 +21,7 @@ describe('an operation that may have been applied keeps its sequence number afte
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('a resent tryAcquire returns its earlier grant after LOCKD_OVERLOADED', async () => {
+  test('a resent tryAcquire() that was already granted returns that grant, even if the resend gets LOCKD_OVERLOADED at first', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const trying = outcome(client.tryAcquire('a'));
@@ -33,7 +33,7 @@ describe('an operation that may have been applied keeps its sequence number afte
     expect(cluster.grants).toHaveLength(1);
   });
 
-  test('a repeated release that was applied resolves, and is applied once', async () => {
+  test('a resent release that was already applied keeps its sequence number through retryable errors, and resolves', async () => {
     const { world, cluster, client } = await connected();
     const acquiring = client.acquire('a');
     await world.settle();
@@ -48,7 +48,7 @@ describe('an operation that may have been applied keeps its sequence number afte
     expect(releasing.state).toBe('fulfilled');
   });
 
-  test('an acquire that was never applied takes effect under its original number, after later operations', async () => {
+  test('a resent acquire keeps its sequence number after a retryable error, and can take effect after later operations', async () => {
     const { world, cluster, client } = await connected();
     cluster.isDeaf = true;
     const first = outcome(client.acquire('a'));
@@ -63,7 +63,7 @@ describe('an operation that may have been applied keeps its sequence number afte
     expect(first.value).toMatchObject({ held: true, handle: 1 });
   });
 
-  test('an acquire that times out during the retries leaves no lock held', async () => {
+  test('a granted acquire whose response was lost, and which times out while it is being resent, leaves no lock held', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -77,7 +77,7 @@ describe('an operation that may have been applied keeps its sequence number afte
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('an acquire is resent with the same number after an error with the outcome `unknown`', async () => {
+  test('an acquire is resent with the same sequence number after an error with the outcome `unknown`', async () => {
     const { world, cluster, client } = await connected();
     let refusals = 0;
     cluster.intercept = (connection, message) => {
@@ -93,7 +93,7 @@ describe('an operation that may have been applied keeps its sequence number afte
 });
 
 describe('an operation that gets a retryable error on its first attempt', () => {
-  test('is sent again under a new number', async () => {
+  test('an acquire whose first attempt gets a retryable error is resent under a new sequence number', async () => {
     const { world, cluster, client } = await connected();
     refuses(cluster, 'acquire', 1, 'LOCKD_NO_QUORUM');
     const acquiring = outcome(client.acquire('a'));
@@ -102,7 +102,7 @@ describe('an operation that gets a retryable error on its first attempt', () => 
     expect(acquiring.value?.handle).toBe(2);
   });
 
-  test('keeps its place among the requests of its client', async () => {
+  test('the acquires of one client keep their order when they are resent after retryable errors', async () => {
     const { world, cluster, client } = await connected();
     refuses(cluster, 'acquire', 20, 'LOCKD_NO_QUORUM');
     for (let index = 0; index < 20; index++) void outcome(client.acquire('a', { metadata: { index: String(index) } }));
@@ -111,7 +111,7 @@ describe('an operation that gets a retryable error on its first attempt', () => 
     expect(order.slice(20)).toEqual(order.slice(0, 20));
   });
 
-  test('is not sent any more once the client is closed', async () => {
+  test('an acquire that got a retryable error is not resent once the client is closed', async () => {
     const { world, cluster, client } = await connected();
     refuses(cluster, 'acquire', 1, 'LOCKD_NO_QUORUM');
     const acquiring = outcome(client.acquire('a'));

@@ -5,7 +5,10 @@ import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { outcome } from './support/setup.ts';
 import { fixedRandom, World } from './support/world.ts';
 
-/** Connects to a cluster whose only node is reached at `routes` and never at the address that it advertises. */
+/**
+ * Connects to a one-node cluster that is reachable only at the addresses in `routes`, not at the one that it
+ * advertises.
+ */
 function setUp(resolve: EndpointsFunction) {
   const world = new World();
   const cluster = new ScriptedCluster(world, ['fake://n1']);
@@ -30,7 +33,7 @@ function setUp(resolve: EndpointsFunction) {
 }
 
 describe('a function as endpoints', () => {
-  test('is not called while connected, and again after all addresses have changed', async () => {
+  test("an `endpoints` function is not called while the client is connected, and is called again when the node's address changes", async () => {
     let calls = 0;
     let current = ['first'];
     const { world, cluster, routes, connecting } = setUp(() => {
@@ -50,7 +53,7 @@ describe('a function as endpoints', () => {
     expect(calls).toBe(2);
   });
 
-  test('is called again after it throws, returns nothing or hangs', async () => {
+  test('an `endpoints` function is called again after it throws, returns no address or hangs', async () => {
     const results: EndpointsFunction[] = [
       () => {
         throw new Error('down');
@@ -64,7 +67,7 @@ describe('a function as endpoints', () => {
     expect(connecting.value).toBeDefined();
   });
 
-  test('has its error included in the error of connect if it keeps failing', async () => {
+  test('the error of connect() includes the error of an `endpoints` function that keeps failing', async () => {
     const { world, connecting } = setUp(() => Promise.reject(new Error('the registry is down')));
     await world.advance(10_001);
     expect(connecting.error).toMatchObject({
@@ -73,13 +76,13 @@ describe('a function as endpoints', () => {
     });
   });
 
-  test('may return many stale addresses, which cause no backoff', async () => {
+  test('a client tries 40 stale addresses from an `endpoints` function without a backoff', async () => {
     const { world, connecting } = setUp(() => [...Array.from({ length: 40 }, (_, index) => `gone${index}`), 'first']);
     await world.advance(200);
     expect(connecting.value).toBeDefined();
   });
 
-  test('causes LOCKD_PROTOCOL if it returns nodes of two clusters', async () => {
+  test('a client fails with LOCKD_PROTOCOL if its `endpoints` function returns nodes of two clusters', async () => {
     const { world, other, routes, connecting } = setUp(() => ['first', 'foreign']);
     routes.set('foreign', other);
     await world.advance(100);
@@ -89,7 +92,7 @@ describe('a function as endpoints', () => {
   });
 });
 
-test('dns:NAME gets the default port, and addresses of a host named dns keep their meaning', () => {
+test('the endpoint dns:NAME gets the default port, while dns:7101 still means a host named dns', () => {
   expect(readEndpoints('DNS:locks, dns:locks.:9, dns:7101, dns:password@host')).toMatchObject({
     urls: ['dns:locks:7101', 'dns:locks.:9', 'ws://dns:7101', 'ws://dns:password@host:7101'],
     problem: undefined,
@@ -98,7 +101,7 @@ test('dns:NAME gets the default port, and addresses of a host named dns keep the
     expect(readEndpoints(wrong).isUsable).toBe(false);
 });
 
-test('the password in a URL that a function returns is the auth token', async () => {
+test('the password in a URL from an `endpoints` function is used as the auth token', async () => {
   const { world, cluster, routes } = setUp(async () => ['ws://:secret@host']);
   routes.set('ws://:secret@host', cluster);
   await world.advance(100);

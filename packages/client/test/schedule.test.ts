@@ -34,7 +34,7 @@ describe('patterns', () => {
     ['0 3 29 2 *', '02-29T03:00', '02-29T03:00'],
     [' @Daily', '03-27T00:00', '03-28T00:00'],
     ['@monthly', '04-01T00:00', '05-01T00:00'],
-  ])('%j is due at %s and %s', (pattern, ...ticks) => {
+  ])('the cron pattern %j is next due at %s and then at %s', (pattern, ...ticks) => {
     expect(ticksAfter('03-26T12:00', 2, pattern)).toEqual(ticks);
   });
 
@@ -53,12 +53,12 @@ describe('patterns', () => {
     ['*/90 * * * *', /steps cannot be greater/],
     ['0 22-2 * * *', /split a range/],
     ['0 3 * * montag', /is invalid.*montag/],
-  ])('%j is refused', (pattern, message) => {
+  ])('the invalid cron pattern %j is rejected with a hint', (pattern, message) => {
     expect(() => new CronTimes(pattern, 'UTC', NOW)).toThrow(message);
   });
 });
 
-test('the ticks around a time are computed once per interval', () => {
+test('the previous and next run times of a cron pattern are cached until the next run is due', () => {
   const times = new CronTimes('0 12 * * *', 'UTC', NOW);
   times.latest(NOW);
   const spies = [vi.spyOn(Cron.prototype, 'nextRun'), vi.spyOn(Cron.prototype, 'previousRuns')];
@@ -74,7 +74,7 @@ describe('time zones', () => {
     ['Etc/GMT-2', '03-27T01:00'],
     ['Asia/Kathmandu', '03-26T21:15'],
     ['Japan', '03-26T18:00'],
-  ])('03:00 in %s is %s', (zone, tick) => {
+  ])('a job scheduled for 03:00 in the time zone %s is due at %s UTC', (zone, tick) => {
     expect(ticksAfter('03-26T12:00', 1, '0 3 * * *', zone)).toEqual([tick]);
   });
 
@@ -84,7 +84,7 @@ describe('time zones', () => {
     ['BST', 'an abbreviation'],
     ['Europe/Berlim', 'not a known time zone'],
     ['', 'not a known time zone'],
-  ])('%j is refused as %s', (zone, cause) => {
+  ])('the `timeZone` %j is rejected as %s', (zone, cause) => {
     expect(() => new CronTimes('@daily', zone, NOW)).toThrow(new RegExp(`${cause}.*'Europe/Berlin'`));
   });
 
@@ -94,7 +94,7 @@ describe('time zones', () => {
     ['30 2,14 * * *', '03-27T14:00', ['03-28T01:00', '03-28T12:30']],
     ['30 2,14 * * *', '10-30T14:00', ['10-31T00:30', '10-31T13:30']],
     ['30 * * * *', '10-31T00:00', ['10-31T00:30', '10-31T01:30']],
-  ])('when summer time changes in Berlin, %j after %s is due at %j', (pattern, from, ticks) => {
+  ])('across a daylight saving change in Berlin, the cron pattern %j after %s is due at %j', (pattern, from, ticks) => {
     expect(ticksAfter(from, 2, pattern, 'Europe/Berlin')).toEqual(ticks);
   });
 
@@ -105,23 +105,26 @@ describe('time zones', () => {
     ['America/Santiago', '09-04T12:00'],
     ['Australia/Lord_Howe', '04-03T06:00'],
     ['Australia/Lord_Howe', '10-02T06:00'],
-  ])('the latest tick agrees with the next one in %s after %s', (zone, from) => {
-    for (const pattern of ['30 2 * * *', '0,30 0-2,23 * * *', '45 1 * * *', '20 * * * *', '10 */2 * * *']) {
-      // A new object has no remembered ticks.
-      const timesOf = (): CronTimes => new CronTimes(pattern, zone, NOW);
-      const times = timesOf();
-      for (let tick = times.next(at(from)); tick < at(from) + 86_400_000; tick = times.next(tick)) {
-        const next = times.next(tick);
-        const between = [tick, tick + 999, Math.floor((tick + next) / 2), next - 1];
-        expect(between.map((ms) => [pattern, timesOf().latest(ms), timesOf().next(ms)])).toEqual(
-          between.map(() => [pattern, tick, next]),
-        );
+  ])(
+    'the previous and next cron run times are consistent across the daylight saving change in %s after %s',
+    (zone, from) => {
+      for (const pattern of ['30 2 * * *', '0,30 0-2,23 * * *', '45 1 * * *', '20 * * * *', '10 */2 * * *']) {
+        // Use a new object for each query, so that no cached times are involved.
+        const timesOf = (): CronTimes => new CronTimes(pattern, zone, NOW);
+        const times = timesOf();
+        for (let tick = times.next(at(from)); tick < at(from) + 86_400_000; tick = times.next(tick)) {
+          const next = times.next(tick);
+          const between = [tick, tick + 999, Math.floor((tick + next) / 2), next - 1];
+          expect(between.map((ms) => [pattern, timesOf().latest(ms), timesOf().next(ms)])).toEqual(
+            between.map(() => [pattern, tick, next]),
+          );
+        }
       }
-    }
-  });
+    },
+  );
 });
 
-/** Keys in the order in which they were written, as `inspect` returns them. */
+/** Builds an `inspect` result from job keys that are given oldest first. The result lists them newest first. */
 function infoOf(keys: readonly string[], completionCount = keys.length): Parameters<typeof ticksOf>[0] {
   return { completions: keys.map((key) => ({ key, restMs: 1 })).toReversed(), completionCount };
 }
@@ -137,11 +140,11 @@ describe('records', () => {
       { type: 'started', attempt: 1, next: NOW, pid: 7, host: 'a' },
       `${TICK} started attempt=1 next=${TICK} pid=7 host=a`,
     ],
-  ])('%j has the key %s', (record, key) => {
+  ])('the schedule record %j is stored under the job key %s', (record, key) => {
     expect(tickKey(NOW, record)).toBe(key);
   });
 
-  test('show each run of a tick, with its host as text', () => {
+  test('the records of a schedule show each attempt of a run, and a host name cannot inject other fields', () => {
     const host = 'web 1\n pid=9 failed';
     const records: TickRecord[] = [
       { type: 'started', attempt: 1 },
@@ -162,52 +165,55 @@ describe('records', () => {
     ]);
   });
 
-  test('omit a tick whose failure may be cut off', () => {
+  test('a scheduled run is omitted from a truncated list of records if the record of its failure may be cut off', () => {
     expect(ticksOf(infoOf([TICK], 2))).toEqual([]);
   });
 });
 
 describe('the holder of the lock of a job that runs at noon', () => {
   const STARTED = '26 started attempt=1';
-  /** Records begin with a day of March. The instance was started on 1 March, unless the row says otherwise. */
+  /**
+   * Each record and time begins with a day of March. The schedule was started on 1 March, unless the row sets
+   * `isStartUp`.
+   */
   test.each<[string, readonly string[], string, string | undefined, { isStartUp?: true; catchUpMs?: number }?]>([
-    ['runs the first tick', [], '26T12:00', '26 #1'],
-    ['runs the tick after a finished one', ['25'], '26T12:00', '26 #1'],
-    ['does not repeat a finished tick', ['26'], '26T12:00', undefined],
-    ['does not repeat a failed tick', [STARTED, '26 failed'], '26T12:00', undefined],
-    ['does not run a skipped tick', ['25', '26 skipped'], '26T12:00', undefined],
-    ['does not run a tick before a finished one', ['26'], '26T11:59:30', undefined, { catchUpMs: 9e7 }],
-    ['ignores a tick over a minute ahead', ['26'], '26T11:58:59', '25 #1', { catchUpMs: 9e7 }],
-    ['makes up a tick within catchUp', ['25'], '26T13:00', '26 #1'],
-    ['drops a tick after catchUp', ['25'], '26T13:00:01', '26 missed'],
-    ['reports a missed tick once', ['25', '26 missed'], '26T14:00', undefined],
-    ['makes up a missed tick with a longer catchUp', ['25', '26 missed'], '26T14:00', '26 #1', { catchUpMs: 9e7 }],
-    ['reports no missed tick at the first start-up', [], '26T14:00', undefined, { isStartUp: true }],
-    ['makes up only the latest tick', ['20'], '26T12:30', '26 #1', { catchUpMs: 9e9 }],
-    ['runs a tick after a failover although catchUp is 0', ['25'], '26T12:00:05', '26 #1', { catchUpMs: 0 }],
-    ['drops a later tick if catchUp is 0', ['25'], '26T12:00:06', '26 missed', { catchUpMs: 0 }],
-    ['resumes a tick after catchUp', [STARTED], '26T20:00', '26 #2'],
-    ['resumes a tick before it runs a later one', [STARTED], '27T12:00', '26 #2'],
-    ['fails a tick after two crashes', [STARTED, '26 started attempt=2'], '26T12:01', '26 crashed'],
+    ['starts its first run on time', [], '26T12:00', '26 #1'],
+    ['starts the next run after a finished one', ['25'], '26T12:00', '26 #1'],
+    ['does not repeat a finished run', ['26'], '26T12:00', undefined],
+    ['does not repeat a failed run', [STARTED, '26 failed'], '26T12:00', undefined],
+    ['does not start a run that was skipped', ['25', '26 skipped'], '26T12:00', undefined],
+    ['does not start a run that precedes a finished one', ['26'], '26T11:59:30', undefined, { catchUpMs: 9e7 }],
+    ['ignores the record of a run over a minute in the future', ['26'], '26T11:58:59', '25 #1', { catchUpMs: 9e7 }],
+    ['starts a late run within catchUp', ['25'], '26T13:00', '26 #1'],
+    ['misses a run that is later than catchUp', ['25'], '26T13:00:01', '26 missed'],
+    ['reports a missed run only once', ['25', '26 missed'], '26T14:00', undefined],
+    ['starts a missed run after catchUp is raised', ['25', '26 missed'], '26T14:00', '26 #1', { catchUpMs: 9e7 }],
+    ['reports no missed run at its first start-up', [], '26T14:00', undefined, { isStartUp: true }],
+    ['catches up only the latest run', ['20'], '26T12:30', '26 #1', { catchUpMs: 9e9 }],
+    ['starts a run 5 s late even if catchUp is 0', ['25'], '26T12:00:05', '26 #1', { catchUpMs: 0 }],
+    ['misses a run that is 6 s late if catchUp is 0', ['25'], '26T12:00:06', '26 missed', { catchUpMs: 0 }],
+    ['restarts a crashed run even after catchUp', [STARTED], '26T20:00', '26 #2'],
+    ['restarts a crashed run before it starts a later one', [STARTED], '27T12:00', '26 #2'],
+    ['gives up a run after two crashes', [STARTED, '26 started attempt=2'], '26T12:01', '26 crashed'],
     [
       'does not count shutdowns as crashes',
       [STARTED, '26 interrupted attempt=1', '26 started attempt=2'],
       '26T12:01',
       '26 #3',
     ],
-    ['runs nothing at the first start-up', [], '26T12:00:01', undefined, { isStartUp: true }],
-    ['makes up a tick at start-up', ['25'], '26T12:30', '26 #1', { isStartUp: true }],
-    ['resumes a tick at start-up', [STARTED], '26T20:00', '26 #2', { isStartUp: true }],
-    ['runs nothing at start-up with another pattern', ['25T09'], '26T12:30', undefined, { isStartUp: true }],
+    ['runs nothing at its first start-up', [], '26T12:00:01', undefined, { isStartUp: true }],
+    ['catches up a late run at start-up', ['25'], '26T12:30', '26 #1', { isStartUp: true }],
+    ['restarts a crashed run at start-up', [STARTED], '26T20:00', '26 #2', { isStartUp: true }],
+    ['runs nothing at start-up if its pattern has changed', ['25T09'], '26T12:30', undefined, { isStartUp: true }],
     [
-      'runs nothing at start-up after a weekly pattern, whose tick fits this one too',
+      'runs nothing at start-up if it was weekly before, at the same time of day',
       ['22 started attempt=1 next=2027-03-29T12:00:00.000Z', '22'],
       '26T12:30',
       undefined,
       { isStartUp: true },
     ],
-    ['does not resume a tick of another pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
-  ])('%s', (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
+    ['does not restart a crashed run of an earlier pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
+  ])('a daily schedule %s', (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
     const keys = records.map((record) =>
       record.replace(/^(\d+)(?:T(\d+))?/, (_, day: string, hour = '12') => `2027-03-${day}T${hour}:00:00.000Z`),
     );

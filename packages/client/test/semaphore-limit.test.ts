@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { connected, connecting, outcome, type Scene } from './support/setup.ts';
 import { fixedRandom } from './support/world.ts';
 
-/** Another client holds a permit of a semaphore with this limit. */
+/** Sets up a cluster in which another client holds a permit of a semaphore with this limit. */
 async function standing(limit: number): Promise<Scene & { readonly permit: HeldLock }> {
   const scene = await connected();
   const { world, cluster } = scene;
@@ -13,7 +13,7 @@ async function standing(limit: number): Promise<Scene & { readonly permit: HeldL
   return { ...scene, permit: acquired.value as HeldLock };
 }
 
-test('a semaphore with a higher limit than the current one uses the lower limit until all permits are released', async () => {
+test('a client that requests a higher semaphore limit than the current holders is bound by theirs until all permits are released', async () => {
   const { world, cluster, client, permit } = await standing(3);
   const semaphore = client.semaphore('api', { limit: 5 });
   const acquired = outcome(semaphore.acquire());
@@ -31,7 +31,7 @@ test('a semaphore with a higher limit than the current one uses the lower limit 
   expect(cluster.sent('acquire').at(-1)?.[7]).toEqual({ permits: 5 });
 });
 
-test('a semaphore with a lower limit than the current one lowers the limit before it acquires', async () => {
+test('a client that requests a lower semaphore limit than the current holders lowers the limit', async () => {
   const { world, client } = await standing(5);
   const acquired = outcome(client.semaphore('api', { limit: 3 }).acquire());
   await world.settle();
@@ -40,7 +40,7 @@ test('a semaphore with a lower limit than the current one lowers the limit befor
   expect([acquired.state, inspected.value?.limit]).toEqual(['fulfilled', 3]);
 });
 
-test('an acquire backs off and times out if the limit keeps changing', async () => {
+test('a semaphore acquire backs off and times out if the server keeps reporting a different limit', async () => {
   const { world, cluster, client } = await connected();
   let limit = 1;
   cluster.intercept = (connection, message) => {

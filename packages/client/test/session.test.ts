@@ -14,11 +14,11 @@ test('releasing 100,000 locks without a connection does not take quadratic time'
     isAwaited ||= session.isAwaited;
   }
   expect(isAwaited).toBe(false);
-  // CPU time, in microseconds: a stall of the machine does not count.
+  // Measure CPU time, in microseconds, so that a stall of the machine does not fail the test.
   expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
 });
 
-test('the maximum number of lost locks with a lockDelay is queried after a reconnect, in growing batches', () => {
+test('after a reconnect, the client checks the state of 200,000 lost locks with a `lockDelay` in growing batches', () => {
   const session = new Session('nonce', 15_000);
   for (let handle = 1; handle <= LIMITS.maxRequestsPerSession; handle++) session.lostWithDelay(handle);
   session.attached();
@@ -37,7 +37,7 @@ test('the maximum number of lost locks with a lockDelay is queried after a recon
   expect(asked).toHaveLength(LIMITS.maxRequestsPerSession);
 });
 
-test('notBefore falls back to the first send time if the send time of the operation has left the window', () => {
+test('a lease counts from the first send of its acquire if the send time of a later operation is no longer remembered', () => {
   const session = new Session('nonce', 15_000);
   session.attached();
   for (let seq = 1; seq <= LIMITS.window + 1; seq++) {
@@ -49,21 +49,24 @@ test('notBefore falls back to the first send time if the send time of the operat
   const waiting = new Discard(1, true);
   waiting.firstSentAt = firstSentAt;
   expect(session.notBefore(2, waiting)).toEqual({ monotonicMs: 2, wallMs: 2 });
-  // The last operation has overwritten the slot of the first one.
+  // Send times are kept in a ring buffer, in which the last operation has overwritten the first.
   expect(session.notBefore(1, waiting)).toBe(firstSentAt);
 });
 
-test.each([1, 2000])('%i withdrawn operations do not keep the process alive, but a later one does', (count) => {
-  const session = new Session('nonce', 15_000);
-  const submit = (): PlainOperation => {
-    const operation = new PlainOperation((id, seq, acked) => ['close', id, seq, acked]);
-    session.submit(operation);
-    return operation;
-  };
-  for (let index = 0; index < count; index++) session.withdraw(submit());
-  expect(session.isAwaited).toBe(false);
-  session.take({ monotonicMs: 0, wallMs: 0 }, []);
-  expect(session.isAwaited).toBe(false);
-  submit();
-  expect(session.isAwaited).toBe(true);
-});
+test.each([1, 2000])(
+  '%i operations that were cancelled before being sent do not keep the process alive, but a later one does',
+  (count) => {
+    const session = new Session('nonce', 15_000);
+    const submit = (): PlainOperation => {
+      const operation = new PlainOperation((id, seq, acked) => ['close', id, seq, acked]);
+      session.submit(operation);
+      return operation;
+    };
+    for (let index = 0; index < count; index++) session.withdraw(submit());
+    expect(session.isAwaited).toBe(false);
+    session.take({ monotonicMs: 0, wallMs: 0 }, []);
+    expect(session.isAwaited).toBe(false);
+    submit();
+    expect(session.isAwaited).toBe(true);
+  },
+);

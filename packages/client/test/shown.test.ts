@@ -7,7 +7,7 @@ import { connected, outcome, soon } from './support/setup.ts';
 const ODD = 'a\ud800b\ufdd0';
 
 describe('names and metadata with lone surrogates', () => {
-  test('are escaped on the wire', async () => {
+  test('lone surrogates in lock names and metadata are escaped on the wire', async () => {
     const { world, cluster, client } = await connected();
     void outcome(client.acquire(ODD, { metadata: { [ODD]: ODD, plain: 'text' } }));
     await world.settle();
@@ -16,7 +16,7 @@ describe('names and metadata with lone surrogates', () => {
     expect(options?.metadata).toEqual({ [name as string]: name, plain: 'text' });
   });
 
-  test('are shown by inspect, list and busy results as they were written', async () => {
+  test('inspect(), list() and busy errors return names and metadata with lone surrogates as they were written', async () => {
     const { world, client } = await connected();
     const metadata = { [ODD]: ODD, plain: 'text' };
     void outcome(client.acquire(ODD, { metadata }));
@@ -32,20 +32,20 @@ describe('names and metadata with lone surrogates', () => {
     expect(failing.error).toMatchObject({ code: 'LOCKD_BUSY', holder: { metadata } });
   });
 
-  test('are unescaped in the cycle of a deadlock error', () => {
+  test('lock names with lone surrogates are unescaped in the `cycle` of a deadlock error', () => {
     const detail = { cycle: ['a\ufdd0d800', 'b'] };
     const error = new LockdError('LOCKD_DEADLOCK', 'x', { retryable: true, outcome: 'not-applied', detail });
     expect(error.cycle).toEqual(['a\ud800', 'b']);
   });
 
-  test('cause no copy of metadata that has none', () => {
+  test("an error does not copy a holder's metadata if nothing in it needs unescaping", () => {
     const holder: HolderInfo = { session: 1, handle: 1, token: 1, mode: 'exclusive', metadata: { host: 'höst' } };
     const error = new LockdError('LOCKD_BUSY', 'x', { retryable: true, outcome: 'not-applied', detail: { holder } });
     expect(error.holder?.metadata).toBe(holder.metadata);
   });
 });
 
-test('a lock is logged with its name, token and state', async () => {
+test("console.log() and JSON.stringify() show a lock's name, fencing token and state", async () => {
   const { world, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   expect(inspect(lock)).toBe(`{ name: 'a', token: ${lock.token}, state: 'held' }`);

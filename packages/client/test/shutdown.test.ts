@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { Hold } from '../src/locks/hold.ts';
 import { connected, outcome, soon } from './support/setup.ts';
 
-/** A body that resolves when the test calls `finish`, and exposes its lock. */
+/** Returns a lock callback that resolves when the test calls `finish`, and exposes its lock. */
 function work(): { readonly body: (lock: HeldLock) => Promise<string>; readonly finish: () => void; lock?: HeldLock } {
   let finish = (): void => {};
   const done = new Promise<string>((resolve) => {
@@ -19,7 +19,7 @@ function work(): { readonly body: (lock: HeldLock) => Promise<string>; readonly 
   return made;
 }
 
-/** Every call that runs a body under a lock, and the name that it locks in the cluster. */
+/** Every API call that runs a callback under a lock, and the name that it locks in the cluster. */
 const CALLS: readonly [string, string, (client: LockClient, body: (lock: HeldLock) => unknown) => Promise<unknown>][] =
   [
     ['withLock', 'a', (client, body) => client.withLock('a', body)],
@@ -30,7 +30,7 @@ const CALLS: readonly [string, string, (client: LockClient, body: (lock: HeldLoc
   ];
 
 describe('close()', () => {
-  test.each(CALLS)('%s: the lock is kept until the running body has returned', async (kind, name, call) => {
+  test.each(CALLS)('close() keeps the lock of a running %s() callback until that returns', async (kind, name, call) => {
     const { world, cluster, client } = await connected();
     const job = work();
     const running = outcome(call(client, job.body));
@@ -49,7 +49,7 @@ describe('close()', () => {
     expect(cluster.sessions.size).toBe(0);
   });
 
-  test('serves calls from a running body and records its completion, but rejects calls from outside', async () => {
+  test('during close(), a running once() callback can still make calls and is recorded as done, but other calls are rejected', async () => {
     const { world, cluster, client } = await connected();
     const charged = work();
     const running = outcome(
@@ -75,7 +75,7 @@ describe('close()', () => {
     for (const { error } of outside) expect(error).toMatchObject({ code: 'LOCKD_CLOSED', outcome: 'not-applied' });
   });
 
-  test('releases a lock from a plain acquire at once, even while a body runs', async () => {
+  test('close() releases a lock from a plain acquire() immediately, even while a withLock() callback runs', async () => {
     const { world, cluster, client } = await connected();
     const job = work();
     const acquired = outcome(client.acquire('bare'));
@@ -90,7 +90,7 @@ describe('close()', () => {
     expect(cluster.sessions.size).toBe(0);
   });
 
-  test('keeps the lock of a body that outlasts `releaseTimeout`, and calls onReleaseError', async () => {
+  test('close() leaves the lock held, and calls onReleaseError, if a withLock() callback outlasts `releaseTimeout`', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     void client.withLock('a', work().body);
@@ -105,7 +105,7 @@ describe('close()', () => {
     expect(world.clock.timers.size).toBe(0);
   });
 
-  test('cancels the waits of a body that outlasts `releaseTimeout`', async () => {
+  test('close() cancels the waiting acquires of a withLock() callback that outlasts `releaseTimeout`', async () => {
     const { world, cluster, client } = await connected({ onReleaseError: () => {} });
     cluster.occupy('b');
     void client.withLock('a', () => client.acquire('b').catch(() => new Promise(() => {})));
@@ -117,7 +117,7 @@ describe('close()', () => {
     expect([cluster.holder('a') !== undefined, cluster.waiters('b')]).toEqual([true, 0]);
   });
 
-  test('does not wait for the body that calls it', async () => {
+  test('close() does not wait for the withLock() callback from which it is called', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(
       client.withLock('a', async () => {
@@ -130,7 +130,7 @@ describe('close()', () => {
     expect([cluster.holder('a'), cluster.sessions.size]).toEqual([undefined, 0]);
   });
 
-  test('waits for other bodies if several bodies call it, without a deadlock among the callers', async () => {
+  test('several withLock() callbacks that call close() wait for the other callbacks, but not for each other', async () => {
     const { world, cluster, client } = await connected();
     const [job, step] = [work(), work()];
     const last = outcome(client.withLock('a', job.body));
@@ -152,7 +152,7 @@ describe('close()', () => {
     expect(cluster.sessions.size).toBe(0);
   });
 
-  test('does not report an abandoned body a second time when it fails', async () => {
+  test('a withLock() callback that outlasts close() is reported to onReleaseError only once, even if it throws later', async () => {
     const reported: unknown[] = [];
     const { world, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const job = work();
@@ -174,7 +174,7 @@ describe('close()', () => {
 });
 
 describe('close({ drain })', () => {
-  test('lets running bodies continue, and rejects waiting and new acquires', async () => {
+  test('close({ drain }) lets running withLock() callbacks continue, and rejects waiting and new acquires', async () => {
     const { world, cluster, client } = await connected();
     const job = work();
     cluster.occupy('busy');
@@ -191,7 +191,7 @@ describe('close({ drain })', () => {
     expect([running.value, closing.state, cluster.sessions.size]).toEqual(['done', 'fulfilled', 0]);
   });
 
-  test('aborts signals when the drain ends, and later calls can only shorten the drain', async () => {
+  test('close({ drain }) aborts lock signals when the drain time ends, and later calls can only shorten that time', async () => {
     for (const shorter of [undefined, { drain: '3s' } as const]) {
       const { world, client } = await connected();
       const job = work();
@@ -209,7 +209,7 @@ describe('close({ drain })', () => {
     }
   });
 
-  test('does not scan all held locks on each release', async () => {
+  test('close({ drain }) does not scan all held locks on each release', async () => {
     const { world, client } = await connected();
     const names = Array.from({ length: 200 }, (_, position) => `lock ${position}`);
     const locks = await soon(world, Promise.all(names.map((name) => client.acquire(name))));
@@ -222,7 +222,7 @@ describe('close({ drain })', () => {
     expect(closing.state).toBe('fulfilled');
   });
 
-  test('waits for the release of a lock from a plain acquire', async () => {
+  test('close({ drain }) waits for the release of a lock from a plain acquire()', async () => {
     const { world, cluster, client } = await connected();
     const acquired = outcome(client.acquire('bare'));
     await world.settle();
@@ -235,7 +235,7 @@ describe('close({ drain })', () => {
     expect([closing.state, cluster.sessions.size]).toEqual(['fulfilled', 0]);
   });
 
-  test('aborts the signal of an elected leader at once, but keeps its lock until its body returns', async () => {
+  test('close({ drain }) aborts the signal of an election leader immediately, but keeps its lock until its callback returns', async () => {
     const { world, cluster, client } = await connected();
     const term = work();
     const election = client.election('cron');
@@ -251,7 +251,7 @@ describe('close({ drain })', () => {
     expect([election.isLeader, running.state, closing.state]).toEqual([false, 'fulfilled', 'fulfilled']);
   });
 
-  test('rejects an invalid duration, and the client stays open', async () => {
+  test('close() rejects an invalid `drain` duration, and the client stays open', async () => {
     const { world, client } = await connected();
     await expect(client.close({ drain: 'soon' as never })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     const acquired = outcome(client.acquire('a'));
@@ -261,23 +261,26 @@ describe('close({ drain })', () => {
 });
 
 describe('close({ force: true })', () => {
-  test.each(CALLS)('%s: the lock is lost at once, and then released', async (_kind, name, call) => {
-    const reported: unknown[] = [];
-    const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
-    const job = work();
-    void call(client, job.body);
-    await world.settle();
-    const closing = outcome(client.close({ force: true }));
-    expect([job.lock?.signal.aborted, job.lock?.held === true]).toEqual([true, false]);
-    expect(cluster.holder(name)).toBeDefined();
-    await world.settle();
-    expect([closing.state, cluster.holder(name), cluster.sessions.size]).toEqual(['fulfilled', undefined, 0]);
-    job.finish();
-    await world.settle();
-    expect([reported, cluster.table.counters().completions]).toEqual([[], 0]);
-  });
+  test.each(CALLS)(
+    'close({ force: true }) marks the lock of a running %s() callback as lost immediately, and releases it',
+    async (_kind, name, call) => {
+      const reported: unknown[] = [];
+      const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
+      const job = work();
+      void call(client, job.body);
+      await world.settle();
+      const closing = outcome(client.close({ force: true }));
+      expect([job.lock?.signal.aborted, job.lock?.held === true]).toEqual([true, false]);
+      expect(cluster.holder(name)).toBeDefined();
+      await world.settle();
+      expect([closing.state, cluster.holder(name), cluster.sessions.size]).toEqual(['fulfilled', undefined, 0]);
+      job.finish();
+      await world.settle();
+      expect([reported, cluster.table.counters().completions]).toEqual([[], 0]);
+    },
+  );
 
-  test('ends an earlier close() that waits for a Web Lock, whose request rejects', async () => {
+  test('close({ force: true }) ends an earlier close() that waits for a Web Lock callback, and that request rejects', async () => {
     const { world, cluster, client } = await connected();
     const request = outcome(client.locks.request('a', () => new Promise(() => {})));
     await world.settle();
@@ -288,7 +291,7 @@ describe('close({ force: true })', () => {
     expect(request.error).toMatchObject({ name: 'AbortError', cause: { reason: 'client-closed' } });
   });
 
-  test('does not prolong an earlier close() if the cluster is silent', async () => {
+  test('close({ force: true }) does not prolong an earlier close() if the cluster does not respond', async () => {
     const { world, cluster, client } = await connected({ onReleaseError: () => {} });
     void client.withLock('a', work().body);
     await world.settle();
@@ -300,7 +303,7 @@ describe('close({ force: true })', () => {
     expect(first.state).toBe('fulfilled');
   });
 
-  test('with `drain`, takes effect when the drain is over', async () => {
+  test('close() with both `drain` and `force` releases the locks of running callbacks when the drain time ends', async () => {
     const { world, cluster, client } = await connected();
     const job = work();
     void client.withLock('a', job.body);
@@ -312,7 +315,7 @@ describe('close({ force: true })', () => {
     expect([job.lock?.held, cluster.holder('a'), closing.state]).toEqual([false, undefined, 'fulfilled']);
   });
 
-  test('within a body, resolves after the release', async () => {
+  test('close({ force: true }) inside a withLock() callback resolves after that lock is released', async () => {
     const { world, cluster, client } = await connected();
     let holder: unknown = 'not checked';
     void client.withLock('a', async () => {
@@ -326,7 +329,10 @@ describe('close({ force: true })', () => {
 
 describe('a job that runs at close()', () => {
   type Body = (lock: HeldLock) => Promise<unknown>;
-  /** Runs `job` as the body of a `once`. `step` is the work, which ends after close(). */
+  /**
+   * A way to nest a job among locks and signals. `once` runs the job, and `step` is its work, which ends after
+   * `close()`.
+   */
   type Shape = (
     client: LockClient,
     once: (job: Body) => Promise<unknown>,
@@ -355,7 +361,7 @@ describe('a job that runs at close()', () => {
   const INTERRUPTED: Readonly<Record<string, Shape>> = {
     'its own signal': (_, once, step) => once(({ signal }) => step().then(() => signal.aborted)),
     'its own signal, after the abort': (_, once, step) => once((lock) => step().then(() => lock.signal.aborted)),
-    'the signal of a nested body': (client, once, step) =>
+    'the signal of a nested withLock': (client, once, step) =>
       once(() => client.withLock('inner', ({ signal }) => step().then(() => signal.aborted))),
     'the signal of a nested Web Lock': (client, once, step) =>
       once(() => client.locks.request('inner', ({ signal }) => step().then(() => signal.aborted))),
@@ -366,7 +372,7 @@ describe('a job that runs at close()', () => {
         if (lock.signal.aborted) await lock.release();
         for (let count = 0; count < 200; count++) await client.withLock('next', () => {});
       }),
-    'a signal that the enclosing body has read': (client, once, step) =>
+    'a signal that the enclosing withLock has read': (client, once, step) =>
       client.withLock('outer', ({ signal }) => once(() => step().then(() => signal.aborted))),
     'the signal of an earlier acquire': async (client, once, step) => {
       const lock = await client.acquire('outer');
@@ -380,25 +386,31 @@ describe('a job that runs at close()', () => {
   };
 
   describe.each([true, false])('trackHolding: %s', (trackHolding) => {
-    test.each(Object.entries(INTERRUPTED))('is not recorded if it uses %s', async (_what, shape) => {
-      expect(await closeDuring(shape, trackHolding)).toMatchObject({
-        error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
-        completions: 0,
-      });
-    });
+    test.each(Object.entries(INTERRUPTED))(
+      'a once() job that is running at close() is not recorded as done if it uses %s',
+      async (_what, shape) => {
+        expect(await closeDuring(shape, trackHolding)).toMatchObject({
+          error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
+          completions: 0,
+        });
+      },
+    );
 
-    test.each(Object.entries(UNDISTURBED))('is recorded if it uses %s', async (_what, shape) => {
-      expect(await closeDuring(shape, trackHolding)).toEqual({ error: undefined, completions: 1 });
-    });
+    test.each(Object.entries(UNDISTURBED))(
+      'a once() job that is running at close() is recorded as done if it uses %s',
+      async (_what, shape) => {
+        expect(await closeDuring(shape, trackHolding)).toEqual({ error: undefined, completions: 1 });
+      },
+    );
   });
 
-  test('is recorded if only unrelated work uses its signal', async () => {
+  test('a once() job that is running at close() is recorded as done if only an unrelated callback reads a lock signal', async () => {
     const shape: Shape = (client, once, step) =>
       Promise.all([once(step), client.withLock('other', ({ signal }) => step().then(() => signal.aborted))]);
     expect(await closeDuring(shape, true)).toEqual({ error: undefined, completions: 1 });
   });
 
-  test('is recorded if it uses its signal and returns within the drain', async () => {
+  test('a cronJob() that reads its lock signal is recorded as done if it returns within the `drain` time of close()', async () => {
     const { world, client } = await connected();
     const step = work();
     const running = outcome(
@@ -413,7 +425,7 @@ describe('a job that runs at close()', () => {
   });
 });
 
-/** vitest fails a run in which a rejection was not handled. */
+/** Vitest fails the run if a rejection is unhandled, which is what this test checks. */
 test('calls that are not awaited cause no unhandled rejection on close() or when their signal aborts', async () => {
   const { world, cluster, client } = await connected();
   cluster.occupy('busy');

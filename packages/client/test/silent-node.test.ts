@@ -5,7 +5,7 @@ import { connected, connecting, outcome, soon } from './support/setup.ts';
 import { fixedRandom, World } from './support/world.ts';
 
 describe('a paused leader', () => {
-  test('is abandoned as soon as a probed follower reports a new leader', async () => {
+  test('a client leaves a paused leader as soon as a follower reports a new one', async () => {
     const { world, cluster, client } = await connected();
     cluster.stop('fake://n1');
     const acquiring = outcome(client.acquire('a'));
@@ -17,7 +17,7 @@ describe('a paused leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('is abandoned within about 0.6 s if a new leader is elected early', async () => {
+  test('a client leaves a paused leader within about 0.6 s if a new one is elected quickly', async () => {
     const { world, cluster, client } = await connected();
     cluster.stop('fake://n1');
     const acquiring = outcome(client.acquire('a'));
@@ -27,7 +27,7 @@ describe('a paused leader', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('keeps the session while other nodes are probed, and the session is then attached once', async () => {
+  test('a client that probes other nodes while the leader is paused resumes its session only once, at the new leader', async () => {
     const { world, cluster, client } = await connected();
     cluster.frames.length = 0;
     cluster.stop('fake://n1');
@@ -40,7 +40,7 @@ describe('a paused leader', () => {
     expect(cluster.sent('attach').map((message) => message[4])).toEqual([2]);
   });
 
-  test('keeps its client if it resumes, and the probe connections close', async () => {
+  test('a client stays with a paused leader that resumes, and closes its connections to other nodes', async () => {
     const { world, cluster, client } = await connected();
     cluster.frames.length = 0;
     cluster.stop('fake://n1');
@@ -55,7 +55,7 @@ describe('a paused leader', () => {
     expect(cluster.sent('attach')).toEqual([]);
   });
 
-  test('causes at most three probes, and is disconnected after a sixth of the TTL', async () => {
+  test('a client probes at most three times while the leader is paused, and disconnects after a sixth of the session TTL', async () => {
     const { world, cluster, client } = await connected();
     const dials = cluster.dials.length;
     const events: string[] = [];
@@ -74,7 +74,7 @@ describe('a paused leader', () => {
     expect((await soon(world, client.acquire('b'))).held).toBe(true);
   });
 
-  test('causes no probes while no request is pending', async () => {
+  test('an idle client does not probe other nodes while the leader is paused', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     cluster.stop('fake://n1');
@@ -84,7 +84,7 @@ describe('a paused leader', () => {
 });
 
 describe('a node that was switched off', () => {
-  test('does not delay connect if a follower still reports it as the leader', async () => {
+  test('connect() is not delayed by a powered-off node that a follower still reports as the leader', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.stop('fake://n1');
@@ -97,7 +97,7 @@ describe('a node that was switched off', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n3');
   });
 
-  test('is detected by a client that only waits in a queue, even with a session TTL of an hour', async () => {
+  test('a client that is only waiting for a lock detects a powered-off node within 20 s, even with a session TTL of an hour', async () => {
     const { world, cluster, client } = await connected({ sessionTtl: '1h' });
     const free = cluster.occupy('a');
     const waiting = outcome(client.acquire('a', { wait: '50m' }));
@@ -109,7 +109,7 @@ describe('a node that was switched off', () => {
     expect(waiting.value?.held).toBe(true);
   });
 
-  test('delays connect only briefly, because other endpoints are dialed in parallel', async () => {
+  test('powered-off nodes delay connect() by at most 2 s, because other endpoints are dialed in parallel', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.elect('fake://n2');
@@ -124,10 +124,10 @@ describe('a node that was switched off', () => {
     expect(cluster.dials.length).toBeLessThanOrEqual(4);
   });
 
-  test('dial timeouts allow for a slow network', async () => {
+  test('a client connects and reconnects over a network with 800 ms of latency each way', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
-    // This delay applies to opening the connection, to the hello and to the welcome.
+    // This delay applies to opening the connection, and to each direction of the handshake.
     world.delayMs = 800;
     const connect = outcome(connecting(world, cluster));
     await world.advance(10_000);
@@ -138,7 +138,7 @@ describe('a node that was switched off', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('a slow dial is not abandoned for a parallel one', async () => {
+  test('a client finishes a slow connection attempt instead of abandoning it for a parallel one', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = 350;
@@ -154,27 +154,30 @@ describe('a network with high latency', () => {
     [2000, 350],
     [3000, 600],
     [15_000, 1000],
-  ])('causes no probes and no lost lock: a TTL of %i ms, %i ms each way', async (ttl, delayMs) => {
-    const world = new World();
-    const cluster = new ScriptedCluster(world);
-    world.delayMs = delayMs;
-    const connect = outcome(connecting(world, cluster, { sessionTtl: ttl }));
-    await world.advance(8000);
-    const dials = cluster.dials.length;
-    const acquiring = outcome((connect.value as LockClient).acquire('a'));
-    await world.advance(60_000);
-    expect(acquiring.value?.held).toBe(true);
-    expect(cluster.dials.length).toBe(dials);
-  });
+  ])(
+    'with a session TTL of %i ms, a latency of %i ms each way causes no extra connections and no lost lock',
+    async (ttl, delayMs) => {
+      const world = new World();
+      const cluster = new ScriptedCluster(world);
+      world.delayMs = delayMs;
+      const connect = outcome(connecting(world, cluster, { sessionTtl: ttl }));
+      await world.advance(8000);
+      const dials = cluster.dials.length;
+      const acquiring = outcome((connect.value as LockClient).acquire('a'));
+      await world.advance(60_000);
+      expect(acquiring.value?.held).toBe(true);
+      expect(cluster.dials.length).toBe(dials);
+    },
+  );
 
-  test('allows connect to succeed although TCP and the WebSocket upgrade take two extra round trips', async () => {
+  test('connect() succeeds with 1 s of latency each way, although TCP and the WebSocket upgrade take two extra round trips', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = 1000;
     const transport: Transport = {
       open(endpoint, handler) {
         let connection: Connection | undefined;
-        // A connection opens after half a round trip.
+        // The scripted cluster opens a connection in half a round trip, so add the remaining delay here.
         const cancel = world.clock.after(3000, () => {
           connection = cluster.transport.open(endpoint, handler);
         });
@@ -189,7 +192,7 @@ describe('a network with high latency', () => {
     expect(connect.state).toBe('fulfilled');
   });
 
-  test('makes connect fail with a hint if `sessionTtl` is too short for it', async () => {
+  test('connect() fails with a hint if `sessionTtl` is too short for the network latency', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = 1000;
@@ -203,7 +206,7 @@ describe('a network with high latency', () => {
 });
 
 describe('a node that is cut off from the others', () => {
-  test('is abandoned for a node that has a leader', async () => {
+  test('a client leaves a partitioned node for one that has a leader', async () => {
     const { world, cluster, client } = await connected();
     cluster.believe('fake://n1', undefined);
     cluster.elect('fake://n2');
@@ -215,7 +218,7 @@ describe('a node that is cut off from the others', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('is abandoned for another node behind the same load balancer', async () => {
+  test('a client leaves a partitioned node for another node behind the same load balancer', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     let behind = 'fake://n2';
@@ -236,7 +239,7 @@ describe('a node that is cut off from the others', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n3');
   });
 
-  test('keeps its client while no node has a leader, and probes are rate-limited', async () => {
+  test('a client keeps its connection while no node has a leader, and limits how often it probes other nodes', async () => {
     const { world, cluster } = await connected();
     cluster.elect(undefined);
     const dials = cluster.dials.length;
@@ -249,7 +252,7 @@ describe('a node that is cut off from the others', () => {
     const { world, cluster } = await connected();
     cluster.kill('fake://n3');
     cluster.elect(undefined);
-    // n2 is watched, and n3 has refused a dial.
+    // After this time, the client has a standby connection to n2, and n3 has refused a connection.
     await world.advance(5000);
     const endpoints = (): string[] => [...cluster.connections].map(({ endpoint }) => endpoint).sort();
     expect(endpoints()).toEqual(['fake://n1', 'fake://n2']);
@@ -266,7 +269,7 @@ describe('a node that is cut off from the others', () => {
     expect(endpoints()).toEqual(['fake://n2']);
   });
 
-  test('the client ignores a probe that reports an old leader if its own node responds again', async () => {
+  test("a client ignores another node's report of a stale leader if its own node responds again", async () => {
     const { world, cluster, client } = await connected();
     cluster.elect('fake://n2');
     await world.advance(100);
@@ -284,7 +287,7 @@ describe('a node that is cut off from the others', () => {
 
 describe('under random faults', () => {
   test.each(Array.from({ length: 40 }, (_, index) => index + 1))(
-    'epochs increase, connections stay bounded, and the client returns to the leader (seed %i)',
+    "under random faults, a client's session epochs increase, its connections stay bounded, and it finds the leader (seed %i)",
     async (seed) => {
       const random = fixedRandom(seed * 7919);
       const { world, cluster, client } = await connected();

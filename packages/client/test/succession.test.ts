@@ -6,7 +6,7 @@ import { World } from './support/world.ts';
 const TTL_MS = 15_000;
 const FIRST = 1_800_000_000_000_000;
 
-test('a client follows each successor of its cluster, but only after its session has expired', async () => {
+test('a client switches to a cluster that was recovered to replace its own, but only after its session has expired', async () => {
   const { world, cluster, client } = await connected();
   const taking = client.acquire('a');
   await world.settle();
@@ -16,7 +16,8 @@ test('a client follows each successor of its cluster, but only after its session
     ['third', FIRST + 1000],
   ] as const) {
     cluster.recover(clusterId, firstIndex, { family: 'fake', firstIndex });
-    // The old cluster may be alive behind a broken link, and this client may hold a lock there.
+    // The client must not switch yet: the old cluster may be alive behind a partition, and this client may hold a lock
+    // there.
     await world.advance(TTL_MS / 2);
     expect(cluster.sessions.size).toBe(0);
     await world.advance(TTL_MS);
@@ -29,7 +30,7 @@ test('a client follows each successor of its cluster, but only after its session
   }
 });
 
-test('a client that connected before its node had a cluster ID also follows the next successor', async () => {
+test('a client that connected before its node had a cluster ID also switches to a recovered replacement cluster', async () => {
   const world = new World();
   const cluster = new ScriptedCluster(world);
   cluster.recover('second', FIRST, { family: 'first', firstIndex: FIRST }, false);
@@ -41,7 +42,7 @@ test('a client that connected before its node had a cluster ID also follows the 
   expect(acquiring.value).toMatchObject({ held: true });
 });
 
-test('a client follows a successor whose family is the ID of its own cluster, which is a successor too', async () => {
+test('a client of a recovered cluster switches to a second replacement that names that cluster, not the original, as its predecessor', async () => {
   const world = new World();
   const cluster = new ScriptedCluster(world);
   cluster.recover('second', FIRST, { family: 'first', firstIndex: FIRST });
@@ -54,9 +55,9 @@ test('a client follows a successor whose family is the ID of its own cluster, wh
 });
 
 test.each([
-  ['follows a successor of the family that its own cluster has announced', 'pods', true],
-  ['refuses a successor of a family that only that successor announces', undefined, false],
-])('a client %s', async (_, nextFamily, isFollowing) => {
+  ['switches to a replacement cluster whose family ID its own cluster has announced', 'pods', true],
+  ['refuses a replacement cluster whose family ID only that cluster announces', undefined, false],
+])('after a disaster recovery, a client %s', async (_, nextFamily, isFollowing) => {
   const world = new World();
   const cluster = Object.assign(new ScriptedCluster(world), { nextFamily });
   const client = await connecting(world, cluster);
@@ -69,10 +70,14 @@ test.each([
 });
 
 test.each([
-  ['succeeds no other, such as one of a drill', null, /not fake\)$/],
-  ['succeeds another one', { family: 'stranger', firstIndex: FIRST }, /not fake\)$/],
-  ['begins below what this client has seen', { family: 'fake', firstIndex: 1 }, /recover it with --above \d+$/],
-])('a client refuses a cluster that %s', async (_, succession, ending) => {
+  ['was recovered without --successor, as in a drill', null, /not fake\)$/],
+  ['replaces a different cluster', { family: 'stranger', firstIndex: FIRST }, /not fake\)$/],
+  [
+    'would reissue fencing tokens that the client has seen',
+    { family: 'fake', firstIndex: 1 },
+    /recover it with --above \d+$/,
+  ],
+])('after a disaster recovery, a client refuses a new cluster that %s', async (_, succession, ending) => {
   const { world, cluster, client } = await connected();
   cluster.recover('second', FIRST, succession);
   await world.advance(2 * TTL_MS);
@@ -83,7 +88,7 @@ test.each([
   expect(cluster.grants).toEqual([]);
 });
 
-test('a successor at a lower level gets no request that it may not understand', async () => {
+test('a client sends no level 3 request to a recovered replacement cluster at feature level 2, and rejects those calls', async () => {
   const { world, cluster, client } = await connected();
   const states = client.watch('a');
   const watching = outcome(states.next().then(() => states.next()));

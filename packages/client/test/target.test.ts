@@ -8,7 +8,7 @@ import { targetOf } from '../src/api/target.ts';
 afterEach(() => vi.unstubAllEnvs());
 
 describe('the target of `connect`', () => {
-  test("comes from the CLI's environment variables if no endpoints are given", () => {
+  test("connect() reads its endpoints, cluster ID and credentials from the CLI's environment variables if no endpoints are given", () => {
     vi.stubEnv('LOCKD_ENDPOINTS', 'a:1, b');
     vi.stubEnv('LOCKD_CLUSTER_ID', '"red"\n');
     vi.stubEnv('LOCKD_CREDENTIALS', 'secret');
@@ -17,12 +17,12 @@ describe('the target of `connect`', () => {
     // Options override environment variables.
     expect(targetOf({ clusterId: 'blue', credentials: 'own' })).toMatchObject({ clusterId: 'blue' });
     expect(targetOf({ credentials: 'own' }).credentials()).toBe('own');
-    // The variables may be about another cluster.
+    // With explicit endpoints, all variables are ignored, because they may describe another cluster.
     const other = targetOf({ endpoints: 'c' });
     expect([other.endpoints, other.clusterId, other.credentials()]).toEqual([['ws://c:7101'], undefined, null]);
   });
 
-  test('can take its credentials and CA from files', () => {
+  test('connect() reads its credentials and CA from the files that environment variables name', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-target-'));
     const file = join(directory, 'file');
     writeFileSync(file, 'from a file\n');
@@ -37,7 +37,7 @@ describe('the target of `connect`', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('comes from the LOCKD_CONFIG file, and environment variables override it', () => {
+  test('connect() reads its settings from the LOCKD_CONFIG file, and environment variables override them', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-target-'));
     const file = join(directory, 'lockd.json');
     writeFileSync(file, '{ "endpoints": ["a", "b:1"], "Credentials": "in the file", "name": "n1", } // of a node, too');
@@ -57,20 +57,20 @@ describe('the target of `connect`', () => {
     ['LOCKD_CONFIG', '{"client-token": "SECRET"}'],
     ['LOCKD_TLS_KEY', '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----\n'],
     ['LOCKD_CREDENTIALS_FILE', 'SECRET0123456789abcdef'],
-  ])('is rejected if %s contains a secret instead of a path, and the error omits the secret', (variable, text) => {
+  ])('connect() fails if %s contains a secret instead of a path, and the error omits the secret', (variable, text) => {
     vi.stubEnv('LOCKD_ENDPOINTS', 'a');
     vi.stubEnv(variable, text);
     expect(() => targetOf({})).toThrow(/there is no such file.*give the path/);
     expect(() => targetOf({})).not.toThrow(/SECRET/);
   });
 
-  test('uses the password in an endpoint as credentials, unless `credentials` is set', () => {
+  test('connect() uses the password in an endpoint as credentials, unless `credentials` is set', () => {
     expect(targetOf({ endpoints: 'ws://:secret@a' }).credentials()).toBe('secret');
     expect(targetOf({ endpoints: 'ws://:secret@a', credentials: 'other' }).credentials()).toBe('other');
     expect(() => targetOf({ endpoints: 'a', credentials: 1234 as never })).toThrow(/`credentials` must be a string/);
   });
 
-  test('is rejected if no endpoint is valid, and causes a warning if only some are', () => {
+  test('connect() fails if no endpoint is valid, and warns if only some are invalid', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host name cannot contain ";"/);
     expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/cannot contain ";"/);
@@ -79,13 +79,13 @@ describe('the target of `connect`', () => {
     warnings.mockRestore();
   });
 
-  test('can be a string or an array instead of an options object', async () => {
+  test('connect() accepts the endpoints as a string or an array instead of an options object', async () => {
     const open = connect as unknown as (endpoints: string | readonly string[] | null) => Promise<unknown>;
     for (const endpoints of ['a;b', ['a;b']]) await expect(open(endpoints)).rejects.toThrow(/cannot contain ";"/);
     await expect(open(null)).rejects.toThrow(/connect needs `endpoints`.*LOCKD_ENDPOINTS/);
   });
 
-  test('keeps the endpoints of a custom transport unparsed', () => {
+  test('connect() passes the endpoints to a custom transport without parsing them', () => {
     const transport = { open: () => ({ send() {}, close() {} }) };
     expect(targetOf({ endpoints: ['node 1'], transport }).endpoints).toEqual(['node 1']);
   });

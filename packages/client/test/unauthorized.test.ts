@@ -27,7 +27,7 @@ const REFUSED = {
 };
 
 describe('a client whose token is not accepted any more', () => {
-  test('gets LOCKD_UNAUTHORIZED from an operation, and from a call with `timeout`', async () => {
+  test("after a client's auth token is revoked, its writes and its calls with a `timeout` reject with LOCKD_UNAUTHORIZED", async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '2s' });
     asksFor(cluster, 'new');
     cluster.breakConnections();
@@ -36,7 +36,7 @@ describe('a client whose token is not accepted any more', () => {
     expect(calls.map(({ error }) => error)).toMatchObject([REFUSED, REFUSED]);
   });
 
-  test('gets LOCKD_UNAUTHORIZED from calls, and the same cause in the error of a lost lock', async () => {
+  test("after a client's auth token is revoked, its calls reject with LOCKD_UNAUTHORIZED, and its lost locks name that cause", async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '2s' });
     const acquiring = client.acquire('payroll');
     await world.settle();
@@ -68,7 +68,7 @@ describe('a client whose token is not accepted any more', () => {
     expect(() => lock.assertHeld()).toThrow(/this token is not accepted/);
   });
 
-  test('gets LOCKD_NO_QUORUM instead once the cluster is down', async () => {
+  test('a client with a revoked auth token reports LOCKD_NO_QUORUM instead once the cluster is down', async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '10s' });
     asksFor(cluster, 'new');
     cluster.breakConnections();
@@ -81,7 +81,7 @@ describe('a client whose token is not accepted any more', () => {
 });
 
 describe('credentials in a file', () => {
-  test('are reread from its first line for each connection, and the last value is used if the file is gone', async () => {
+  test('`credentialsFile` is read again for each connection, and its last auth token is used if the file is gone', async () => {
     writeFileSync(file, 'old\nnew\n');
     const { world, cluster, client } = await connected({ credentialsFile: file });
     const acquiring = client.acquire('payroll');
@@ -100,7 +100,7 @@ describe('credentials in a file', () => {
     expect([shown(), lock.held]).toEqual(['new', true]);
   });
 
-  test('are rejected if the file is missing or empty, or if `credentials` is also set', async () => {
+  test('connect() rejects a `credentialsFile` that is missing or empty, or is combined with `credentials`', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     for (const [options, message] of [

@@ -5,7 +5,7 @@ import { Deferred } from '../src/errors/deferred.ts';
 import { connected, connecting, outcome, type Scene } from './support/setup.ts';
 import { fixedRandom } from './support/world.ts';
 
-/** What the locks named "a" and "b" are called in the cluster. */
+/** The names that the Web Locks "a" and "b" have in the cluster. */
 const A = 'web-locks:a';
 const B = 'web-locks:b';
 
@@ -19,7 +19,7 @@ async function writtenForBrowsers(locks: LockManager): Promise<unknown[]> {
   return [name, isFree, held.map((lock) => lock.name)];
 }
 
-test('a program written for navigator.locks runs on it unchanged', async () => {
+test('a program written for navigator.locks runs unchanged on client.locks', async () => {
   const { world, client } = await connected();
   const running = outcome(writtenForBrowsers(client.locks));
   await world.settle();
@@ -27,7 +27,7 @@ test('a program written for navigator.locks runs on it unchanged', async () => {
 });
 
 describe('a request', () => {
-  test("holds the lock until the callback's promise settles, and settles after the release", async () => {
+  test("locks.request() holds the lock until the callback's promise settles, and settles after the release", async () => {
     const { world, cluster, client } = await connected();
     const work = new Deferred<number>();
     const running = outcome(client.locks.request('a', () => work.promise).then((value) => [value, cluster.holder(A)]));
@@ -46,15 +46,18 @@ describe('a request', () => {
       },
     ],
     ['rejects', () => Promise.reject(new Error('mine'))],
-  ])('whose callback %s rejects with that, and the lock is free', async (_, callback) => {
-    const { world, cluster, client } = await connected();
-    const running = outcome(client.locks.request('a', callback));
-    await world.settle();
-    expect(running.error).toEqual(new Error('mine'));
-    expect(cluster.holder(A)).toBeUndefined();
-  });
+  ])(
+    'if the callback of locks.request() %s, the request rejects with that error and the lock is released',
+    async (_, callback) => {
+      const { world, cluster, client } = await connected();
+      const running = outcome(client.locks.request('a', callback));
+      await world.settle();
+      expect(running.error).toEqual(new Error('mine'));
+      expect(cluster.holder(A)).toBeUndefined();
+    },
+  );
 
-  test('passes the name, mode and fencing token to its callback', async () => {
+  test('locks.request() passes the name, mode and fencing token to its callback', async () => {
     const { world, cluster, client } = await connected();
     const seen: WebLock[] = [];
     const options: { mode: 'shared' | 'exclusive' } = { mode: 'shared' };
@@ -67,7 +70,7 @@ describe('a request', () => {
     expect(seen).toMatchObject([{ name: 'a', mode: 'shared', token: cluster.holder(A)?.token }]);
   });
 
-  test('for the same name from inside the callback waits, and is not treated as a deadlock', async () => {
+  test('a nested locks.request() for the same name waits, and is not treated as a deadlock', async () => {
     const { world, cluster, client } = await connected();
     const order: string[] = [];
     const running = outcome(
@@ -83,7 +86,7 @@ describe('a request', () => {
     expect(cluster.sent('acquire').map((message) => message[7])).toEqual([null, null]);
   });
 
-  test('queues again when the server ends its wait or its session', async () => {
+  test('a waiting locks.request() queues again when the server times out its wait or ends its session', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy(A);
     const running = outcome(client.locks.request('a', () => 'granted'));
@@ -99,7 +102,7 @@ describe('a request', () => {
     expect(running.value).toBe('granted');
   });
 
-  test('accepts any string as a name, including the empty one, in a namespace apart from other locks', async () => {
+  test('locks.request() accepts any string as a name, even the empty one, and does not conflict with acquire() of that name', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const names: string[] = [];
@@ -113,7 +116,7 @@ describe('a request', () => {
 });
 
 describe('options', () => {
-  test('ifAvailable calls the callback with null if the lock is busy, and returns its result', async () => {
+  test('locks.request() with `ifAvailable` calls the callback with null if the lock is busy, and returns its result', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy(A);
     const ask = (): Promise<string> =>
@@ -127,7 +130,7 @@ describe('options', () => {
     expect(available.value).toBe('free');
   });
 
-  test('ifAvailable rejects instead of passing null if the cluster does not respond', async () => {
+  test('locks.request() with `ifAvailable` rejects, instead of passing null, if the cluster does not respond', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
     const callback = vi.fn<() => void>();
@@ -137,7 +140,7 @@ describe('options', () => {
     expect(callback).not.toHaveBeenCalled();
   });
 
-  test('steal is sent to the server', async () => {
+  test('locks.request() sends its `steal` option to the server', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.locks.request('a', { steal: true }, () => 'taken'));
     await world.settle();
@@ -152,7 +155,7 @@ describe('options', () => {
     ['steal of a shared lock', 'a', { steal: true, mode: 'shared' }],
     ['steal with a signal', 'a', { steal: true, signal }],
     ['ifAvailable with a signal', 'a', { ifAvailable: true, signal }],
-  ])('%s is refused with a NotSupportedError', async (_, name, options) => {
+  ])('locks.request() rejects %s with a NotSupportedError', async (_, name, options) => {
     const { world, cluster, client } = await connected();
     const callback = vi.fn<() => void>();
     const running = outcome(client.locks.request(name, options, callback));
@@ -162,7 +165,7 @@ describe('options', () => {
     expect([cluster.sent('acquire'), callback.mock.calls]).toEqual([[], []]);
   });
 
-  test('are coerced as in browsers, including inherited properties and truthy values', async () => {
+  test('locks.request() coerces its options as browsers do, including inherited properties and truthy values', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy(A);
     const ask = (options: unknown): { readonly value?: unknown } =>
@@ -186,11 +189,11 @@ describe('options', () => {
     ['a signal that is null', ['a', { signal: null }, () => {}], /an AbortSignal/],
     ['no callback', ['a'], /a function as its callback/],
     ['options instead of a callback', ['a', {}], /a function as its callback/],
-    ['options that are no object', ['a', 'shared', () => {}], /an object as its options/],
+    ['options that are not an object', ['a', 'shared', () => {}], /an object as its options/],
     ['an unknown mode', ['a', { mode: 'open' }, () => {}], /'exclusive' or 'shared'/],
-    ['a signal that is none', ['a', { signal: 'stop' }, () => {}], /an AbortSignal/],
+    ['a signal that is not an AbortSignal', ['a', { signal: 'stop' }, () => {}], /an AbortSignal/],
     ['a name that is too long for the service', ['a'.repeat(503), () => {}], /at most 512 bytes/],
-  ])('%s is rejected with a TypeError that describes the valid input', async (_, args, message) => {
+  ])('locks.request() rejects %s with a TypeError that describes the valid input', async (_, args, message) => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.locks.request(...(args as [string, () => void])));
     await world.settle();
@@ -201,7 +204,7 @@ describe('options', () => {
 });
 
 describe('a signal', () => {
-  test('rejects a waiting request with its abort reason, even if it was aborted before the call', async () => {
+  test('a waiting locks.request() rejects with the abort reason of its signal, even if that aborted before the call', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy(A);
     const controller = new AbortController();
@@ -209,7 +212,7 @@ describe('a signal', () => {
     const ask = () => outcome(client.locks.request('a', { signal: controller.signal }, callback));
     const waiting = ask();
     await world.settle();
-    // The reason that the signal of another lock would have.
+    // Abort with a LockLost, as the signal of another lock would. It must not be mistaken for a retryable error.
     const reason = new LockLost('stolen', 'other', 1);
     controller.abort(reason);
     const late = ask();
@@ -218,11 +221,11 @@ describe('a signal', () => {
     expect([cluster.waiters(A), callback.mock.calls]).toEqual([0, []]);
   });
 
-  test('that aborts between the grant and the callback releases the lock, and skips the callback', async () => {
+  test('if its signal aborts between the grant and the callback, locks.request() releases the lock and skips the callback', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const callback = vi.fn<() => void>();
-    // Both are granted with one frame.
+    // Both locks are granted in one frame, so the first callback aborts the signal after the second grant.
     void client.locks.request('a', () => controller.abort());
     const late = outcome(client.locks.request('b', { signal: controller.signal }, callback));
     await world.settle();
@@ -232,7 +235,7 @@ describe('a signal', () => {
     expect(cluster.grants).toHaveLength(2);
   });
 
-  test('that aborts after the callback has started has no effect', async () => {
+  test('aborting the signal of locks.request() has no effect once the callback has started', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const running = outcome(client.locks.request('a', { signal: controller.signal }, never));
@@ -245,7 +248,7 @@ describe('a signal', () => {
 });
 
 describe('a lost lock', () => {
-  test('rejects the request at once with an AbortError if it is stolen, and aborts the signal of the running callback', async () => {
+  test("if its lock is stolen, locks.request() rejects immediately with an AbortError, and aborts the running callback's signal", async () => {
     const { world, cluster, client } = await connected();
     const work = new Deferred<string>();
     let lock: WebLock | undefined;
@@ -267,7 +270,7 @@ describe('a lost lock', () => {
     expect(cluster.sent('release')).toEqual([]);
   });
 
-  test('rejects the request and skips the callback if it is stolen before the callback starts', async () => {
+  test('locks.request() rejects and skips the callback if the lock is stolen before the callback starts', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;
@@ -282,7 +285,7 @@ describe('a lost lock', () => {
     expect(callback).not.toHaveBeenCalled();
   });
 
-  test('rejects the request if the session expires while no node responds', async () => {
+  test('locks.request() rejects with an AbortError if the session expires while no node responds', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.locks.request('a', never));
     await world.settle();
@@ -291,7 +294,7 @@ describe('a lost lock', () => {
     expect(running.error).toMatchObject({ name: 'AbortError', cause: { reason: 'session-expired' } });
   });
 
-  test('rejects the request if it expired while the process was frozen, even though the callback resolves', async () => {
+  test('locks.request() rejects if the lock expired during a process pause, even though the callback resolves', async () => {
     const { world, client } = await connected();
     const work = new Deferred<string>();
     const running = outcome(client.locks.request('a', () => work.promise));
@@ -304,7 +307,7 @@ describe('a lost lock', () => {
 });
 
 describe('the calls of one client take effect in order', () => {
-  test('an ifAvailable request that precedes a release gets null', async () => {
+  test('a locks.request() with `ifAvailable` gets null if it is made just before the same client releases the lock', async () => {
     const { world, client } = await connected();
     const work = new Deferred<void>();
     const first = outcome(client.locks.request('a', () => work.promise));
@@ -315,7 +318,7 @@ describe('the calls of one client take effect in order', () => {
     expect([first.state, second.value]).toEqual(['fulfilled', null]);
   });
 
-  test('a query sees the requests and the releases that were made before it', async () => {
+  test('locks.query() reflects the requests and releases that the same client made before it', async () => {
     const { world, client } = await connected();
     const work = new Deferred<void>();
     void client.locks.request('a', () => work.promise);
@@ -327,14 +330,14 @@ describe('the calls of one client take effect in order', () => {
       [of.value?.held, of.value?.pending].map((all) => all?.map(({ name }) => name));
     expect(names(before)).toEqual([['a', 'b'], ['a']]);
     work.resolve();
-    // What the callback returns settles in a later microtask.
+    // Wait a few microtasks, until the SDK has seen the callback's promise resolve and has begun the release.
     for (let turn = 0; turn < 10; turn++) await Promise.resolve();
     const after = outcome(client.locks.query());
     await world.settle();
     expect(names(after)).toEqual([['a', 'b'], []]);
   });
 
-  test('a query rejects in time if nobody answers the requests before it', async () => {
+  test('locks.query() rejects with LOCKD_NO_QUORUM instead of hanging if earlier requests get no response', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
     void outcome(client.locks.request('a', never));
@@ -343,7 +346,7 @@ describe('the calls of one client take effect in order', () => {
     expect(query.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('a release waits only a bounded time for the response to an earlier request', async () => {
+  test('the release of a Web Lock waits only a bounded time for the response to an earlier request for it', async () => {
     const { world, cluster, client } = await connected({ releaseTimeout: '2s' });
     const work = new Deferred<void>();
     const running = outcome(client.locks.request('a', () => work.promise));
@@ -367,7 +370,7 @@ describe('leaving a browser page', () => {
     return { ...scene, leave: (persisted) => [...listeners].forEach((listener) => listener({ persisted })) };
   }
 
-  test('sends the close request synchronously, which frees all locks', async () => {
+  test('leaving a browser page closes the client synchronously, which frees all its locks', async () => {
     const { cluster, client, world, leave } = await page();
     void outcome(client.locks.request('a', never));
     void outcome(client.withLock('b', never));
@@ -379,7 +382,7 @@ describe('leaving a browser page', () => {
     await expect(client.acquire('c')).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
   });
 
-  test('for the back/forward cache loses its locks, but the client stays usable', async () => {
+  test('a page that enters the back/forward cache loses its locks, but its client stays usable', async () => {
     const { cluster, client, world, leave } = await page();
     const held = outcome(client.locks.request('a', never));
     await world.settle();
@@ -394,7 +397,7 @@ describe('leaving a browser page', () => {
 });
 
 describe('query', () => {
-  test('lists the holders and waiters of all clients, but only for Web Locks', async () => {
+  test('locks.query() lists the holders and waiters of all clients, but only for Web Locks', async () => {
     const { world, cluster, client } = await connected();
     const other = await connecting(world, cluster, { random: fixedRandom(2) });
     void client.acquire('a');
@@ -416,7 +419,7 @@ describe('query', () => {
     });
   });
 
-  test('lists all 50 holders of a shared lock', async () => {
+  test('locks.query() lists all 50 holders of a shared lock', async () => {
     const { world, client } = await connected();
     for (let page = 0; page < 50; page++) void client.locks.request('a', { mode: 'shared' }, never);
     await world.settle();

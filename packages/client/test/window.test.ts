@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
 describe('the send window', () => {
-  test('allows 1024 unacknowledged operations, and buffers the rest in the client', async () => {
+  test('a client has at most 1,024 unacknowledged operations in flight, and buffers the rest', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const all = Array.from({ length: 3000 }, (_, index) => outcome(client.acquire(`k${index}`)));
@@ -12,12 +12,12 @@ describe('the send window', () => {
     cluster.isMute = false;
     cluster.breakConnections();
     await world.settle();
-    // A test fails if its client leaves the window or skips a number (`ScriptedCluster`).
+    // `ScriptedCluster` also fails the test if the client exceeds that limit or skips a sequence number.
     expect(all.every((one) => one.state === 'fulfilled')).toBe(true);
     expect(cluster.grants).toHaveLength(3000);
   });
 
-  test('is not blocked by queued acquires, so 3,000 can wait', async () => {
+  test('waiting acquires do not count towards the limit of 1,024 operations in flight, so 3,000 can wait', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     for (let index = 0; index < 3000; index++) void outcome(client.acquire('a'));
@@ -25,7 +25,7 @@ describe('the send window', () => {
     expect(cluster.waiters('a')).toBe(3000);
   });
 
-  test('stalls behind one late response, and sends the rest when it arrives', async () => {
+  test('a client sends at most 1,023 operations past one unanswered operation, and the rest when its response arrives', async () => {
     const { world, cluster, client } = await connected();
     let release: (() => void) | undefined;
     cluster.intercept = (connection, message) => {
@@ -44,7 +44,7 @@ describe('the send window', () => {
     expect(rest.every((one) => one.state === 'fulfilled')).toBe(true);
   });
 
-  test('rejects acquires beyond `maxPending` with LOCKD_OVERLOADED', async () => {
+  test('a client rejects unsent acquires beyond `maxPending` with LOCKD_OVERLOADED', async () => {
     const { world, cluster, client } = await connected({ maxPending: 10 });
     cluster.isDeaf = true;
     const all = Array.from({ length: 11 }, (_, index) => outcome(client.acquire(`k${index}`)));
@@ -54,7 +54,7 @@ describe('the send window', () => {
     await world.settle();
   });
 
-  test('frees the buffer space of acquires that time out before they are sent', async () => {
+  test('acquires that time out before they are sent no longer count towards `maxPending`', async () => {
     const { world, cluster, client } = await connected({ maxPending: 3000 });
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
     for (let round = 0; round < 5; round++) {
@@ -126,7 +126,8 @@ describe('the send window', () => {
         await world.advance(1000);
         for (const lock of held.splice(0)) lock.release().catch(() => {});
         await world.advance(5000);
-        // `ScriptedCluster` fails a repeated number with another content, a skipped one, and one beyond the window.
+        // `ScriptedCluster` has checked the sequence numbers: none was skipped, reused for another operation, or sent
+        // too early.
         const info = client.list('');
         await world.settle();
         expect(await info).toEqual([]);

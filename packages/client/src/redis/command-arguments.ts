@@ -26,14 +26,17 @@ function textOf(argument: unknown): string {
   );
 }
 
-/** `{ keys, arguments }` */
+/** Converts the `{ keys, arguments }` object of node-redis to the plain arguments of `EVAL`. */
 export const scriptOptions: OptionsReader = ({ keys = [], arguments: args = [], ...others }) => {
   if (!Array.isArray(keys) || !Array.isArray(args) || Object.keys(others).length > 0)
     throw invalid('the options of a script must be { keys, arguments }, and both must be arrays');
   return [keys.length, keys, args];
 };
 
-/** `{ NX: true, PX: 500 }`, or since node-redis 5 `{ condition: 'NX', expiration: { type: 'PX', value: 500 } }` */
+/**
+ * Converts node-redis options of `SET` to plain arguments: `{ NX: true, PX: 500 }`, or since node-redis 5 `{ condition:
+ * 'NX', expiration: { type: 'PX', value: 500 } }`.
+ */
 export const setOptions: OptionsReader = (options) =>
   Object.entries(options).flatMap(([name, value]) => {
     if (value === undefined || value === false) return [];
@@ -44,7 +47,9 @@ export const setOptions: OptionsReader = (options) =>
     throw unsupported(`the option ${JSON.stringify(name)} of SET, only NX, PX and EX`);
   });
 
-/** Returns the milliseconds of `SET key value NX [PX|EX n]`, or null if there are none. `NX` may also come last. */
+/**
+ * Returns the expiry of `SET key value NX [PX|EX n]` in milliseconds, or null if it has none. `NX` may also come last.
+ */
 export function durationOfSet(args: readonly string[]): number | null {
   const isNxFirst = args[2]?.toUpperCase() === 'NX';
   if (isNxFirst && args.length === 3) return null;
@@ -54,7 +59,7 @@ export function durationOfSet(args: readonly string[]): number | null {
   return integerOf(args[isNxFirst ? 4 : 3], 'the duration of a lock', 1) * (unit === 'EX' ? 1000 : 1);
 }
 
-/** Returns `KEYS`, which start at `args[keysAt]`, and `ARGV`. */
+/** Splits the arguments of a Lua script into `KEYS`, which start at `args[keysAt]`, and `ARGV`. */
 export function scriptArguments(
   keyCount: string | undefined,
   args: readonly string[],
@@ -70,7 +75,9 @@ export function keysOf(keys: readonly string[]): RedisKeys {
   return { keys, database: undefined };
 }
 
-/** Checks that there are `count` arguments, or at least one. */
+/**
+ * Returns `args` if there are exactly `count`, or at least one if `count` is undefined. Otherwise throws LOCKD_INVALID.
+ */
 export function counted(name: string, args: readonly string[], count?: number): readonly string[] {
   if (count === undefined ? args.length === 0 : args.length !== count)
     throw invalid(`${name} takes ${count ?? 'one or more'} arguments, not ${args.length}`);

@@ -15,7 +15,10 @@ import type { CommandContext, Scripts } from './scripts.ts';
 
 export interface AdapterContext extends CommandContext {
   readonly scripts: Scripts;
-  /** Like `answer`, for a step that needs no IO, and after which a library sends its real command. */
+  /**
+   * Replies without contacting the cluster. For preparatory commands such as `SCRIPT LOAD`, after which a lock library
+   * sends its real command.
+   */
   answerAtOnce(replyOf: () => unknown): Promise<unknown>;
   /** Resolves when a node has responded. */
   ping(): Promise<unknown>;
@@ -33,7 +36,7 @@ const DELETE: Command = {
   run: ({ store, answer }, args) => answer(store.release(keysOf(counted('DEL', args)), null)),
 };
 
-/** By their names in lower case. */
+/** The supported Redis commands, by their lower-case names. */
 export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>(
   Object.entries({
     set: {
@@ -76,7 +79,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>(
         const { keys, others } = scriptArguments(args[1], args, 2);
         const script = context.scripts.bySha(args[0] as string);
         if (script !== undefined) return script(context, keys, others);
-        // This is no failure: the library then sends the script.
+        // Do not report NOSCRIPT to `onError`: it is the normal signal for the library to send the script's text.
         return context.answerAtOnce(() => {
           throw new Error('NOSCRIPT No matching script. Please use EVAL.');
         });
@@ -111,15 +114,19 @@ function expire(name: string, unitMs: number): Command {
   };
 }
 
-/** Redis rounds to the nearest second, which would overstate the time that a holder has left. */
+/**
+ * Creates the `TTL` or `PTTL` command. It rounds down, whereas Redis rounds to the nearest second, which would
+ * overstate the time that a holder has left.
+ */
 function timeToLive(name: string, unitMs: number): Command {
   const replyOf = (restMs: number): number => (restMs < 0 ? restMs : Math.floor(restMs / unitMs));
   return { run: ({ store, answer }, args) => answer(store.ttl(counted(name, args, 1)[0] as string), replyOf) };
 }
 
 /**
- * The other commands of Redis. A call of one gets an error that names the remedy. Any other property is undefined,
- * because programs test for a command of their own before they define it.
+ * The Redis commands that the adapter does not support. Calling one gives an error that names the remedy. All other
+ * properties of the adapter stay undefined, because programs check whether a custom command exists before they define
+ * it.
  */
 export const OTHER_COMMANDS: ReadonlySet<string> = new Set(
   `acl append auth bgsave bitcount bitfield bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin

@@ -5,16 +5,22 @@ import type { Grant } from './grants.ts';
 import type { OldRedis, RedisKeys } from './old-redis.ts';
 import type { Port } from './port.ts';
 
-/** Shorter durations are raised to this one in lockd. */
+/** The shortest duration of a Redis adapter lock in lockd. Shorter durations are raised to it. */
 export const SHORTEST_MS: number = withGrace(LIMITS.minKeyedLeaseMs);
 
 /** An extend gives up this long before its lease ends, or a twentieth of the lease if that is less. */
 const MARGIN_MS = 100;
-/** Timeout of an extend whose lease should be over. Another process may have extended it. */
+/**
+ * The timeout for extending a lock whose known lease is already over. The attempt is still made, because another
+ * process may have extended the lock.
+ */
 export const LATE_EXTEND_MS = 1000;
 const RETRY_MS = 100;
 
-/** Extends grants in both stores, through outages and across sessions. */
+/**
+ * Extends the Redis adapter's locks in lockd and, during a migration, in Redis. It retries through outages and across
+ * sessions.
+ */
 export class Extender {
   readonly #port: Port;
   readonly #old: OldRedis | undefined;
@@ -24,7 +30,7 @@ export class Extender {
     this.#old = old;
   }
 
-  /** How long a lock with this duration lasts in every store. */
+  /** Returns how long a lock with this duration is certain to last: in lockd, and during a migration also in Redis. */
   lengthOf(durationMs: number): number {
     return this.#old === undefined ? Math.max(durationMs, SHORTEST_MS) : durationMs;
   }
@@ -36,22 +42,26 @@ export class Extender {
     const { restMs, lengthMs } = grant;
     if (restMs === Number.POSITIVE_INFINITY) return Math.max(durationMs, requestTimeoutMs);
     const lateMs = Math.min(LATE_EXTEND_MS, requestTimeoutMs);
-    // The end of a lease that another process has released is no deadline. Libraries repeat their extend until then.
+    // If the known lease is over, or is about to end for a lock that another process has released, it sets no deadline.
+    // Use a fixed timeout, because libraries repeat their extend until the lease ends.
     if (restMs <= 0 || (grant.isReleasedElsewhere && restMs <= lateMs + MARGIN_MS)) return lateMs;
     return restMs - Math.min(MARGIN_MS, lengthMs / 20, restMs / 2);
   }
 
-  /** Resolves with whether both stores still have the grant. Extends of one grant take effect in the order of their calls. */
+  /**
+   * Extends the lock, and resolves with whether it is still held in lockd and, during a migration, in Redis. Extends of
+   * one lock take effect in call order.
+   */
   extend(keys: RedisKeys, grant: Grant, durationMs: number): Promise<boolean> {
     return this.#inTurn(grant, async () => {
       if (!(await this.#extendBoth(keys, grant, durationMs, this.timeoutOf(grant, durationMs)))) return false;
-      // After an outage, the new lease may be over already, as far as this process can prove.
+      // The new lease counts from when the extend began. If an outage has used up half of it, extend once more.
       if (grant.restMs > grant.lengthMs / 2) return true;
       return await this.#extendBoth(keys, grant, durationMs, this.timeoutOf(grant, durationMs));
     });
   }
 
-  /** Restarts the lease of a grant that nobody relies on yet. */
+  /** Restarts the lease of a newly granted lock, before the caller of the acquire receives it. */
   restart(keys: RedisKeys, grant: Grant, durationMs: number): Promise<boolean> {
     return this.#inTurn(grant, () => this.#extendBoth(keys, grant, durationMs, this.#port.requestTimeoutMs));
   }
@@ -71,7 +81,8 @@ export class Extender {
     const ageMs = this.#port.stopwatch();
     let isOver = false;
     const restMs = (): number => (isOver ? 0 : timeoutMs - ageMs());
-    // After the end of that lease, another process may have extended the lock.
+    // Restrict the extend in Redis to the known lease only while that lasts. After its end, another process may have
+    // extended the lock.
     const during = grant.restMs > 0 ? grant.inRedis : undefined;
     grant.mayEndIn(durationMs);
     const results = [this.#keepTrying(restMs, (ms) => this.#extendInLockd(grant, durationMs, ms))];
@@ -99,7 +110,8 @@ export class Extender {
     const { names, value, token } = grant;
     try {
       const isHeld = await this.#port.extend(names, value, token, leaseOf(durationMs), timeoutMs, (isInFlight) => {
-        // By value alone, a repeat could extend the lock of the next holder.
+        // Allow a later retry only if the fencing token is known. Matching by value alone, a retry could extend the
+        // next holder's lock.
         if (token !== null) grant.isExtendInFlight = isInFlight;
       });
       if (!isHeld && grant.leastRestMs > 0 && !grant.isReleaseSent) grant.isReleasedElsewhere = true;
@@ -118,14 +130,17 @@ export class Extender {
         const isTransient = error instanceof LockdError && error.retryable && this.#port.isClosing !== true;
         if (!isTransient || restMs() <= RETRY_MS) throw error;
         await this.#port.pause(RETRY_MS);
-        // The event loop may have been blocked.
+        // Check the deadline again, because the event loop may have been blocked during the pause.
         if (restMs() <= 0) throw error;
       }
     }
   }
 }
 
-/** Settles at the first result that is not true. A holder must learn of a loss in one store while the other stalls. */
+/**
+ * Resolves with whether all results are true, and settles at the first one that is not. A holder must learn that lockd
+ * or Redis has lost its lock even while the other does not respond.
+ */
 function areAllTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   const all = new Deferred<boolean>();
   let pendingCount = results.length;
@@ -136,7 +151,10 @@ function areAllTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   return all.promise;
 }
 
-/** The leader adds a sixth to each lease, and a Redis key must expire on time. Throws LOCKD_INVALID. */
+/**
+ * Returns the lease to request for a Redis duration. It is 6/7 of the duration, because the leader adds a sixth to each
+ * lease, and a Redis key must expire on time. Throws LOCKD_INVALID.
+ */
 export function leaseOf(durationMs: number): number {
   if (durationMs > LIMITS.maxDurationMs)
     throw invalid(`a lock lasts at most ${LIMITS.maxDurationMs} ms (7 days), not ${durationMs}`);

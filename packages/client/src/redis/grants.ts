@@ -2,47 +2,65 @@
 import type { Stopwatch } from '../api/redis-port.ts';
 import type { RedisLease } from './old-redis.ts';
 
-/** Ended leases are forgotten once more than this many names are known, or twice as many as last time. */
+/**
+ * Expired locks are pruned once the adapter tracks more than this many names, or twice as many as after the last
+ * pruning.
+ */
 const FEW_NAMES = 1000;
-/** Beyond this, the oldest grants are forgotten. Their locks are then treated like those of another process. */
+/**
+ * The most lock names that the adapter tracks. Beyond it, the oldest are forgotten, and then treated like locks of
+ * another process.
+ */
 const MAX_NAMES = 100_000;
 /**
- * For this long after a lease has ended without a release, a `DEL` or `EXPIRE` is taken to come from its late holder.
- * After that, it is more likely that the lock was left to expire, and that the command is meant for the current one.
+ * For this long after the adapter's lock has expired, a `DEL` or `EXPIRE` is assumed to come from its slow former
+ * holder, and must not affect the next one. Later, the lock was more likely left to expire on purpose, and the command
+ * is meant for the current holder.
  */
 const OVERDUE_MS = 60_000;
 
-/** One acquisition of a lock. Its value may be a constant, so only the fencing token identifies it. */
+/**
+ * One acquisition of a Redis adapter lock. All holders may use the same value, so only the fencing token identifies the
+ * acquisition.
+ */
 export class Grant {
-  /** Distinct names, as lockd knows them. */
+  /** The lock's distinct names in lockd. */
   readonly names: readonly string[];
   readonly value: string;
-  /** Null if it is unknown, or if the names belong to several grants. */
+  /** The fencing token. Null if it is unknown, or if the names belong to several acquisitions. */
   readonly token: number | null;
   /** Time since the command that started the last acknowledged lease. */
   ageMs: Stopwatch;
-  /** Length of that lease. Infinite without expiry, and 0 if this adapter has not started one. */
+  /**
+   * The length of the last acknowledged lease. Infinite for a lock without expiry, and 0 if this adapter has not
+   * started a lease.
+   */
   lengthMs = 0;
-  /** The same, or less if an extend without a response may have shortened the lease. */
+  /**
+   * A lower bound of the lease's length. It is below `lengthMs` if an unanswered extend may have shortened the lease.
+   */
   leastMs = 0;
-  /** The last lease that the Redis in `also` has acknowledged. */
+  /** During a migration (the `also` option), the last lease that Redis has acknowledged. */
   inRedis: RedisLease | undefined;
   /** Time since an extend reported the lock as lost although lockd may still have it. */
   sinceGivenUpMs: (() => number) | undefined;
-  /** The number of the latest command that extends this grant. */
+  /** The sequence number of the latest command that extends this lock. */
   latestExtend = 0;
   /** The latest extend, while it is pending. */
   extending: Promise<unknown> | undefined;
-  /** Whether an extend that has failed may still be applied. It would shorten a later lease. */
+  /**
+   * Returns whether a failed extend may still be applied. No other extend is sent meanwhile, because the old one could
+   * shorten its lease.
+   */
   isExtendInFlight: (() => boolean) | undefined;
-  /** False if this adapter has only read or extended it. */
+  /** Whether this adapter acquired the lock. False if it has only read or extended it. */
   isAcquiredHere = false;
   isReleasing = false;
   /** Whether this adapter has sent a release, even one that has failed. */
   isReleaseSent = false;
-  /** Whether lockd no longer had the grant before the end of its lease, so that another process must have released it. */
+  /** Whether the lock was gone from lockd before its lease ended, which means that another process has released it. */
   isReleasedElsewhere = false;
-  /** The release that continues after its caller got an error. */
+  /** A release that continues in the background after its caller got an error. */
   cleanup: Promise<void> | undefined;
 
   constructor(names: readonly string[], value: string, token: number | null, ageMs: Stopwatch) {
@@ -52,7 +70,7 @@ export class Grant {
     this.ageMs = ageMs;
   }
 
-  /** Negative after the end of the lease. */
+  /** The time that is left of the lease. Negative after its end. */
   get restMs(): number {
     return this.lengthMs - this.ageMs();
   }
@@ -61,7 +79,10 @@ export class Grant {
     return this.leastMs - this.ageMs();
   }
 
-  /** Time since the end of the lease. A jump of the wall clock must not make the adapter forget a lock that it holds. */
+  /**
+   * The time since the lease ended. It uses only the monotonic clock, because a jump of the wall clock must not make
+   * the adapter forget a lock that it holds.
+   */
   get overdueMs(): number {
     return this.ageMs('monotonic') - this.lengthMs;
   }
@@ -77,20 +98,23 @@ export class Grant {
     this.sinceGivenUpMs = undefined;
   }
 
-  /** Called when an extend is sent. */
+  /**
+   * Lowers the lease's lower bound when an extend is sent, because the new duration may be shorter than the remaining
+   * one.
+   */
   mayEndIn(durationMs: number): void {
     this.leastMs = Math.min(this.leastMs, this.ageMs() + durationMs);
     this.inRedis?.mayEndIn(durationMs);
   }
 }
 
-/** The latest grant of each name. */
+/** The adapter's latest known acquisition of each lock name. */
 export class Grants {
   readonly #byName = new Map<string, Grant>();
   readonly #keepMs: number;
   #pruneAtSize = FEW_NAMES;
 
-  /** A grant counts as given up for `keepMs`. */
+  /** `keepMs` is how long a lock stays marked as lost after an extend has failed. */
   constructor(keepMs: number) {
     this.#keepMs = keepMs;
   }
@@ -99,7 +123,7 @@ export class Grants {
     return this.#byName.get(name);
   }
 
-  /** Returns the grant that has exactly these names. A `value` of null matches any. */
+  /** Returns the known lock that has exactly these names and this value. A `value` of null matches any. */
   find(names: readonly string[], value: string | null): Grant | undefined {
     const grant = this.#byName.get(names[0] as string);
     if (grant?.names.length !== names.length || (value !== null && grant.value !== value)) return undefined;
@@ -111,19 +135,25 @@ export class Grants {
     return grant.sinceGivenUpMs !== undefined && grant.sinceGivenUpMs() <= this.#keepMs;
   }
 
-  /** Whether a release of the grant's names means this grant, and not whichever holds them when it arrives. */
+  /**
+   * Whether the adapter considers itself the holder. A release of these names then targets this acquisition, and not
+   * whoever holds them when it arrives.
+   */
   isOwn(grant: Grant): boolean {
     return grant.token !== null && (grant.restMs > 0 || this.isGivenUp(grant));
   }
 
-  /** Whether the lease has ended lately and without a release. `DEL` and `EXPIRE` must then spare the next holder. */
+  /**
+   * Whether this adapter's lock has recently expired without a release. `DEL` and `EXPIRE` must then not affect the
+   * next holder.
+   */
   isOverdue(grant: Grant): boolean {
     return grant.isAcquiredHere && grant.leastRestMs <= 0 && grant.overdueMs <= OVERDUE_MS;
   }
 
   add(grant: Grant): void {
     for (const name of grant.names) {
-      // This keeps the map in the order of age.
+      // Delete before setting, so that the map's insertion order stays oldest first.
       this.#byName.delete(name);
       this.#byName.set(name, grant);
     }
@@ -137,7 +167,8 @@ export class Grants {
   #prune(): void {
     const byName = this.#byName;
     for (const [name, grant] of byName) if (grant.overdueMs > OVERDUE_MS) byName.delete(name);
-    // A lock without expiry never becomes stale, even if another process has released it.
+    // Also enforce a hard limit. A lock without expiry is never pruned as expired, even if another process has released
+    // it.
     for (const name of byName.keys()) {
       if (byName.size <= MAX_NAMES) break;
       byName.delete(name);

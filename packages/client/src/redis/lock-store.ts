@@ -9,12 +9,15 @@ import type { OldRedis, RedisKeys, RedisLease } from './old-redis.ts';
 import type { Port } from './port.ts';
 import { Refusals } from './refusals.ts';
 
-/** What `GET` returns for a name that is held or reserved by anything but the adapter. */
+/** The value that `GET` returns for a lock that was not taken through the Redis adapter, or is reserved. */
 const PLACEHOLDER = '(locked in lockd)';
-/** Results of `PTTL`. */
+/** The special results of Redis's `PTTL`. */
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
-/** A release in Redis waits for that in lockd at most this long. Any later, it could hit the next holder's lock. */
+/**
+ * During a migration, the release in Redis waits at most this long for the release in lockd. If it came later, it could
+ * delete the next holder's key.
+ */
 const LOCKD_FIRST_MS = 50;
 
 /** The arguments of an acquire. A `durationMs` of null means no expiry. */
@@ -51,19 +54,22 @@ export class LockStore {
     this.#extender = new Extender(port, old);
   }
 
-  /** Awaited before an answer that needs no IO. A library that retries at once would otherwise starve the event loop. */
+  /**
+   * Resolves at the end of the event loop iteration. It is awaited before a reply that needs no I/O, because a library
+   * that retries immediately would starve the event loop.
+   */
   endOfTurn(): Promise<void> {
     return this.#port.endOfTurn?.() ?? this.#port.pause(0);
   }
 
-  // Acquire.
+  // Acquiring locks.
 
-  /** Tries once. A `durationMs` of null means no expiry. */
+  /** Tries once to acquire the lock, like `SET NX`. A `durationMs` of null means no expiry. */
   acquire(keys: RedisKeys, value: string, durationMs: number | null): Promise<boolean> {
     const names = namesOf(keys);
     const attempt = { keys, names, value, durationMs, leaseMs: durationMs === null ? null : leaseOf(durationMs) };
     for (const name of names) {
-      // The next release of this name is for the new lock.
+      // Forget an earlier lock that is being released, so that the next release of this name targets the new lock.
       const earlier = this.#grants.of(name);
       if (earlier?.isReleasing === true) this.#grants.forget(earlier);
     }
@@ -94,7 +100,10 @@ export class LockStore {
     }
   }
 
-  /** An acquire whose outcome is unknown rejects. Without its fencing token, it can be neither repeated nor undone. */
+  /**
+   * Acquires the lock in lockd. Rejects if the outcome is unknown: without the fencing token, the acquire can be
+   * neither safely repeated nor undone.
+   */
   #acquireInLockd(attempt: Attempt, ageMs: Stopwatch, inRedis?: RedisLease): Promise<boolean> {
     return this.#port.acquire(attempt.names, attempt.value, attempt.leaseMs).then((token) => {
       if (token === 0) return this.#refused(attempt);
@@ -116,7 +125,10 @@ export class LockStore {
     return false;
   }
 
-  /** Extends a grant that was slow to arrive, or releases it. Some libraries count the lease from the response. */
+  /**
+   * Restarts the lease of a lock whose grant was slow to arrive, or releases the lock if that fails. Some libraries
+   * count the lease from the response, and would overestimate it.
+   */
   async #restartLease(keys: RedisKeys, grant: Grant, durationMs: number): Promise<boolean> {
     let isHeld = false;
     try {
@@ -131,11 +143,12 @@ export class LockStore {
     }
   }
 
-  // Extend.
+  // Extending locks.
 
   /**
-   * Libraries treat a rejected or pending extend as if the lock were still held. So in an outage this keeps trying until
-   * shortly before the lease ends, and then resolves with false. It rejects if the lock has no expiry.
+   * Extends the lock that `value` holds. Libraries treat a rejected or pending extend as if the lock were still held.
+   * So in an outage this keeps trying until shortly before the lease ends, and then resolves with false. It rejects if
+   * the lock has no expiry.
    */
   async extend(keys: RedisKeys, value: string, durationMs: number): Promise<boolean> {
     leaseOf(durationMs);
@@ -149,7 +162,8 @@ export class LockStore {
     let timeoutMs = this.#extender.timeoutOf(known, durationMs);
     const readAndExtend = async (): Promise<boolean> => {
       const entries = await Promise.all(names.map((name) => this.#port.get(name, timeoutMs)));
-      // The value of another credential's lock is hidden, but may still be this one.
+      // A null value means that the lock belongs to another credential, which hides the value. It may still match, so
+      // try the extend.
       if (entries.some((entry) => entry === null || (entry.value ?? value) !== value)) return false;
       return await this.#extendGrant(keys, this.#grantOf(names, value, entries as RedisEntry[]), durationMs, command);
     };
@@ -157,7 +171,8 @@ export class LockStore {
       if (isHeld(known)) {
         if (await this.#extendGrant(keys, known, durationMs, command)) return true;
         if (!known.isReleasedElsewhere) return false;
-        // The lock was handed over, and may have been taken again with this value.
+        // Another process has released the lock, and may have acquired it again with the same value. Check that with a
+        // short read.
         timeoutMs = Math.min(timeoutMs, LATE_EXTEND_MS);
       }
       return await this.#queues.run(names, readAndExtend, timeoutMs);
@@ -209,36 +224,41 @@ export class LockStore {
     const grant = this.#grantOf(keys.keys, entry.value, [entry]);
     if (durationMs > 0) return await this.#extendGrant(keys, grant, durationMs, command);
     this.#refusals.forgetReads(keys.keys);
-    // The read has found the lock, so an earlier lease of this adapter is no limit.
+    // Pass no known lease: the read has just found the lock, so the end of an earlier lease must not prevent the
+    // release in Redis.
     return (await this.#releaseBoth(keys, grant.value, undefined, this.#releaseGrant(grant, keys.keys))) > 0;
   }
 
-  /** Returns the grant that a read has found. */
+  /** Returns the adapter's record of the lock that a read has found, and creates one if necessary. */
   #grantOf(names: readonly string[], value: string, entries: readonly RedisEntry[]): Grant {
     const { token } = entries[0] as RedisEntry;
     const isOneGrant = entries.every((entry) => entry.token === token);
     const known = this.#grants.find(names, value);
     if (isOneGrant && known?.token === token) return known;
     const grant = new Grant(names, value, isOneGrant ? token : null, this.#port.stopwatch());
-    // A command on some names of a known lock, or on several known locks, must not replace them.
+    // Do not replace the records of known locks if the command names only part of a lock, or several locks.
     if (isOneGrant && this.#grants.of(names[0] as string)?.token !== token) this.#grants.add(grant);
     return grant;
   }
 
   async #extendGrant(keys: RedisKeys, grant: Grant, durationMs: number, command: number): Promise<boolean> {
-    // A later extend has overtaken this one while it read the lock, and its duration is the one that counts.
+    // A later extend overtook this one while this one was reading the lock. The later duration applies, so do nothing.
     if (grant.latestExtend > command) return true;
     grant.latestExtend = command;
     if (grant.token === null) for (const name of grant.names) this.#grants.of(name)?.mayEndIn(durationMs);
     if (await this.#extender.extend(keys, grant, durationMs)) return true;
-    // With two stores, the other one may still have the lock.
+    // During a migration, only one of lockd and Redis may have lost the lock, so remember that it still needs a
+    // release.
     if (this.#old !== undefined && !grant.isReleasedElsewhere) grant.sinceGivenUpMs = this.#port.stopwatch();
-    // A lock that this adapter has held stays known, because its holder may still send a `DEL`.
+    // Forget the lock only if this adapter never held it. Otherwise its holder may still send a `DEL`.
     else if (grant.lengthMs === 0) this.#grants.forget(grant);
     return false;
   }
 
-  /** Reports the lock as lost because of `error`. Its holder must not wait for a retry of the library to time out too. */
+  /**
+   * Resolves a failed extend with false, and marks the lock as lost. The library's retries then fail immediately,
+   * instead of making the holder wait for further timeouts.
+   */
   async #giveUp(names: readonly string[], value: string, error: unknown): Promise<false> {
     if (!(error instanceof LockdError) || error.code === 'LOCKD_INVALID' || error.code === 'LOCKD_CONFLICT')
       throw error;
@@ -252,11 +272,11 @@ export class LockStore {
     return false;
   }
 
-  // Release.
+  // Releasing locks.
 
   /**
-   * Resolves with the number of names that were released in either store. A `value` of null matches any, but not the
-   * successor of a lock that this adapter holds or that is overdue.
+   * Resolves with the number of names that were released in lockd or Redis. A `value` of null (`DEL`) matches any
+   * holder, except the next holder of a lock that this adapter holds or has recently let expire.
    */
   release(keys: RedisKeys, value: string | null): Promise<number> {
     const names = namesOf(keys);
@@ -267,7 +287,7 @@ export class LockStore {
     return this.#releaseBoth(keys, value, undefined, this.#releaseAny(names, value));
   }
 
-  /** `DEL` of names that may belong to several locks. */
+  /** Implements `DEL`, whose keys may belong to several locks. */
   async #delete(names: readonly string[]): Promise<number> {
     const groups = new Map<Grant | undefined, string[]>();
     for (const name of names) {
@@ -291,7 +311,8 @@ export class LockStore {
       this.#releaseBoth(keysOf(names), own.value, own, this.#releaseGrant(own, names));
     const releaseOverdue = async (): Promise<number> => {
       this.#refusals.forgetReads(names);
-      // An acquire that was called before this command may be granted at any time until the first response.
+      // Look the lock up both before and after the first release, because an acquire that was pipelined before this
+      // `DEL` may be granted in between.
       const first = this.#grants.find(names, null) ?? grant;
       const count = await release(first);
       const next = this.#grants.find(names, null);
@@ -307,7 +328,10 @@ export class LockStore {
     return 0;
   }
 
-  /** Redis would have deleted the next holder's lock, and the program may rely on that. */
+  /**
+   * Calls `onError` if a `DEL` left another holder's lock in place. Redis would have deleted that lock, and the
+   * application may rely on that.
+   */
   async #reportIfTaken(name: string): Promise<void> {
     const entry = await this.#port.get(name);
     if (entry === null || entry.token === this.#grants.of(name)?.token) return;
@@ -315,12 +339,16 @@ export class LockStore {
     this.#onError(new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' }));
   }
 
-  /** Releases whichever lock matches when the command arrives. So it is never repeated if its outcome is unknown. */
+  /**
+   * Releases whichever lock matches `value` when the command arrives. That is not idempotent, so it is never repeated
+   * if its outcome is unknown.
+   */
   #releaseAny(names: readonly string[], value: string | null): Promise<number> {
     const wasRefused = value !== null && this.#refusals.has(names, value);
     const release = (): Promise<number> =>
       this.#port.release(names, value, null).then((count) => {
-        // This adapter may have had a grant after all, if its acquire was still pending.
+        // The released lock may have been this adapter's own, if its acquire was still pending at the call. Forget it
+        // in that case.
         for (const grant of names.map((name) => this.#grants.of(name)))
           if (grant !== undefined && (value ?? grant.value) === grant.value) this.#grants.forget(grant);
         return count;
@@ -336,7 +364,10 @@ export class LockStore {
     return released;
   }
 
-  /** Releases by fencing token, which is safe to repeat, and however late it arrives. lockd refuses part of the names. */
+  /**
+   * Releases one acquisition by its fencing token, which is safe even if the request is repeated or delayed. lockd
+   * rejects the release if `names` is only part of the lock.
+   */
   #releaseGrant(grant: Grant, names: readonly string[]): Promise<number> {
     const released = this.#port.release(names, grant.value, grant.token);
     if (names.length < grant.names.length) return released;
@@ -344,7 +375,8 @@ export class LockStore {
     grant.isReleasing = grant.isReleaseSent = true;
     return released.then(
       (count) => {
-        // If this adapter has sent an acquire since, it has forgotten the grant.
+        // Check that the lock is still the known one: if this adapter has sent a new acquire since, a release by value
+        // could free that lock.
         const isHandedOver =
           count === 0 && isFirst && grant.leastRestMs > 0 && this.#grants.find(names, null) === grant;
         this.#grants.forget(grant);
@@ -365,16 +397,16 @@ export class LockStore {
     if (error.code !== 'LOCKD_SESSION_EXPIRED') throw error;
     await this.#port.within(this.#port.requestTimeoutMs, cleanup, () => error);
     this.#grants.forget(grant);
-    // Either attempt may have released it.
+    // Report success, because either the first attempt or the retry may have released the lock.
     return grant.names.length;
   }
 
   #releaseInBackground(grant: Grant): Promise<void> {
     const { names, value } = grant;
-    // Only a grant with a known token is released as such.
+    // The cast is safe: only locks with a known fencing token are released in the background.
     const token = grant.token as number;
     grant.cleanup ??= (this.#port.releaseInBackground?.(names, value, token) ?? this.#port.release(names, value, token))
-      // The caller may repeat a release that has rejected.
+      // Keep the record, with its lease ended, because the caller may repeat a release that has rejected.
       .then(() => grant.endLease())
       .finally(() => {
         grant.cleanup = undefined;
@@ -382,7 +414,10 @@ export class LockStore {
     return grant.cleanup;
   }
 
-  /** Adds the release in Redis. It comes second, so that the next holder in Redis finds the names free in lockd. */
+  /**
+   * During a migration, also releases the lock in Redis. Redis comes second, so that the next holder in Redis finds the
+   * lock free in lockd.
+   */
   #releaseBoth(
     keys: RedisKeys,
     value: string | null,
@@ -398,7 +433,7 @@ export class LockStore {
     return Promise.allSettled([inLockd, inRedis]).then(async () => Math.max(await inRedis, await inLockd));
   }
 
-  // Read.
+  // Reading locks.
 
   async get(key: string): Promise<string | null> {
     const [entry, inRedis = null] = await this.#read(key, () =>
@@ -432,7 +467,7 @@ export class LockStore {
     return entry?.value === value ? entry.token : undefined;
   }
 
-  /** Begins `read` after the earlier commands on the name. Later ones do not wait for its response. */
+  /** Starts `read` after the earlier commands on this key. Later commands do not wait for its response. */
   async #read<Value>(name: string, read: () => Promise<Value>): Promise<Value> {
     if (this.#queues.isEmpty([name])) return await read();
     const { response } = await this.#queues.run([name], () => Promise.resolve({ response: read() }));
@@ -440,7 +475,7 @@ export class LockStore {
   }
 }
 
-/** Whether this adapter holds the grant, as far as it knows. */
+/** Whether this adapter holds the lock, as far as it knows. */
 function isHeld(grant: Grant | undefined): grant is Grant {
   return grant !== undefined && grant.restMs > 0 && !grant.isReleasing && !grant.isReleasedElsewhere;
 }
@@ -450,7 +485,7 @@ function isFinalRefusal(error: unknown): boolean {
   return error instanceof LockdError && error.code === 'LOCKD_CONFLICT';
 }
 
-/** Returns the distinct names in lockd. Databases other than 0 have names of their own. */
+/** Returns the distinct lockd names of these Redis keys. Keys of a database other than 0 get a `dbN:` prefix. */
 function namesOf({ keys, database = 0 }: RedisKeys): readonly string[] {
   const distinct = keys.length === 1 ? keys : [...new Set(keys)];
   return database === 0 ? distinct : distinct.map((key) => `db${database}:${key}`);

@@ -1,4 +1,7 @@
-/** Parses the part of Lua 5.1 that lock scripts use: locals, conditions, calls and `return`. It has no loops or functions. */
+/**
+ * Parses the subset of Lua 5.1 that lock scripts use: locals, conditions, calls and `return`. The subset has no loops
+ * or functions.
+ */
 
 export type Literal = null | boolean | number | string;
 
@@ -18,26 +21,35 @@ export type Statement =
 
 export type Block = readonly Statement[];
 
-/** Thrown for a script that the adapter cannot serve. The message completes the words "the script". */
+/**
+ * Thrown for a Lua script that the adapter does not support. The message continues a sentence about the script, such as
+ * "is too long".
+ */
 export class UnknownScript extends Error {}
 
-/** Several times what a lock script has, and too few to reach Lua's own limits on nesting and locals. */
+/**
+ * The most tokens in a script: several times more than a lock script has, but too few to reach Lua's own limits on
+ * nesting and locals.
+ */
 const MAX_TOKENS = 190;
 
 /**
- * In this order: a long comment, a line comment, the start of a long comment that Lua refuses, a string without escapes,
- * a word, a comparison, and any other character but a space.
+ * Matches one Lua token. The alternatives are, in order: a long comment, a line comment, the start of a long comment
+ * that Lua refuses, a string without escapes, a word, a comparison, and any other character but a space.
  */
 const TOKEN =
   /--\[(=*)\[(?:(?!\[\[).)*?\]\1\]|--(?!\[=*\[)[^\r\n]*|(--\[.*)|"[^"\\\r\n]*"|'[^'\\\r\n]*'|\w+|[=~<>]=|[^ \t\r\n\f\v]/gs;
 const RESERVED =
   /^(and|break|do|else|elseif|end|false|for|function|if|in|local|nil|not|or|repeat|return|then|true|until|while|KEYS|ARGV|redis|tonumber|tostring)$/;
 const BLOCK_END = /^(else|elseif|end|)$/;
-/** From the lowest precedence to the highest. */
+/** Lua's binary operators, from the lowest precedence to the highest. */
 const OPERATORS: readonly (readonly string[])[] = [['or'], ['and'], ['==', '~=', '<', '>', '<=', '>='], ['*']];
 const NIL: Expression = { type: 'literal', value: null };
 
-/** Returns the tokens, without comments. A parenthesis that starts a line is `\n(`, because Lua refuses it in a call. */
+/**
+ * Splits a Lua script into tokens, without comments. A parenthesis at the start of a line becomes the token `\n(`,
+ * because Lua does not accept it as the start of a call's arguments.
+ */
 export function tokensOf(lua: string): string[] {
   const tokens: string[] = [];
   let end = 0;
@@ -49,7 +61,7 @@ export function tokensOf(lua: string): string[] {
   return tokens;
 }
 
-/** Throws `UnknownScript`. */
+/** Parses the tokens of a script. Throws `UnknownScript` for unsupported syntax. */
 export function parse(tokens: readonly string[]): Block {
   if (tokens.length > MAX_TOKENS) throw new UnknownScript('is too long');
   return new Parser(tokens).script();
@@ -95,7 +107,7 @@ class Parser {
     return { type, names, values: this.#list(() => this.#expression()) };
   }
 
-  /** What follows `if` or `elseif`. */
+  /** Parses the rest of an `if` or `elseif` statement. */
   #condition(): Statement {
     const condition = this.#expression();
     this.#expect('then');

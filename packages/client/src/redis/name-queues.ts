@@ -2,12 +2,13 @@ import { noQuorumError, overloadedError } from '../errors/errors.ts';
 import type { Port } from './port.ts';
 
 /**
- * Keeps the commands on a name in the order of their calls, as a Redis connection does. The client orders single
- * requests, so only commands with several steps begin a queue: those that read first, or that use both stores.
+ * Keeps the commands on one key in call order, as a Redis connection does. The lockd client already orders single
+ * requests, so only a command with several steps starts a queue: one that reads first, or that also goes to Redis
+ * during a migration.
  */
 export class NameQueues {
   readonly #port: Port;
-  /** Resolves when the latest command on the name has settled. */
+  /** For each key, a promise that resolves when its latest command has settled. */
   readonly #tails = new Map<string, Promise<unknown>>();
   #waitingCount = 0;
 
@@ -30,7 +31,7 @@ export class NameQueues {
     return result;
   }
 
-  /** Makes later commands wait for `work` too, which has begun out of turn. */
+  /** Makes later commands on these keys also wait for `work`, which was started without queuing. */
   add(names: readonly string[], work: Promise<unknown>): void {
     this.#setTail(names, Promise.all([work, this.#earlier(names)]));
   }

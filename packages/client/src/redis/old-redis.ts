@@ -4,20 +4,25 @@ import type { Port } from './port.ts';
 /** Runs a script in Redis. It sends the command before it returns, and never throws. */
 export type Evaluate = (lua: string, keys: readonly string[], args: readonly string[]) => Promise<unknown>;
 
-/** The keys of a command as Redis knows them. `database` is undefined for that of the connection. */
+/** The keys of a command as Redis knows them. If `database` is undefined, the connection's current database applies. */
 export interface RedisKeys {
   readonly keys: readonly string[];
   readonly database: number | undefined;
 }
 
-// ARGV has the database, the value, and then the arguments of each script. An empty or missing argument is absent.
+// Lua code that selects the database. In all scripts here, ARGV is the database, the lock's value, and then the
+// script's own arguments. An empty argument counts as absent.
 const SELECT = `if ARGV[1] ~= '' then redis.pcall('select', ARGV[1]) end`;
-// `now` is 1 if the server does not allow TIME. Before Redis 5, writes after TIME need `replicate_commands`.
+// Lua code that sets `now` to the Redis server's time in milliseconds, or to 1 if the server does not allow TIME.
+// Before Redis 5, writes after TIME need `replicate_commands`.
 const NOW = `local now = 1
     if redis.replicate_commands then redis.replicate_commands() end
     local time = redis.pcall('time')
     if time[1] then now = time[1] * 1000 + math.floor(time[2] / 1000) end`;
-/** Redis has no fencing tokens. But before a lease ends, its value cannot belong to another holder. */
+/**
+ * Returns Lua code that makes a delayed command do nothing after the lease's `end`. Redis has no fencing tokens, and
+ * after that time the same value may belong to another holder.
+ */
 const unlessAfter = (end: string): string => `if ${end} and now >= tonumber(${end}) then return 0 end`;
 const SCRIPTS = {
   acquire: `${SELECT}
@@ -46,21 +51,27 @@ const SCRIPTS = {
   ttl: `return redis.call('pttl', KEYS[1])`,
 };
 
-/** A lease that Redis has acknowledged. Until it ends, the key and value mean this lock, even if the value is a constant. */
+/**
+ * A lease that Redis has acknowledged. Until it ends, the key and value identify this acquisition, even if all holders
+ * use the same value.
+ */
 export class RedisLease {
-  /** On the clock of Redis. Undefined without expiry, or if Redis did not report its time. */
+  /**
+   * When the lease ends, on the Redis server's clock. Undefined for a lock without expiry, or if Redis did not report
+   * its time.
+   */
   readonly end: number | undefined;
   readonly #ageMs: () => number;
   #durationMs: number;
 
-  /** `start` is the response of a script. */
+  /** `start` is the Redis server's time that the acquire or extend script returned, or 1 if that is unknown. */
   constructor(start: number, ageMs: () => number, durationMs: number | null) {
     this.end = start === 1 || durationMs === null ? undefined : start + durationMs;
     this.#ageMs = ageMs;
     this.#durationMs = durationMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** A lower bound. */
+  /** A lower bound of the time that is left of the lease. */
   get restMs(): number {
     return this.#durationMs - this.#ageMs();
   }
@@ -71,8 +82,8 @@ export class RedisLease {
 }
 
 /**
- * The Redis that a migration still locks in. Every call settles within its timeout. A command with the argument `during`
- * has no effect if it arrives after the end of that lease.
+ * The Redis server in which locks are also taken during a migration to lockd. Every call settles within its timeout. A
+ * command that is given a lease as `during` has no effect if it arrives after that lease has ended.
  */
 export class OldRedis {
   readonly #evaluate: Evaluate;

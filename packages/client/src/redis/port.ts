@@ -9,5 +9,8 @@ type Since04 =
   | 'releaseInBackground'
   | 'longestRestMs';
 
-/** The client may come from another copy of the SDK. One of version 0.3 lacks some members and optional arguments. */
+/**
+ * The interface that the Redis adapter needs of a lockd client. Some members are optional, because the client may come
+ * from another copy of the SDK, and version 0.3 lacks them.
+ */
 export type Port = Omit<RedisPort, Since04> & Partial<Pick<RedisPort, Since04>>;

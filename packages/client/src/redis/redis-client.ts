@@ -1,4 +1,4 @@
-/** Calls the Redis client in the `also` option by its own conventions. */
+/** Runs scripts on the Redis client of the `also` option, with the calling convention of ioredis or node-redis. */
 import type { Evaluate } from './old-redis.ts';
 
 /**
@@ -10,7 +10,8 @@ export interface RedisClient {
 }
 
 export function evaluatorOf(client: RedisClient): Evaluate {
-  // Since version 4, node-redis names its methods in camel case. In its legacy modes, it takes the older form.
+  // Detect node-redis 4 or later by its camel-case methods. In its legacy modes it has `evalsha`, and takes the older
+  // argument form below.
   if ('evalSha' in client && 'connect' in client && !('evalsha' in client))
     return async (lua, keys, args) => await client.eval(...([lua, { keys, arguments: args }] as never[]));
   return (lua, keys, args) =>

@@ -45,7 +45,10 @@ export interface RedisForLocks {
 
 const OPTIONS: Kinds<RedisForLocksOptions> = { also: 'any', onError: 'any' };
 const WARN_EVERY_MS = 60_000;
-/** Replies without IO after which the next one waits for the event loop, so that no retry loop can starve it. */
+/**
+ * After this many replies without I/O in one event loop iteration, the next reply waits for the event loop, so that a
+ * retry loop cannot starve it.
+ */
 const MAX_REPLIES_AT_ONCE = 1000;
 /** The names that node-redis 4 and later has for commands, besides those in upper case. */
 const CAMEL_CASE = ['setNX', 'pExpire', 'pTTL', 'evalSha'];
@@ -121,14 +124,16 @@ function adapterFor(client: LockClient, store: LockStore, port: RedisPort, repor
           pending.delete(result);
           report(error);
           if (isExpected(error)) countAsHandled(reply);
-          // The failure may have needed no IO, and libraries retry at once.
+          // Yield before rejecting. The failure may have needed no I/O, and a library that retries immediately would
+          // starve the event loop.
           await store.endOfTurn();
           throw error;
         },
       );
       return reply;
     },
-    // Waiting each time would let `close()` overtake a release that has to load its script first.
+    // Yield to the event loop only after many replies. Yielding each time would let `close()` overtake a release that
+    // must load its script first.
     async answerAtOnce(replyOf) {
       port.expectCommand();
       if (repliesAtOnce++ === 0)
@@ -163,13 +168,14 @@ function adapterFor(client: LockClient, store: LockStore, port: RedisPort, repor
     return sendByName(name, args);
   });
 
-  // Programs rely on this to finish a release that they do not await.
+  // `quit` waits for pending commands, because programs rely on it to finish a release that they do not await.
   const quit = withCallback(async () => {
     await context.within(port.requestTimeoutMs, Promise.allSettled(pending)).catch(() => {});
     return 'OK';
   });
 
-  // Their callers chain calls on the result, so a rejected promise would go unhandled.
+  // Methods such as `multi` throw synchronously: their callers chain calls on the result, so a rejected promise would
+  // go unhandled.
   const refuseAtOnce = (what: string) => (): never => {
     const error = unsupported(what);
     report(error);

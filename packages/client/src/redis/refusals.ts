@@ -1,23 +1,34 @@
 import type { RedisEntry } from '../protocol/index.ts';
 import type { Port } from './port.ts';
 
-/** An attempt that comes later than this after the last refusal counts as a first one. */
+/**
+ * How long a failed acquire is remembered. A later attempt counts as a first one, and is sent without a read before it.
+ */
 const KEEP_MS = 60_000;
-/** Locks, and values, that are remembered. Forgetting one costs a write. */
+/**
+ * The most busy locks, and values of failed acquires, that are remembered. Forgetting one only costs an extra log
+ * write.
+ */
 const MAX_REFUSALS = 10_000;
 
 interface Refusal {
   readonly nameCount: number;
   ageMs: () => number;
-  /** The latest read of a lock with one name. It also answers the commands up to `command`, which were waiting. */
+  /**
+   * The latest read of a single-key lock. Its result is reused for all commands up to the number `command`, which were
+   * made before the read began.
+   */
   read: { readonly command: number; readonly entries: readonly (RedisEntry | null)[] } | undefined;
 }
 
-/** The locks that an adapter was refused lately. It polls them with reads, because every write is a synced log entry. */
+/**
+ * Remembers the locks that the adapter has recently found busy. Retries check them with a read first, because every
+ * write is a log entry that must be synced to disk.
+ */
 export class Refusals {
   readonly #port: Port;
   readonly #latestCommand: () => number;
-  /** By the first name of the lock, oldest first. */
+  /** The failed acquires by the lock's first name, oldest first. */
   readonly #byName = new Map<string, Refusal>();
   readonly #values = new Set<string>();
 
@@ -26,7 +37,10 @@ export class Refusals {
     this.#latestCommand = latestCommand;
   }
 
-  /** With `value`, whether an attempt with that value was refused. Redlock sends a release after such an attempt. */
+  /**
+   * Whether an acquire of this lock has recently failed; with `value`, an acquire with that value. Redlock sends a
+   * needless release after each such failure.
+   */
   has(names: readonly string[], value?: string): boolean {
     const refusal = this.#byName.get(names[0] as string);
     if (refusal?.nameCount !== names.length || refusal.ageMs() > KEEP_MS) return false;
@@ -48,7 +62,7 @@ export class Refusals {
     if (this.#byName.delete(names[0] as string)) this.#values.delete(value);
   }
 
-  /** Called before a write. The commands behind it must observe it. */
+  /** Drops the cached reads of these locks. Called before a write, which later commands must observe. */
   forgetReads(names: readonly string[]): void {
     for (const name of names) {
       const refusal = this.#byName.get(name);
@@ -56,12 +70,15 @@ export class Refusals {
     }
   }
 
-  /** Reads the names for the command with this number, unless a read has begun since that command was called. */
+  /**
+   * Reads the locks for the command with this sequence number. Reuses an earlier result if that read began after the
+   * command was made.
+   */
   async read(names: readonly string[], command: number): Promise<readonly (RedisEntry | null)[]> {
     const refusal = names.length === 1 ? this.#byName.get(names[0] as string) : undefined;
     if (refusal?.read !== undefined && refusal.read.command >= command) return refusal.read.entries;
     const latest = this.#latestCommand();
-    // With a timeout, a read outlasts an election, as the write would.
+    // Pass a timeout, so that the read waits through a leader election as a write would, instead of failing fast.
     const entries = await Promise.all(names.map((name) => this.#port.get(name, this.#port.requestTimeoutMs)));
     if (refusal !== undefined) refusal.read = { command: latest, entries };
     return entries;

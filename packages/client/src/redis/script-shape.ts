@@ -1,8 +1,9 @@
 /**
- * Recognizes scripts of the shape "if the value is mine, delete or expire", however they are spelled.
+ * Recognizes Lua scripts of the form "if the key has my value, delete or expire it", however they are written.
  *
- * Such a script can distinguish only three states of its key. So the analysis follows its text once for each state, with
- * symbols in place of the arguments, and notes what it writes and returns. Anything else that it depends on is refused.
+ * Such a script can distinguish only three states of its key: it has the caller's value, has another value, or is
+ * missing. So the analysis evaluates the script symbolically once for each state, and records what it writes and
+ * returns. A script that depends on anything else is rejected.
  */
 import { type Block, type Expression, type Literal, type Statement, UnknownScript } from './lua-syntax.ts';
 
@@ -10,7 +11,7 @@ import { type Block, type Expression, type Literal, type Statement, UnknownScrip
 export interface Input {
   readonly type: 'input';
   readonly table: 'KEYS' | 'ARGV';
-  /** From 1. */
+  /** The index into `KEYS` or `ARGV`, starting at 1 as in Lua. */
   readonly index: number;
   readonly factor?: number;
 }
@@ -21,7 +22,7 @@ export type Reply = null | number | string | readonly Reply[];
 export interface Shape {
   readonly key: Input;
   readonly value: Input | string;
-  /** Undefined if the script deletes the key. */
+  /** The expiry that the script sets. Undefined if the script deletes the key. */
   readonly expiry: Expiry | undefined;
   readonly replies: Readonly<Record<KeyState, Reply>>;
 }
@@ -29,19 +30,24 @@ export interface Shape {
 export interface Expiry {
   readonly amount: Input | number | string;
   readonly unitMs: number;
-  /** `EXPIRE` deletes the key if the amount is not positive, and `SET` fails. */
+  /**
+   * Whether an amount that is not positive deletes the key, as with `EXPIRE`. With `SET`, such an amount is an error.
+   */
   readonly mayDelete: boolean;
 }
 
 type KeyState = 'mine' | 'other' | 'missing';
 
-/** `stored` is the value of a key that exists. `table` is an array or a status, which can only be returned. */
+/**
+ * A symbolic Lua value. `stored` stands for the value of an existing key. `table` is an array or a status reply, which
+ * a script may only return.
+ */
 type Value = Literal | Input | { readonly type: 'stored' } | { readonly type: 'table'; readonly reply: Reply };
 
 const STORED: Value = { type: 'stored' };
 const UNIT_MS: Readonly<Record<string, number>> = { EXPIRE: 1000, PEXPIRE: 1, SETEX: 1000, PSETEX: 1, EX: 1000, PX: 1 };
 
-/** Throws `UnknownScript`. */
+/** Returns what a parsed lock script does. Throws `UnknownScript` if it is not a supported release or extend script. */
 export function shapeOf(script: Block): Shape {
   return new Analysis().shapeOf(script);
 }
@@ -50,12 +56,15 @@ class Analysis {
   #key: Input | undefined;
   #value: Input | string | undefined;
   #expiry: Expiry | undefined;
-  /** Inputs in a multiplication, which fails in Lua unless they are numbers. */
+  /**
+   * The script arguments that are multiplied. Lua would fail unless they are numbers, so only the duration may be among
+   * them.
+   */
   readonly #multiplied: Input[] = [];
   readonly #reached = new Set<Statement>();
   #state: KeyState = 'mine';
   #hasWritten = false;
-  /** The innermost block first. */
+  /** The local variables of each enclosing block, innermost first. */
   #scopes: Map<string, Value>[] = [];
 
   shapeOf(script: Block): Shape {
@@ -73,7 +82,10 @@ class Analysis {
     return { key, value, expiry, replies };
   }
 
-  /** Such a call has no effect in Redis either, but its author expects one. */
+  /**
+   * Whether the block has a Redis call that is never reached. Such a script is rejected: the call has no effect in
+   * Redis either, but its author expects one.
+   */
   #skipsCall(block: Block): boolean {
     return block.some((statement) =>
       statement.type === 'if'
@@ -87,7 +99,7 @@ class Analysis {
     return replyOf(this.#follow(script) ?? null);
   }
 
-  /** Returns the value of the `return` that the block reaches, or undefined. */
+  /** Evaluates a block, and returns the value of the `return` that it reaches, or undefined. */
   #follow(block: Block): Value | undefined {
     const outer = this.#scopes;
     const scope = new Map<string, Value>();
@@ -218,7 +230,7 @@ class Analysis {
   }
 }
 
-/** Unlike `toUpperCase`, it turns no other letter into an ASCII letter. */
+/** Converts only ASCII letters to upper case. `toUpperCase` would also turn some other letters into ASCII ones. */
 function upperCase(text: string): string {
   return text.replace(/[a-z]+/g, (letters) => letters.toUpperCase());
 }
@@ -235,7 +247,7 @@ function isText(value: Value | undefined): value is Input | string {
   return typeof value === 'string' || (isInput(value) && value.factor === undefined);
 }
 
-/** Whether both are one literal, or come from one input. */
+/** Whether both values are the same literal, or the same element of `KEYS` or `ARGV`. */
 function isSame(one: Value, other: Value | undefined): boolean {
   return isInput(one) && isInput(other) ? one.table === other.table && one.index === other.index : one === other;
 }
@@ -245,7 +257,7 @@ function isTrue(value: Value): boolean {
   return value !== null && value !== false;
 }
 
-/** Converts a Lua value as Redis does. */
+/** Converts a script's return value to a reply, as Redis does. */
 function replyOf(value: Value): Reply {
   if (typeof value === 'boolean') return value ? 1 : null;
   if (isLiteral(value)) return value;

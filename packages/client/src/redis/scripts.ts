@@ -1,4 +1,4 @@
-/** Turns the Lua script of a lock into calls of the store. No Lua is run. */
+/** Maps the Lua scripts of Redis lock libraries to calls of the `LockStore`. No Lua is executed. */
 import { createHash } from 'node:crypto';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { printable } from '../protocol/index.ts';
@@ -8,35 +8,44 @@ import { parse, tokensOf, UnknownScript } from './lua-syntax.ts';
 import type { RedisKeys } from './old-redis.ts';
 import { type Input, type Reply, type Shape, shapeOf } from './script-shape.ts';
 
-/** What a command needs of its adapter. */
+/** The parts of the Redis adapter that a command uses. */
 export interface CommandContext {
   readonly store: LockStore;
-  /** Returns the promise for the caller. Every command passes its result through this, once. */
+  /**
+   * Tracks a command's result, reports its error to `onError`, and returns the promise for the caller. Every command
+   * calls this exactly once.
+   */
   readonly answer: <Result>(result: Promise<Result>, replyOf?: (result: Result) => unknown) => Promise<unknown>;
   /** Settles like `result`, or rejects after `timeoutMs`. */
   within<Result>(timeoutMs: number, result: Promise<Result>): Promise<Result>;
 }
 
-/** Takes `KEYS` and `ARGV`. Throws if they are invalid. */
+/** Runs a recognized script with its `KEYS` and `ARGV`. Throws if they are invalid. */
 export type Script = (context: CommandContext, keys: readonly string[], args: readonly string[]) => Promise<unknown>;
 
 const MAX_SCRIPT_LENGTH = 16_384;
-/** For each of the caches in `Scripts`. */
+/** The maximum size of each script cache in `Scripts`. */
 const MAX_SCRIPTS = 256;
-/** An extend that has given up in an outage must not wait for a read to time out too. */
+/**
+ * The timeout of the read that finds out why an extend failed. It is short, so that in an outage the caller does not
+ * wait for a second timeout.
+ */
 const REASON_TIMEOUT_MS = 100;
 
-/** The scripts of libraries that have another shape than "if the value is mine, delete or expire", by `fingerprintOf`. */
+/**
+ * Known scripts of lock libraries that do more than delete or expire one key if it has the caller's value. They are
+ * looked up by a hash of their tokens (`fingerprintOf`).
+ */
 const LIBRARY_SCRIPTS: ReadonlyMap<string, Script> = new Map([
-  // redlock 4 and 5
+  // The scripts of redlock 4 and 5.
   ['3aca45dd55c4263434b722c408dbb720', onAllKeys('acquire', false)],
   ['59e1715890adbd740665069f72c07974', onAllKeys('extend', false)],
   ['a1b6b9b448c569c134a2b2a93ebb3aa1', onAllKeys('release', false)],
-  // @sesamecare-oss/redlock
+  // The scripts of @sesamecare-oss/redlock.
   ['fe0d3d1e8e1d0a1db97e22e034927d47', onAllKeys('acquire', true)],
   ['0ea044435358cf61f7127f00087a9f65', onAllKeys('extend', true)],
   ['1a2368912ec3f86f5d8aafcc1bc4a574', onAllKeys('release', true)],
-  // redlock-universal
+  // The scripts of redlock-universal.
   ['7f40f36099453ed9424d2cf23ff77c62', viaStore(extendIfTimeIsLeft)],
   ['81a684e2822fd1bdcd4caaaa0bb65ff4', viaStore(acquireEach)],
   ['10f54b6ca4f2db344eae953896f0f2ff', viaStore(inspect)],
@@ -46,7 +55,10 @@ const LIBRARY_SCRIPTS: ReadonlyMap<string, Script> = new Map([
 export class Scripts {
   readonly #byText = new Map<string, Script>();
   readonly #bySha = new Map<string, Script>();
-  /** Kept apart, so that scripts that are generated for each `EVAL` displace none of `SCRIPT LOAD`. */
+  /**
+   * The scripts from `SCRIPT LOAD`. They have their own cache, so that scripts that are generated for each `EVAL`
+   * cannot evict them.
+   */
   readonly #loaded = new Map<string, Script>();
 
   /** Throws LOCKD_UNSUPPORTED for a script that is not recognized. */
@@ -65,7 +77,10 @@ export class Scripts {
     return this.#loaded.get(lowerCase) ?? this.#bySha.get(lowerCase);
   }
 
-  /** Returns the hash for `EVALSHA`. Throws like `byText`. */
+  /**
+   * Implements `SCRIPT LOAD`: returns the hash for `EVALSHA`. Throws LOCKD_UNSUPPORTED for a script that is not
+   * recognized.
+   */
   load(lua: string): string {
     const script = this.byText(lua);
     const sha = shaOf(lua);
@@ -104,7 +119,7 @@ function recognize(lua: string): Script {
 
 const REDIS_COMMAND = /^["'](get|set|del|exists|pexpire|select|px)["']$/i;
 
-/** Ignores layout and comments, and the quotes and case of Redis commands. */
+/** Returns a hash of a script that ignores layout, comments, and the quotes and case of Redis command names. */
 function fingerprintOf(tokens: readonly string[]): string {
   const text = tokens.map((token) => (REDIS_COMMAND.test(token) ? `"${token.slice(1, -1).toLowerCase()}"` : token));
   return createHash('sha256').update(text.join(' ')).digest('hex').slice(0, 32);
@@ -154,7 +169,10 @@ function copyOf(reply: Reply): Reply {
   return Array.isArray(reply) ? reply.map(copyOf) : reply;
 }
 
-/** The scripts of Redlock. With `hasDatabase`, the first argument selects the database. They return a number of keys. */
+/**
+ * Implements a script of Redlock, which returns the number of affected keys. With `hasDatabase`, the first argument
+ * selects the database.
+ */
 function onAllKeys(action: 'acquire' | 'extend' | 'release', hasDatabase: boolean): Script {
   const valueAt = Number(hasDatabase);
   return (context, keys, args) => {
@@ -171,7 +189,10 @@ function viaStore(run: (store: LockStore, keys: readonly string[], args: readonl
   return (context, keys, args) => context.answer(run(context.store, keys, args));
 }
 
-/** Returns 1 if it has extended, 0 if too little time is left or -1 if the lock is lost, and the time that was left. */
+/**
+ * Implements the extend script of redlock-universal. Returns a status (1: extended, 0: too little time left, -1: lock
+ * lost) and the time that was left.
+ */
 async function extendIfTimeIsLeft(store: LockStore, keys: readonly string[], args: readonly string[]): Promise<Reply> {
   const [key, value] = [required(keys[0], 'KEYS', 1), required(args[0], 'ARGV', 1)];
   const leastMs = integerOf(args[1], 'the least remaining time');
@@ -183,8 +204,9 @@ async function extendIfTimeIsLeft(store: LockStore, keys: readonly string[], arg
 }
 
 /**
- * Acquires all keys or none. Each has a random value of its own and is released by itself, so each is a lock of its own.
- * Returns 1 and their number, or 0 with the position and the name of a key that is taken.
+ * Implements the batch script of redlock-universal, which acquires all keys or none. Each key has its own value and is
+ * released separately, so each is a separate lock. Returns 1 and the number of keys, or 0 with the position and name of
+ * a busy key.
  */
 async function acquireEach(store: LockStore, keys: readonly string[], args: readonly string[]): Promise<Reply> {
   if (new Set(keys).size < keys.length) throw invalid('the keys of a batch must differ');
@@ -199,7 +221,10 @@ async function acquireEach(store: LockStore, keys: readonly string[], args: read
   return [0, takenAt + 1, keys[takenAt] as string];
 }
 
-/** Returns the value and the remaining time, or null. */
+/**
+ * Implements the inspect script of redlock-universal. Returns the lock's value and remaining time, or null if it is
+ * free.
+ */
 async function inspect(store: LockStore, keys: readonly string[]): Promise<Reply> {
   const key = required(keys[0], 'KEYS', 1);
   const [value, restMs] = await Promise.all([store.get(key), store.ttl(key)]);

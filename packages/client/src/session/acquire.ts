@@ -7,18 +7,18 @@ import type { Session } from './session.ts';
  * An acquire, as its session sees it. Unlike other operations, it receives further messages after its first response.
  */
 export abstract class Acquire extends Operation {
-  /** Whether it is to share a hold that this client has. */
+  /** Whether this is a re-entrant acquire of a lock that the client already holds. */
   abstract readonly isReentry: boolean;
-  /** Whether the lock is held, or was held and is over. */
+  /** Whether the lock has been granted, even if it has ended since. */
   abstract readonly hasHold: boolean;
-  /** Whether its state must be queried after a reconnect. */
+  /** Whether the client must ask the server for this request's state after a reconnect. */
   abstract readonly needsUpdates: boolean;
   /** Whether the lock is held and has a `lockDelay`. */
   abstract readonly wantsDelay: boolean;
 
   /**
-   * `isImmediate`: this is the response to an acquire that was sent once. `isLeadersPush`: the leader pushed the grant
-   * as it made it.
+   * Called when the lock is granted. `isImmediate` means that the grant is the direct response to an acquire that was
+   * sent only once. `isLeadersPush` means that the leader itself sent it when a waiter's turn came.
    */
   abstract granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void;
   /** Called when the request has been queued. */
@@ -29,11 +29,11 @@ export abstract class Acquire extends Operation {
 
   /** Marks the lock as lost, permanently. Does nothing if it is not held. */
   abstract lose(reason: LossReason): void;
-  /** Releases the grant or cancels the wait on the server. A wait fails with `error`. */
+  /** Releases the lock or cancels the wait on the server. A waiting caller is rejected with `error`. */
   abstract relinquish(error: LockdError): void;
   /**
-   * Moves an unsent acquire from a lost session to the next one. Returns false if it refers to handles, which are valid
-   * only in the old session.
+   * Moves an unsent acquire from a lost session to the next one. Fails it and returns false if it refers to locks that
+   * were held in the old session.
    */
   abstract moveTo(session: Session, error: LockdError): boolean;
 }

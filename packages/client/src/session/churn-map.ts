@@ -37,7 +37,7 @@ export class ChurnMap<Key, Value> {
     this.#map = new Map();
   }
 
-  /** In insertion order. The iterator may miss changes that are made while it is in use. */
+  /** Returns the values in insertion order. The iterator may miss changes that are made while it is in use. */
   values(): IterableIterator<Value> {
     return this.#map.values();
   }

@@ -35,7 +35,10 @@ const EVENTS: Readonly<Record<keyof ClientEvents, true>> = {
 
 type Listener<Name extends keyof ClientEvents> = (event: ClientEvents[Name]) => void;
 
-/** How often a listener was added and not removed, and the context in which that was done last. It is called once for each event. */
+/**
+ * How many times a listener is currently registered, and the async context of its latest registration. The listener is
+ * still called only once for each event.
+ */
 interface Registration {
   count: number;
   inContext: InContext;
@@ -52,7 +55,10 @@ export class Emitter {
     this.#keepContext = keepContext;
   }
 
-  /** Returns a function that removes the listener, unless others have added the same one. */
+  /**
+   * Adds a listener, and returns a function that removes it. A listener that was added several times stays until each
+   * of them is removed.
+   */
   on<Name extends keyof ClientEvents>(name: Name, listener: Listener<Name>): () => void {
     // Only warn, because existing programs listen for events such as `error`.
     if (!Object.hasOwn(EVENTS, name))

@@ -2,7 +2,7 @@ import { usableMs } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
 
-/** Renewals on their way whose sending is remembered; older ones cannot matter any more. */
+/** The most unacknowledged renewals whose send time is remembered. The acknowledgement of an older one is ignored. */
 const MAX_UNANSWERED = 64;
 
 /**
@@ -11,19 +11,19 @@ const MAX_UNANSWERED = 64;
  */
 const MAX_INTERVAL_MS = 10_000;
 
-/** Time allowed for notifying one listener of a loss: five times what it takes on an idle machine. */
+/** The time allowed for aborting the signal of one lost lock: five times what it takes on an idle machine. */
 const NOTIFY_MS = 0.05;
 /**
- * Largest share of the lease reserved for notifying listeners. With very many listeners, the last may be notified too
- * late.
+ * The largest fraction of the session TTL that is set aside for aborting lock signals. With very many signals, the last
+ * may abort too late.
  */
 const MAX_NOTIFY_SHARE = 0.25;
 
 export type LeaseState = 'held' | 'suspect' | 'lost';
 
 /**
- * When a session must be renewed and how long it can be relied on: a state machine over (now, acknowledgement).
- * `lost` is final; the caller stops asking then.
+ * Computes when a session must be renewed, and how long it can be relied on, from the current time and the acknowledged
+ * renewals. The state `lost` is final: the caller must not use the object afterwards.
  */
 export class LeaseRenewer {
   readonly #ttlMs: number;
@@ -31,19 +31,22 @@ export class LeaseRenewer {
   #hasGrace: boolean;
   readonly #defaultIntervalMs: number;
   #intervalMs: number;
-  /** For each interval, the number of callers that want it. */
+  /** For each requested renewal interval, the number of callers that have requested it. */
   readonly #requestedIntervals = new Map<number, number>();
-  /** When the last message was sent that is known to have (re)started the session's lease. */
+  /** The send time of the last acknowledged renewal, or of the `open`. The session's lease counts from it. */
   #since: Instant;
   #lastSentAt: Instant;
-  /** When the first renewal since the last response was sent. */
+  /** When the oldest unacknowledged renewal was sent. Undefined if there is none. */
   #unansweredSince: Instant | undefined;
   #stamp = 0;
-  /** How many listeners must be notified of a loss. The session counts as lost correspondingly earlier. */
+  /**
+   * The number of lock signals that must abort if the session is lost. The session counts as lost earlier by the time
+   * that takes.
+   */
   listenerCount = 0;
   readonly #sent = new Map<number, Instant>();
 
-  /** `since` is when the `open` was sent, which starts the lease like a renewal. */
+  /** `since` is when the request to open the session was sent. The first lease counts from then. */
   constructor(ttlMs: number, since: Instant, hasGrace: boolean) {
     this.#ttlMs = ttlMs;
     this.#hasGrace = hasGrace;
@@ -72,8 +75,8 @@ export class LeaseRenewer {
   }
 
   /**
-   * Renews at least this often, until `withdrawInterval` is called with the same interval. A `maxHold` counts from a renewal, which
-   * should therefore be recent.
+   * Makes renewals at least this frequent, until `withdrawInterval` is called with the same interval. The `maxHold` of
+   * a waiting acquire counts from the last renewal, which should therefore be recent.
    */
   requestInterval(intervalMs: number): void {
     this.#requestedIntervals.set(intervalMs, (this.#requestedIntervals.get(intervalMs) ?? 0) + 1);
@@ -93,8 +96,8 @@ export class LeaseRenewer {
   }
 
   /**
-   * Time of the next renewal on the monotonic clock, as seen now. After a suspension there is less time left than that
-   * clock shows. A renewal without a response is repeated sooner, because its frame may be lost with a connection.
+   * Returns when the next renewal is due, on the monotonic clock, allowing for time that passed during a host
+   * suspension. An unanswered renewal is repeated sooner, because it may have been lost with a connection.
    */
   dueMs(now: Instant): number {
     const intervalMs = this.#unansweredSince === undefined ? this.#intervalMs : this.#intervalMs / 3;
@@ -106,7 +109,9 @@ export class LeaseRenewer {
     return this.#unansweredSince !== undefined && elapsedMs(this.#unansweredSince, now) >= this.#intervalMs / 3;
   }
 
-  /** Notes that a renewal is sent now, and returns its stamp. */
+  /**
+   * Records that a renewal is being sent, and returns its sequence number (stamp), which the acknowledgement repeats.
+   */
   renew(now: Instant): number {
     const stamp = ++this.#stamp;
     this.#lastSentAt = now;
@@ -116,7 +121,10 @@ export class LeaseRenewer {
     return stamp;
   }
 
-  /** Handles the acknowledgement of the renewal with this stamp. An older or unknown one changes nothing. */
+  /**
+   * Handles the acknowledgement of the renewal with this sequence number (stamp). An older or unknown one changes
+   * nothing.
+   */
   acknowledged(stamp: number, hasGrace: boolean): void {
     const sentAt = this.#sent.get(stamp);
     if (sentAt === undefined) return;
@@ -135,7 +143,7 @@ export class LeaseRenewer {
     return elapsed >= this.#suspectAfterMs ? 'suspect' : 'held';
   }
 
-  /** Milliseconds until `lost`; never negative. */
+  /** Returns the milliseconds until the session counts as lost. Never negative. */
   remainingMs(now: Instant): number {
     return Math.max(0, this.#usableMs - elapsedMs(this.#since, now));
   }

@@ -1,12 +1,15 @@
 import { Acquire } from './acquire.ts';
 import type { Operation } from './operation.ts';
 
-/** A first-in, first-out queue. Withdrawn operations are not counted, and swept out when they are many. */
+/**
+ * A FIFO queue of unsent operations. Cancelled (withdrawn) operations are skipped and not counted, and are removed in
+ * bulk when there are many.
+ */
 export class OperationQueue {
   #items: (Operation | undefined)[] = [];
   #head = 0;
   #withdrawn = 0;
-  /** Number of queued operations that somebody waits for. */
+  /** The number of queued operations that a caller awaits. */
   awaitedCount = 0;
 
   get length(): number {
@@ -36,7 +39,9 @@ export class OperationQueue {
     return acquires;
   }
 
-  /** Called once for a queued operation, after it was marked as withdrawn. */
+  /**
+   * Updates the counts after a queued operation has been marked as cancelled (`isWithdrawn`). Call it once for each.
+   */
   withdrawOne({ isAwaited }: Operation): void {
     if (isAwaited) this.awaitedCount--;
     this.#withdrawn++;
@@ -47,7 +52,10 @@ export class OperationQueue {
     }
   }
 
-  /** Returns undefined if the queue is empty, or if its first operation is held back and `isForced` is false. */
+  /**
+   * Removes and returns the first operation. Returns undefined if the queue is empty, or if that operation must wait
+   * for an earlier write and `isForced` is false.
+   */
   shift(isForced = false): Operation | undefined {
     while (this.#head < this.#items.length) {
       const operation = this.#items[this.#head] as Operation;

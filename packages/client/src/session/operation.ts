@@ -4,39 +4,45 @@ import type { ClientMessage } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 
 /**
- * One numbered request of a session: sent, repeated after a reconnect with the same number and content, answered once.
- * `seq` is 0 until the session gives it a number, which it does when it first sends it.
+ * A request of a session that the cluster applies at most once. After a reconnect, it is resent with the same sequence
+ * number and content. `seq` is 0 until the session first sends it.
  */
 export abstract class Operation {
   seq = 0;
-  /** When the operation was first sent. Whatever it starts on the server cannot have begun before. */
+  /** When the operation was first sent. A lease that it starts on the server cannot have begun earlier. */
   firstSentAt: Instant | undefined;
   /** When the operation was last sent, on the monotonic clock. */
   lastSentMs = 0;
   /** Whether the operation was sent more than once. Its response may then describe an old event. */
   isRepeated = false;
-  /** Whether the operation was given up before it was sent. The queue skips it then. */
+  /** Whether the operation was cancelled before it was sent. The queue then skips it. */
   isWithdrawn = false;
   /** Whether the operation waits in a queue of its session. */
   isQueued = false;
-  /** Until this has passed, the operation is not sent, and neither are those behind it in its queue. */
+  /**
+   * An earlier write that must be acknowledged first. Until then, neither this operation nor those behind it in its
+   * queue are sent.
+   */
   barrier: { readonly isPassed: boolean } | undefined;
 
-  /** Whether somebody waits for the response, and nothing but the end of the session bounds that. */
+  /**
+   * Whether a caller awaits the response with no timeout other than the end of the session. Such an operation keeps the
+   * process alive.
+   */
   readonly isAwaited: boolean = false;
 
   abstract message(session: number, seq: number, acked: number): ClientMessage;
   abstract succeeded(value: unknown): void;
   /**
-   * Called if the operation was refused, without effect. `retry` asks the session to send it again later under a new
-   * number.
+   * Called if the server rejected the operation without applying it. Returning `retry` makes the session resend it
+   * later under a new sequence number.
    */
   abstract refused(refusal: Refusal): 'retry' | undefined;
   /** Called if the session is over, or the client closed, before a response came. */
   abstract abandoned(error: LockdError): void;
 }
 
-/** An operation that somebody awaits. Releases and cancels are tried again for as long as the session lives. */
+/** An operation whose result a caller awaits through `deferred`. */
 export abstract class AwaitedOperation<Value> extends Operation {
   override readonly isAwaited: boolean = true;
   readonly deferred: Deferred<Value> = new Deferred<Value>();
@@ -51,12 +57,15 @@ export abstract class AwaitedOperation<Value> extends Operation {
   }
 }
 
-/** Whether the cluster could not serve just now, and the operation has had no effect. */
+/**
+ * Whether the error is transient, because the cluster has no leader or is overloaded, so that the operation should be
+ * retried.
+ */
 export function isWorthRetrying(refusal: Refusal): boolean {
   return refusal.retryable && (refusal.code === 'LOCKD_NO_QUORUM' || refusal.code === 'LOCKD_OVERLOADED');
 }
 
-/** An operation with nothing to keep: `close`, `complete`, `set-limit`. */
+/** An operation that needs no client-side state besides its promise, such as `close` or `set-limit`. */
 export class PlainOperation extends AwaitedOperation<unknown> {
   readonly #build: (session: number, seq: number, acked: number) => ClientMessage;
 

@@ -16,15 +16,18 @@ export interface SessionManagerHost {
   readonly events: Emitter;
   readonly connector: Connector;
   readonly isClosing: boolean;
-  /** Whether locks may be asked for. */
+  /** Whether acquires may be sent. False until the client knows that its endpoints belong to one cluster. */
   readonly mayAcquire: boolean;
-  /** Returns the number of the next request of the connection. */
+  /** Returns a new request ID. */
   nextId(): number;
-  /** Sends `message` before the sessions' operations, at the end of the turn. Call it only if there is a connection. */
+  /**
+   * Sends `message` before the sessions' operations, at the end of the event loop iteration. Call it only if there is a
+   * connection.
+   */
   send(message: ClientMessage): void;
   flushSoon(): void;
   arm(now: Instant): void;
-  /** Called if the server refused to open a session. Returns true if that is the end of the client. */
+  /** Called if the server refused to open a session. Returns true if the client gives up instead of retrying. */
   onOpenRefused(refusal: Refusal): boolean;
 }
 
@@ -33,18 +36,23 @@ export interface SessionManagerOptions {
   readonly openOptions: OpenOptions | null;
 }
 
-/** An operation, or an attach, without a response on a connection that is otherwise alive is sent again after this. */
+/**
+ * After this time without a response on an otherwise working connection, an operation or a session attach is sent
+ * again.
+ */
 export const STALL_MS = 5000;
-/** An operation that was refused for now (no leader, overload) is first sent again after this. */
+/**
+ * The first delay before an operation is resent after a transient error (no leader, overload). The delay then doubles.
+ */
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1000;
-/** After this long without a refusal, the delays begin again with the shortest. */
+/** After this long without a transient error, the retry delay is reset to its minimum. */
 const RETRY_RESET_MS = 5000;
-/** Old sessions that are still being ended; beyond that the oldest is left to its deadline. */
+/** The most lost sessions that the client tries to close at once. Beyond that, the oldest is left to expire. */
 const MAX_CLOSING = 16;
 /** The cluster is asked at most this often whether a lost session has ended. */
 const PROBE_MS = 500;
-/** Unanswered probes beyond this are forgotten. */
+/** The most unanswered queries about whether a lost session has ended. Beyond that, they are forgotten. */
 const MAX_PROBES = 64;
 
 /**
@@ -56,15 +64,15 @@ export class SessionManager {
   readonly #options: SessionManagerOptions;
   readonly #random: Random;
   #current: Session;
-  /** Lost sessions that the server may not know to be over. */
+  /** Sessions that the client considers lost, but that may still be open on the server. */
   #closing: Session[] = [];
-  /** The sessions that `confirmEnd` has asked about on this connection, by request ID. */
+  /** The lost sessions whose state `confirmEnd` has queried on this connection, by request ID. */
   readonly #probes = new Map<number, Session>();
   #isSuspect = false;
   /** Resolves when the current session has released everything that it can. */
   #allReleased: Deferred<void> | undefined;
 
-  /** Operations that were refused for now. They are sent again together, so that they keep their order. */
+  /** Operations that got a transient error. They are resent together, so that they keep their order. */
   #retrying: { readonly session: Session; readonly operation: Operation }[] = [];
   #retries = 0;
   #lastRefusalMs = 0;
@@ -76,7 +84,7 @@ export class SessionManager {
     this.#current = new Session(random.secret(), options.ttlMs);
   }
 
-  /** The session that the client works with. */
+  /** The session in which new requests are made. */
   get current(): Session {
     return this.#current;
   }
@@ -95,7 +103,7 @@ export class SessionManager {
     return this.#host.connector.link !== undefined;
   }
 
-  /** Whether the link's node reports that leaders add a grace period to leases; see `usableMs`. */
+  /** Whether the connected node reports that leaders add a grace period to leases; see `usableMs`. */
   get #hasLeaseGrace(): boolean {
     return this.#host.connector.link?.hasLeaseGrace === true;
   }
@@ -110,7 +118,7 @@ export class SessionManager {
     return this.#closing.find((session) => session.id === id);
   }
 
-  // Time.
+  // Timer handling.
 
   enforce(now: Instant): void {
     const session = this.#current;
@@ -131,7 +139,9 @@ export class SessionManager {
     return due;
   }
 
-  /** Renews the session, reports whether it is suspect, and attaches sessions again that get no answers. */
+  /**
+   * Sends a due renewal, emits `suspect` or `recovered`, and reattaches any session whose operations get no response.
+   */
   checkDeadlines(now: Instant): void {
     const session = this.#current;
     this.#checkLease(now);
@@ -146,7 +156,7 @@ export class SessionManager {
     }
   }
 
-  /** Whether an attach or an open has been without a response for too long on this connection. */
+  /** Whether a request to open or attach a session has been unanswered for too long on this connection. */
   isAttachStalled(now: Instant): boolean {
     for (const session of this.all()) {
       if (session.attachSentMs !== undefined && now.monotonicMs - session.attachSentMs >= STALL_MS) return true;
@@ -169,9 +179,9 @@ export class SessionManager {
     else events.emit('recovered', { session: session.id });
   }
 
-  // The connection.
+  // Connection changes and sending.
 
-  /** Returns the open sessions for a hello, each under its next epoch. */
+  /** Returns the open sessions to resume in a `hello` handshake, and increments the epoch of each. */
   claim(): [session: number, nonce: string, epoch: number][] {
     const claimed: [number, string, number][] = [];
     for (const session of this.all()) {
@@ -182,7 +192,10 @@ export class SessionManager {
     return claimed;
   }
 
-  /** Called when there is a connection. `isAttaching` means that its hello attaches the sessions in `claimed`. */
+  /**
+   * Opens or attaches the sessions on a new connection. `isAttaching` means that the handshake is already attaching
+   * those in `claimed`.
+   */
   linked(isAttaching: boolean, claimed: ReadonlySet<number>, now: Instant): void {
     for (const session of this.all()) {
       if (session.id === 0) this.#sendOpen(session, now);
@@ -197,11 +210,11 @@ export class SessionManager {
     this.#probes.clear();
     for (const session of this.all()) session.detached();
     if (!this.#isBound) return;
-    // The server releases everything as soon as it notices.
+    // With `onDisconnect: 'release'`, the server ends the sessions as soon as it notices the closed connection.
     for (const session of this.#closing.splice(0)) session.end('session-ended', expiredError());
     if (this.#current.id !== 0) this.ended(this.#current.id, now);
-    // An `open` without a response may have been carried out. That session ends when its node notices that the
-    // connection is gone, perhaps after a minute. The next connection must not get this session.
+    // An unanswered `open` may have been applied. That session ends when its node notices that the connection is gone,
+    // perhaps a minute later. So the next connection must open a different session.
     else if (this.#current.openSentAt !== undefined) this.#startOver();
   }
 
@@ -213,7 +226,7 @@ export class SessionManager {
   /** Appends the messages that may be sent now. */
   take(now: Instant, out: ClientMessage[]): void {
     const { renewer } = this.#current;
-    // Renewals first: they must not wait behind bulk.
+    // Send the renewal first, so that it does not wait behind a large batch of operations.
     if (
       this.#current.isAttached &&
       renewer !== undefined &&
@@ -240,7 +253,9 @@ export class SessionManager {
     this.#host.send(['open', session.attachId, session.nonce, ttlMs, session.openedAfter, openOptions]);
   }
 
-  /** Attaches the session under its next epoch. Operations without a response are sent again after that. */
+  /**
+   * Attaches the session to the current connection under its next epoch. Unanswered operations are resent after that.
+   */
   attach(session: Session, now: Instant): void {
     if (this.#isBound) {
       this.#host.connector.link?.fail('the session is bound to its original connection, and cannot be attached again');
@@ -255,7 +270,10 @@ export class SessionManager {
 
   // Messages from the server.
 
-  /** Handles the response to an `open`. Returns whether it answers the current one, and the session can be used. */
+  /**
+   * Handles the response to a request to open a session. Returns false if it answers an older request, or if the
+   * session has already expired.
+   */
   opened(requestId: number, id: number, ttlMs: number, now: Instant): boolean {
     const session = this.#current;
     if (session.id !== 0 || session.attachSentMs === undefined || session.attachId !== requestId) return false;
@@ -277,7 +295,8 @@ export class SessionManager {
     const session = this.find(id);
     if (session === undefined || epoch !== session.epoch) return false;
     if (index !== undefined && index < session.attachedAfter) {
-      // A rolled-back log knows this session, and would reissue fencing tokens.
+      // The attach was committed below an index that this client had seen, so the log was rolled back, and the cluster
+      // would reissue fencing tokens.
       this.ended(id, now);
       this.#host.connector.sawRollback(now);
       return false;
@@ -285,7 +304,8 @@ export class SessionManager {
     session.attached();
     this.#retries = 0;
     const { renewer } = session;
-    // The current leader has not seen the renewals sent on the old connection.
+    // Renew immediately, because the current leader may not have seen the renewals that were sent on the old
+    // connection.
     if (session === this.#current && renewer !== undefined) this.#host.send(['renew', session.id, renewer.renew(now)]);
     return true;
   }
@@ -300,8 +320,8 @@ export class SessionManager {
   ended(id: number, now: Instant): void {
     const session = this.find(id);
     if (session === undefined) return;
-    // This is false if the message answers our own `close`, or if the end was only concluded from the end of the
-    // connection.
+    // The server did not end the session on its own if this answers the client's `close`, or if the client only
+    // inferred the end from a closed connection.
     session.isEndedByService = this.#isLinked && session.closing === undefined && session.state(now) !== 'lost';
     if (session === this.#current && !this.#host.isClosing) this.#lose('session-ended', now, true);
     else session.end('session-ended', closedError());
@@ -313,7 +333,7 @@ export class SessionManager {
 
   /**
    * Called when an operator ends the session. Its locks are lost now, but the server keeps them until the session is
-   * closed or expires. So it is closed only when the program has released them all.
+   * closed or expires. So the client closes the session only when the application has released them all.
    */
   ending(id: number, now: Instant, endedBy?: ForcedBy): void {
     const session = this.#current;
@@ -327,7 +347,10 @@ export class SessionManager {
     if (session.lingering.size === 0) session.onVacated();
   }
 
-  /** Handles the refusal of operation `number`. 0 stands for the attach that the hello asked for. */
+  /**
+   * Handles an error response to the operation with the sequence number `number`. 0 stands for the attach that the
+   * handshake requested.
+   */
   refused(id: number, number: number, refusal: Refusal, now: Instant): void {
     const session = this.find(id);
     if (session === undefined) return;
@@ -343,7 +366,7 @@ export class SessionManager {
     }
   }
 
-  /** The server has refused to open or attach a session. */
+  /** Handles an error response to a request to open or attach a session. */
   requestRefused(requestId: number, refusal: Refusal, now: Instant): void {
     const probed = this.#probes.get(requestId);
     this.#probes.delete(requestId);
@@ -361,7 +384,8 @@ export class SessionManager {
     this.#host.connector.noteFailure(refusal.message);
     if (this.#host.onOpenRefused(refusal)) return;
     if (refusal.code === 'LOCKD_SESSION_EXPIRED') {
-      // `openedAfter` is too old, or the session with this nonce is over.
+      // Retry as a new session: either the log index in the `open` is too old, or the session with this secret has
+      // already ended.
       this.#startOver();
     }
     this.#afterRetryDelay(now, (later) => {
@@ -370,7 +394,7 @@ export class SessionManager {
     });
   }
 
-  /** Replaces a session that is not open by one with another secret. */
+  /** Replaces a session that has not been opened yet with a new one that has a different secret. */
   #startOver(): void {
     const unsent = this.#current.end('session-ended', expiredError());
     this.#current = new Session(this.#random.secret(), this.#options.ttlMs);
@@ -392,7 +416,7 @@ export class SessionManager {
     });
   }
 
-  // Sending again.
+  // Retries.
 
   #retryLater(session: Session, operation: Operation, now: Instant): void {
     if (now.monotonicMs - this.#lastRefusalMs > RETRY_RESET_MS) this.#retries = 0;
@@ -418,11 +442,11 @@ export class SessionManager {
     this.#host.timers.alarmIn(delayMs, now, action);
   }
 
-  // The end of a session.
+  // Losing and closing sessions.
 
   /**
    * Ends the current session, loses its locks, and opens a new one. It also closes the old session on the server,
-   * unless the server ended it or a lock delay must apply.
+   * unless the server ended it or the `lockDelay` of one of its locks must apply.
    */
   #lose(reason: LossReason, now: Instant, isKnownEnded: boolean): void {
     const lost = this.#current;
@@ -431,8 +455,8 @@ export class SessionManager {
     const isDelayed = lost.holdsWithDelay;
     const unsent = lost.end(reason, expiredError());
     this.#isSuspect = false;
-    // If this client closed the session, its locks would count as released, and no lock delay would begin. So leave the
-    // session to its deadline, which comes in a moment.
+    // Do not close a session that has a lock with a `lockDelay`: the lock would count as released, and the delay would
+    // be skipped. The server expires the session shortly anyway.
     if (!isKnownEnded && lost.id !== 0 && !isDelayed) {
       this.#keep(lost, wasAttached);
       void this.#closeLost(lost);
@@ -444,20 +468,23 @@ export class SessionManager {
   }
 
   /**
-   * Returns whether the cluster has confirmed the end of the session, after which none of its operations can be applied.
-   * If not, asks the cluster, so call it again later. The client gives up a session before the cluster does.
+   * Returns whether the cluster has confirmed the end of the session, after which none of its operations can be
+   * applied. If not, asks the cluster, so call it again later. This is needed because the client considers a session
+   * lost before the cluster ends it.
    */
   confirmEnd(session: Session): boolean {
     if (session.isEndConfirmed) return true;
     const now = this.#host.timers.now();
-    // A probe would replace the attachment through which the session is being closed.
+    // Do not query a session that is being closed. The query is an attach request, which would replace the attachment
+    // that the `close` uses.
     const mayProbe = session.isOver && this.#isLinked && !this.#closing.includes(session);
     if (mayProbe && now.monotonicMs - session.probedMs >= PROBE_MS) {
       session.probedMs = now.monotonicMs;
       if (this.#probes.size >= MAX_PROBES) this.#probes.clear();
       const id = this.#host.nextId();
       this.#probes.set(id, session);
-      // An attach under the first epoch is always refused, so it neither renews the session nor skips a lock delay.
+      // Query with an attach under epoch 1, which is always rejected. The error shows whether the session exists,
+      // without renewing it or skipping a `lockDelay`.
       this.#host.send(['attach', id, session.id, session.nonce, 1]);
     }
     return false;
@@ -487,7 +514,10 @@ export class SessionManager {
     if (index >= 0) this.#closing.splice(index, 1);
   }
 
-  /** Closes the sessions that an operator is ending. Returns undefined if none of them is waiting for that. */
+  /**
+   * Closes the sessions that an operator is ending, without waiting for their locks to be released. Returns undefined
+   * if there are none left to close.
+   */
   closeEnding(): Promise<void> | undefined {
     const waiting = this.#closing.filter((session) => session.closing === undefined);
     return waiting.length === 0
@@ -511,7 +541,7 @@ export class SessionManager {
     }
   }
 
-  // The end of the client.
+  // Closing the client.
 
   /** Acquires of the current session, including those that will be sent again. */
   requests(): readonly Acquire[] {
@@ -519,7 +549,7 @@ export class SessionManager {
     return [...new Set([...this.#current.allRequests(), ...retrying])];
   }
 
-  /** Loses the session's locks and fails its pending requests. Releases and cancels continue. */
+  /** Marks the session's locks as lost, and fails its pending acquires. Releases and cancels continue. */
   dropRequests(): void {
     const error = closedError();
     if (this.#current.isEndingWithDelay) this.#current.relinquishRequests('client-closed', error);
@@ -537,14 +567,14 @@ export class SessionManager {
   finish(): Promise<void> {
     const session = this.#current;
     if (!session.isEndingWithDelay) return this.close(session);
-    // A `close` would count as a release of the lost locks, and no lock delay would begin. So the session is left to
-    // its deadline.
+    // Closing the session would count as a release of its lost locks, and skip their `lockDelay`. So let the session
+    // expire instead.
     this.#allReleased = new Deferred<void>();
     this.checkAllReleased();
     return this.#allReleased.promise;
   }
 
-  /** Checks whether everything is released. Called after each frame. */
+  /** Resolves the promise of `finish` once all releases are acknowledged. Called after each frame. */
   checkAllReleased(): void {
     if (this.#current.isIdle && this.#retrying.length === 0) this.#allReleased?.resolve();
   }
@@ -555,7 +585,10 @@ export class SessionManager {
   }
 }
 
-/** When the session's attach, or its oldest operation, has been without a response for too long. */
+/**
+ * Returns the time at which the session's pending attach, or its oldest operation, will have been unanswered for too
+ * long.
+ */
 function stallsAtMs(session: Session, now: Instant): number {
   const attachMs = session.attachSentMs === undefined ? Number.POSITIVE_INFINITY : session.attachSentMs + STALL_MS;
   if (!session.isAttached || session.unansweredCount === 0) return attachMs;

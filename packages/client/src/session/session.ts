@@ -19,12 +19,15 @@ import { OperationQueue } from './operation-queue.ts';
 
 const WINDOW = LIMITS.window;
 const MASK = WINDOW - 1;
-/** Handles in the first `ask` on a connection. Each later one has twice as many, up to `maxHandlesPerAsk`. */
+/**
+ * The number of lock requests whose state the first `ask` message on a connection queries. Each later `ask` queries
+ * twice as many, up to `maxHandlesPerAsk`.
+ */
 const FIRST_ASK = 64;
 
 /**
- * One session: what was sent, what was answered, what is held. No IO and no clock: `take` says what to send, the
- * methods named after messages take what came, and the caller flushes.
+ * The client-side state of one session: its queued and unanswered operations, and its locks. It has no I/O and no
+ * clock. `take` returns the messages to send, and the methods named after server messages handle those.
  *
  * Invariant: `acked < every unanswered seq < nextSeq <= acked + WINDOW + 1`.
  */
@@ -32,61 +35,67 @@ export class Session {
   /** Id that the server gave the session; 0 until it is open. */
   id = 0;
   readonly nonce: string;
-  /** Epoch of the newest attachment that was asked for. Opening is the first. */
+  /**
+   * The epoch of the latest attach request. It is 1 when the session opens, and increases with each attach, so that the
+   * server can reject older connections.
+   */
   epoch = 1;
   ttlMs: number;
-  /** Log index that the client had seen when it first sent `open`. Every repetition of that `open` has the same one. */
+  /** Log index that the client had seen when it first sent `open`. Each retry of that `open` sends the same index. */
   openedAfter: number | undefined;
   openSentAt: Instant | undefined;
   /** Whether the session is open or attached on the current connection, so that operations may be sent. */
   isAttached = false;
   /** Whether `opened` was emitted. A session whose response came too late is replaced without any event. */
   isAnnounced = false;
-  /** When the attach or open that is pending was sent. */
+  /** When the pending request to open or attach the session was sent. */
   attachSentMs: number | undefined;
-  /** Highest log index that the client had seen when it sent the attach. The attach comes after it in the log. */
+  /**
+   * The highest log index that the client had seen when it sent the attach. If the attach is committed below it, the
+   * log was rolled back.
+   */
   attachedAfter = 0;
-  /** Request id of the attach or open that is pending; 0 for an attach in the hello. */
+  /** The request ID of the pending attach or open, or 0 for an attach that is part of the handshake. */
   attachId = 0;
-  /** Why the grants of this session were lost. Undefined until the session is over. */
+  /** Why the session's locks were lost. Undefined until the session has ended. */
   endReason: LossReason | undefined;
   /** Whether the server ended the session at a time when this client could still rely on it. */
   isEndedByService = false;
   /** Whether the cluster has responded that the session does not exist. See `SessionManager.confirmEnd`. */
   isEndConfirmed = false;
-  /** When the cluster was last asked that. */
+  /** When the client last asked the cluster whether this session still exists. */
   probedMs: number = Number.NEGATIVE_INFINITY;
-  /** The session's own `close`, the one operation that is sent after its end. */
+  /** The operation that closes this session. It is the only one that is sent after the session is lost. */
   closing: Operation | undefined;
   /** Set if an operator is ending the session: the lost locks that the program has not released yet. */
   lingering: Set<object> | undefined;
-  /** That operator. */
+  /** The operator who is ending the session, and why. */
   endedBy: ForcedBy | undefined;
-  /** Called when the last lingering lock is released. */
+  /** Called when the application releases the last lost lock of a session that an operator is ending. */
   onVacated: (() => void) | undefined;
   renewer: LeaseRenewer | undefined;
-  /** Acquires that were answered and are not over: waiters and grants by handle. */
+  /** The acquires that are waiting or hold a lock, by handle (the sequence number of the acquire). */
   readonly requests: ChurnMap<number, Acquire> = new ChurnMap<number, Acquire>();
-  /** Lost grants with a `lockDelay`, until the server reports that it has ended them. */
+  /** The handles of expired locks with a `lockDelay` that the server has not reported as ended yet. */
   readonly #endingWithDelay = new Set<number>();
 
   #nextSeq = 1;
   #acked = 0;
-  /** Unanswered operations by `seq & MASK`. */
+  /** A ring buffer of the unanswered operations, indexed by `seq & MASK`. */
   readonly #unanswered: (Operation | undefined)[] = new Array<Operation | undefined>(WINDOW).fill(undefined);
   #unansweredCount = 0;
-  /** Number of unanswered operations that somebody waits for. */
+  /** The number of unanswered operations that a caller awaits. */
   #awaitedCount = 0;
-  /** When each of the last WINDOW numbers was first sent. */
+  /** A ring buffer of the first send times of the last `WINDOW` operations. */
   readonly #sentAt: (Instant | undefined)[] = new Array<Instant | undefined>(WINDOW).fill(undefined);
   /** Operations to be sent again, in order. */
   readonly #repeats: Set<Operation> = new Set<Operation>();
   #asks: number[] = [];
-  /** Whether an `ask` of this attachment has no response yet. */
+  /** Whether an `ask`, which queries the state of lock requests, is unanswered on this connection. */
   #isAsking = false;
   #handlesPerAsk = FIRST_ASK;
   readonly #queue = new OperationQueue();
-  /** Releases, cancels and re-entries. They are sent before the operations in `#queue`. */
+  /** Releases, cancels and re-entrant acquires. They are sent before the operations in `#queue`. */
   readonly #urgent = new OperationQueue();
 
   constructor(nonce: string, ttlMs: number) {
@@ -102,19 +111,21 @@ export class Session {
     return this.#unansweredCount;
   }
 
-  /** Operations that wait for room in the window, or for a connection. */
+  /**
+   * The number of acquires that are not sent yet, because there is no connection or too many operations are in flight.
+   */
   get queuedCount(): number {
     return this.#queue.length;
   }
 
-  /** Whether something could be sent if the session is attached. */
+  /** Whether there is a message to send once the session is attached. */
   get hasWork(): boolean {
     return (
       this.#repeats.size > 0 || this.#mayAsk || ((this.#urgent.length > 0 || this.#queue.length > 0) && this.#hasRoom)
     );
   }
 
-  /** Whether a caller awaits a response, or may be listening for a loss. */
+  /** Whether a caller awaits a response, or may be listening to the signal of a held lock. */
   get isAwaited(): boolean {
     return (this.renewer?.listenerCount ?? 0) > 0 || this.#awaitedCount > 0 || this.#urgent.awaitedCount > 0;
   }
@@ -127,7 +138,7 @@ export class Session {
     this.#queueOf(operation).push(operation);
   }
 
-  /** Withdraws an operation that was never sent and is not wanted any more. */
+  /** Cancels an operation that has not been sent yet. */
   withdraw(operation: Operation): void {
     operation.isWithdrawn = true;
     if (operation.isQueued) this.#queueOf(operation).withdrawOne(operation);
@@ -138,8 +149,8 @@ export class Session {
   }
 
   /**
-   * Puts re-entries into the urgent queue. Otherwise the release of the hold that they are to share could overtake
-   * them, and another client would come in between.
+   * Re-entrant acquires share the urgent queue with releases. Otherwise a later release of the same lock could overtake
+   * them, and another client could get the lock in between.
    */
   #queueOf(operation: Operation): OperationQueue {
     return operation instanceof Acquire && !operation.isReentry ? this.#queue : this.#urgent;
@@ -159,8 +170,8 @@ export class Session {
   }
 
   /**
-   * Resends unanswered operations in order, and queries the state of answered requests, whose pushes may have been
-   * lost.
+   * Called when the session is attached to a new connection. Resends unanswered operations in order, and queries the
+   * state of waiting and held locks, because notifications may have been lost.
    */
   attached(): void {
     this.isAttached = true;
@@ -169,13 +180,14 @@ export class Session {
     for (const operation of this.#sent()) this.#repeats.add(operation);
     this.#isAsking = false;
     this.#handlesPerAsk = FIRST_ASK;
-    // Query waiters first, because a grant whose push was lost blocks everyone else.
+    // Query waiting acquires first, because a granted lock whose notification was lost blocks all other clients.
     const waiting: number[] = [];
     const held: number[] = [];
     for (const request of this.requests.values())
       if (request.needsUpdates) (request.hasHold ? held : waiting).push(request.seq);
     this.#asks = waiting.concat(held);
-    // One by one: a session may have lost more than fit into the arguments of one call.
+    // Push one by one. Spreading could exceed the limit on function arguments, because a session may have lost very
+    // many locks.
     for (const handle of this.#endingWithDelay) this.#asks.push(handle);
   }
 
@@ -186,7 +198,10 @@ export class Session {
     this.#asks = [];
   }
 
-  /** Appends repeats, then new messages within the window. If `mayAcquire` is false, new acquires stay queued. */
+  /**
+   * Appends the messages to send to `out`: first resends, then new operations up to the in-flight limit. If
+   * `mayAcquire` is false, new acquires stay queued.
+   */
   take(now: Instant, out: ClientMessage[], mayAcquire = true): void {
     if (this.#repeats.size > 0) {
       for (const operation of this.#repeats) {
@@ -215,15 +230,18 @@ export class Session {
     }
   }
 
-  /** Called when the response to an `ask` has come in full. */
+  /**
+   * Called when the response to a query of lock states (`ask`) has been processed. Doubles the size of the next query.
+   */
   askAnswered(): void {
     this.#isAsking = false;
     this.#handlesPerAsk = Math.min(2 * this.#handlesPerAsk, LIMITS.maxHandlesPerAsk);
   }
 
   /**
-   * Whether an `ask` may be sent. There is one at a time, and the first ones are short: after a failover, the responses
-   * about a hundred thousand locks would delay the grants of all clients, and a new leader is slow at first.
+   * Whether the next query of lock states (`ask`) may be sent. Only one is in flight, and the first ones are small.
+   * After a failover, responses about 100,000 locks would otherwise delay the grants of all clients while the new
+   * leader is still slow.
    */
   get #mayAsk(): boolean {
     return this.#asks.length > 0 && !this.#isAsking;
@@ -236,8 +254,9 @@ export class Session {
   }
 
   /**
-   * The latest moment known to lie before the server made a grant whose log had `after` as this session's highest
-   * number: nothing the grant starts on the server can have begun earlier.
+   * Returns the latest time that is known to precede a grant, from which its lease can safely be counted. `after` is
+   * the session's last operation that was in the log at the grant, so the grant is later than that operation's send
+   * time.
    */
   notBefore(after: number, operation: Operation): Instant | undefined {
     const remembered =
@@ -249,13 +268,13 @@ export class Session {
   ok(seq: number, value: unknown): void {
     const operation = this.#answer(seq);
     if (operation !== undefined) operation.succeeded(value);
-    // A waiting `once` whose completion record came meanwhile.
+    // The acquire was already queued: this is a waiting `once` whose job another client has finished meanwhile.
     else this.requests.get(seq)?.succeeded(value);
   }
 
   /**
-   * Returns the operation if it must be sent again after a while. If its `seq` is 0, the old number is used up, and it
-   * must be submitted again. Otherwise it must be passed to `repeat`.
+   * Handles an error response, and returns the operation if it must be retried later. If its `seq` is then 0, the old
+   * number is used up, and it must be submitted as a new operation. Otherwise it must be passed to `repeat`.
    */
   refused(seq: number, refusal: Refusal): Operation | undefined {
     const unanswered = this.#unanswered[seq & MASK];
@@ -276,7 +295,9 @@ export class Session {
     return operation;
   }
 
-  /** Sends the operation again under its number, unless it has its response by now or the session is detached. */
+  /**
+   * Resends the operation under its sequence number, unless it has been answered meanwhile or the session is detached.
+   */
   repeat(operation: Operation): void {
     if (this.isAttached && this.#unanswered[operation.seq & MASK] === operation) this.#repeats.add(operation);
   }
@@ -288,7 +309,8 @@ export class Session {
       token,
       detail,
       isAnswer && !operation.isRepeated,
-      // A push follows its grant. The response to a repeated acquire may come long after it.
+      // Only a notification is known to be sent right after the grant. The response to a resent acquire may come much
+      // later.
       !isAnswer && isLeader,
     );
   }
@@ -302,14 +324,17 @@ export class Session {
     this.#endingWithDelay.delete(handle);
   }
 
-  /** Returns the acquire with this handle. `operation` is what was just answered, if the message was a response. */
+  /**
+   * Returns the acquire with this handle. `operation` is the operation that the message answered, or undefined if the
+   * message was a notification.
+   */
   #acquireOf(handle: number, operation: Operation | undefined): Acquire | undefined {
     if (operation === undefined) return this.requests.get(handle);
     if (operation instanceof Acquire) return operation;
     throw new ProtocolError('received an acquire response for an operation that is not an acquire');
   }
 
-  /** Handles one entry of the response to an `ask`, unless the request has ended meanwhile. */
+  /** Applies the state that the server has reported for one lock request, unless that request has ended meanwhile. */
   updateRequest(state: RequestState): void {
     const handle = state[REQUEST_STATE.handle];
     if (state[STATE] !== 'granted') this.#endingWithDelay.delete(handle);
@@ -332,33 +357,33 @@ export class Session {
     if (this.lingering?.delete(hold) === true && this.lingering.size === 0) this.onVacated?.();
   }
 
-  /** Records a lost grant with a `lockDelay`, which the server has yet to end. */
+  /** Records an expired lock with a `lockDelay`, which the server has not ended yet. */
   lostWithDelay(handle: number): void {
     this.#endingWithDelay.add(handle);
   }
 
-  /** Whether the server has yet to end a lost grant with a `lockDelay`. */
+  /** Whether the server may still hold a lock with a `lockDelay` that has expired on the client. */
   get isEndingWithDelay(): boolean {
     return this.#endingWithDelay.size > 0;
   }
 
-  /** Whether the server may still have a grant of this session with a `lockDelay`. */
+  /** Whether the server may still have a lock of this session with a `lockDelay`. */
   get holdsWithDelay(): boolean {
     if (this.isEndingWithDelay) return true;
     for (const request of this.requests.values()) if (request.wantsDelay) return true;
     return false;
   }
 
-  /** Loses all grants for `reason`, and fails all requests that wait. Releases that were sent go on. */
+  /** Marks all locks as lost for `reason`, and fails all pending acquires. Releases that were already sent continue. */
   dropRequests(reason: LossReason, error: LockdError): void {
     const requests = [...this.requests.values()];
-    // Losses first: no promise settles before the signals of what is lost have aborted.
+    // Mark the locks as lost first, so that their signals abort before any promise settles.
     for (const request of requests) request.lose(reason);
     for (const request of requests) request.abandoned(error);
     for (const operation of this.#sent()) if (operation instanceof Acquire) operation.abandoned(error);
   }
 
-  /** All acquires that are not over, also those that have no response yet or were not sent. */
+  /** Returns all acquires that have not ended, including unanswered and unsent ones. */
   allRequests(): Acquire[] {
     const operations = new Set([
       ...this.requests.values(),
@@ -370,7 +395,8 @@ export class Session {
   }
 
   /**
-   * Like `dropRequests`, but also releases each grant and cancels each wait. For a session that the client leaves open.
+   * Like `dropRequests`, but also releases each lock and cancels each wait on the server. Used if the client does not
+   * close the session.
    */
   relinquishRequests(reason: LossReason, error: LockdError): void {
     const requests = [...this.requests.values(), ...this.#sent()].filter((operation) => operation instanceof Acquire);
@@ -384,7 +410,7 @@ export class Session {
   }
 
   /**
-   * Ends the session. Its grants are lost for `reason`, and all other operations fail. Returns the acquires that were
+   * Ends the session. Its locks are lost for `reason`, and all other operations fail. Returns the acquires that were
    * never sent, for the next session. Afterwards only `close` can be submitted.
    */
   end(reason: LossReason, error: LockdError): Acquire[] {
@@ -404,7 +430,7 @@ export class Session {
     return unsent;
   }
 
-  /** Takes back the acquires that were submitted and never sent. */
+  /** Removes and returns the queued acquires that were never sent. */
   takeUnsent(): Acquire[] {
     return [...this.#urgent.takeAcquires(), ...this.#queue.takeAcquires()];
   }
@@ -420,7 +446,8 @@ export class Session {
   #answer(seq: number): Operation | undefined {
     const slot = seq & MASK;
     const operation = this.#unanswered[slot];
-    // A second response to the same number, which is what a push for a waiter is, finds no operation.
+    // A notification for a waiting acquire reuses its sequence number. That acquire was already answered, so no
+    // operation is found.
     if (operation === undefined || operation.seq !== seq) return undefined;
     this.#unanswered[slot] = undefined;
     this.#unansweredCount--;

@@ -8,7 +8,7 @@ import mysql from 'mysql2/promise';
 import sqlite from 'node-sqlite3-wasm';
 import pg from 'pg';
 
-/** One connection. */
+/** One database connection. */
 export interface Session {
   /** Returns the driver's result. */
   readonly query: (sql: string, values?: string[]) => unknown;
@@ -34,7 +34,7 @@ export const MISSING: readonly DatabaseName[] = (['PostgreSQL', 'MariaDB'] as co
   (name) => !SERVERS.includes(name),
 );
 
-/** The isolation levels of a server, weakest first; SQLite has kinds of transactions instead. */
+/** Returns the isolation levels of a database, weakest first. For SQLite, returns its transaction modes instead. */
 export function levelsOf(name: DatabaseName): readonly string[] {
   if (name === 'SQLite') return ['DEFERRED', 'IMMEDIATE', 'EXCLUSIVE'];
   const levels = ['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'];
@@ -109,7 +109,7 @@ async function openMysql(program: ServerProgram): Promise<Database> {
   };
 }
 
-/** The rows of whatever a driver returned. */
+/** Returns the rows of a query result, in any driver's format. */
 export async function rowsOf(result: unknown): Promise<readonly Readonly<Record<string, unknown>>[]> {
   const settled = (await result) as { readonly rows?: unknown } & readonly unknown[];
   return (settled.rows ?? (Array.isArray(settled[0]) ? settled[0] : settled)) as never;

@@ -14,7 +14,7 @@ describe('the guard accepts the result format of each driver', () => {
     ['rows: postgres, Prisma, TypeORM, mariadb', rows],
     ['{ rows }: pg, Kysely, Drizzle, libSQL', (token) => ({ rows: rows(token) })],
     ['[rows, fields]: mysql2, Sequelize', (token) => [rows(token), []]],
-  ])('%s', async (_, shape) => {
+  ])('fence.guard() reads the fencing token from a driver result of the form %s', async (_, shape) => {
     for (const token of ['7', 7, 7n]) {
       await sqlFence('sqlite').guard(lock, () => shape(token));
       await sqlFence('postgresql').guard(lock, async () => shape(token));
@@ -24,14 +24,14 @@ describe('the guard accepts the result format of each driver', () => {
   });
 
   test.each([[undefined], [[]], [[['7']]], [{ rowCount: 1 }], [[{ token: null }]], [[{ token: '6' }]]])(
-    'the guard throws for the result %j, which lacks the expected row',
+    'fence.guard() throws if the query returns %j instead of the expected row',
     (result) => {
       expect(() => sqlFence('sqlite').guard(lock, () => result)).toThrow('must return the rows');
     },
   );
 });
 
-test('a guard whose transaction has ended before its second statement warns, and does not reject', async () => {
+test('fence.guard() warns instead of rejecting if its transaction ends before it has finished', async () => {
   const warnings = recordWarnings();
   const results = [[{ token: '7', txid: '1' }]];
   const query = async () => results.shift() ?? failing(new Error('transaction is complete'))();
@@ -51,13 +51,13 @@ describe('retryable database errors', () => {
     ['TypeORM', { driverError: { code: '40001' } }],
     ['Prisma 6', { code: 'P2010', meta: { code: '40001' } }],
     ['Prisma 7', { code: 'P2010', meta: { driverAdapterError: { cause: { originalCode: '1213' } } } }],
-  ])('%s', (_, fields) => {
+  ])('fence.guard() converts a transient database error (%s) to a retryable FenceConflict', (_, fields) => {
     const error = Object.assign(new Error('of the driver'), fields);
     expect(isRetryable(error)).toBe(true);
     expect(() => sqlFence('mysql').guard(lock, failing(error))).toThrow(FenceConflict);
   });
 
-  test('other errors are not retryable, and the guard rethrows them unchanged', () => {
+  test('fence.guard() rethrows other database errors unchanged, and isRetryable() returns false for them', () => {
     const circular = new Error('in a circle');
     circular.cause = circular;
     const others = [
@@ -86,24 +86,27 @@ describe('invalid arguments are rejected before any query', () => {
     ['no token', { name: 'a' }],
     ['a token as text', { name: 'a', token: '7' }],
     ['an empty name', { name: '', token: 7 }],
-  ])('%s', (_, mistaken) => {
+  ])('fence.guard() throws LOCKD_INVALID before any query if it is given %s', (_, mistaken) => {
     const guard = () => sqlFence('sqlite').guard(mistaken as never, failing(new Error('was asked')));
     expect(guard).toThrow(expect.objectContaining({ code: 'LOCKD_INVALID' }));
   });
 
-  test('requireTransaction is rejected for MySQL, or if it is not a boolean', () => {
+  test('sqlFence() rejects `requireTransaction` for MySQL, or if it is not a boolean', () => {
     expect(() => sqlFence('mysql', { requireTransaction: true })).toThrow('needs PostgreSQL');
     expect(() => sqlFence('postgresql', { requireTransaction: 'no' as never })).toThrow('true or false');
   });
 
-  test('an unknown database, and a table name that would need quotes, are rejected', () => {
+  test('sqlFence() rejects an unknown SQL dialect, and a table name that would need quoting', () => {
     expect(() => sqlFence('oracle' as never)).toThrow('postgresql, mysql, sqlite');
     expect(() => sqlFence('sqlite', { table: 'a; DROP TABLE b' })).toThrow('app.lockd_fences');
     expect(sqlFence('sqlite', { table: 'app.fences' }).createTable).toContain(' app.fences ');
   });
 });
 
-test.each<SqlDialect>(['postgresql', 'mysql', 'sqlite'])('docs/fencing.md shows the table for %s', (dialect) => {
-  const page = readFileSync(new URL('../../../../docs/fencing.md', import.meta.url), 'utf8');
-  expect(page).toContain(sqlFence(dialect).createTable);
-});
+test.each<SqlDialect>(['postgresql', 'mysql', 'sqlite'])(
+  'docs/fencing.md shows the exact CREATE TABLE statement of the fence for %s',
+  (dialect) => {
+    const page = readFileSync(new URL('../../../../docs/fencing.md', import.meta.url), 'utf8');
+    expect(page).toContain(sqlFence(dialect).createTable);
+  },
+);

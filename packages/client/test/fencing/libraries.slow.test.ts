@@ -55,7 +55,7 @@ function evaluate(code: string, variables: Variables): unknown {
 
 beforeAll(() => execute(process.execPath, [pathOf('examples/databases/libraries/install.js')]), 900_000);
 
-test('every documented combination of library and database is tested', () => {
+test('every combination of SQL library and database that docs/fencing.md lists is tested', () => {
   const documented = LINES.flatMap(({ libraries, databases }) =>
     DATABASES.filter(({ documentedAs }) => covers(databases, documentedAs)).flatMap(({ dialect }) =>
       libraries.map((library) => `${library} ${dialect}`),
@@ -91,7 +91,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
       const queryOf = (variables: Variables): Query =>
         evaluate(`${TEMPLATE}\nreturn ${lineFor(libraryName, documentedAs)}`, variables) as Query;
 
-      /** Each test has its own table, because a warning is emitted once for each. */
+      /** Each test has its own fence table, because a warning is emitted only once per table. */
       async function setUp(): Promise<{
         readonly library: Library;
         readonly fence: SqlFence;
@@ -122,7 +122,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
         return { library, fence, table, write, guardAndWrite, written };
       }
 
-      test('the documented line admits the holder, rejects a former holder, and causes no warning', async () => {
+      test('the documented fence.guard() snippet for each SQL library lets the current holder write, and rejects a former holder', async () => {
         const warnings = recordWarnings();
         const { guardAndWrite, written } = await setUp();
         await guardAndWrite(older);
@@ -137,7 +137,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
 
       if (dialect !== 'postgresql') return;
 
-      test('a guard on the pool warns once, or fails with requireTransaction', async () => {
+      test('fence.guard() outside a transaction warns once, or rejects with `requireTransaction`', async () => {
         const warnings = recordWarnings();
         const { library, fence, table } = await setUp();
         const strict = sqlFence(dialect, { table, requireTransaction: true });
@@ -150,7 +150,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
         await expect(strict.guard(newer, queryOf(library.outside))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
       });
 
-      test('a former holder that does not await the guard cannot commit', async () => {
+      test('a former lock holder cannot commit its PostgreSQL transaction even if it does not await fence.guard()', async () => {
         const { library, fence, write, guardAndWrite, written } = await setUp();
         await guardAndWrite(newer);
         let guarded: Promise<unknown> | undefined;
@@ -164,7 +164,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
         expect(await written()).toEqual([8]);
       });
 
-      test('a current holder that does not await the guard commits, with a warning', async () => {
+      test('the current lock holder can commit without awaiting fence.guard(), but gets a warning', async () => {
         const warnings = recordWarnings();
         const { library, fence, write, written } = await setUp();
         await library.transaction(async (variables) => {
@@ -178,7 +178,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
 
     if (dialect !== 'postgresql') return;
 
-    test('the first example rejects a former holder, and returns its connection to the pool', async () => {
+    test('the first example of docs/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
       const warnings = recordWarnings();
       const pool = new pg.Pool({ host: database.place, user: 'postgres', max: 1 });
       onTestFinished(() => pool.end());
@@ -203,7 +203,7 @@ const hasSqlite = Number(process.versions.node.split('.')[0]) >= 24;
 const nodeWithSqlite = hasSqlite ? process.execPath : process.env['LOCKD_OTHER_NODE'];
 
 test.skipIf(nodeWithSqlite === undefined)(
-  'the documented line works with node:sqlite (needs Node.js 24, or LOCKD_OTHER_NODE)',
+  'the documented fence.guard() snippet works with node:sqlite (needs Node.js 24, or LOCKD_OTHER_NODE)',
   async () => {
     const built = createRequire(import.meta.url).resolve('../../dist/fencing/index.js');
     const program = `

@@ -1,7 +1,9 @@
 import { type FencedLock, isRetryable, sqlFence } from '@lockd/client/fencing';
 import { type Database, rowsOf, type Session } from './databases.ts';
 
-/** A shop with one ticket, and two processes with a connection each. */
+/**
+ * A fixture for fencing tests: a database with one ticket in stock, and two connections that stand for two processes.
+ */
 export class Shop {
   readonly database: Database;
   readonly one: Session;
@@ -59,7 +61,7 @@ export class Shop {
     return Number(row?.['stock']);
   }
 
-  /** Sells the ticket if it is still there: reads, then writes what it computed. */
+  /** Sells the ticket if it is in stock, with a read and then a write, which is safe only under a lock. */
   sell(lock: FencedLock, session: Session, level: string): Promise<boolean> {
     return this.under(lock, session, level, async () => {
       const found = await this.stock(session);

@@ -11,7 +11,7 @@ const newer: FencedLock = { name: 'seat', token: TOKEN + 1 };
 
 const isMissing = MISSING.length > 0;
 test.skipIf(isMissing)(
-  `fences are tested on all databases${isMissing ? `, but not on ${MISSING.join(' and ')}, which are not installed` : ''}`,
+  `fence.guard() is tested on all databases${isMissing ? `, but not on ${MISSING.join(' and ')}, which are not installed` : ''}`,
   () => {
     expect(MISSING).toEqual([]);
   },
@@ -39,7 +39,7 @@ const each = (names: readonly DatabaseName[]): { name: DatabaseName; level: stri
 describe.each(each(['SQLite', ...SERVERS]))('in $name, $level', ({ name, level }) => {
   openShopIn(name);
 
-  test('a former holder is rejected, and the current holder can write repeatedly', async () => {
+  test('fence.guard() rejects a former holder with StaleToken, and lets the current holder write repeatedly', async () => {
     const { one, two } = shop;
     await shop.under(older, one, level, () => {});
     await shop.under(newer, two, level, () => {});
@@ -65,7 +65,7 @@ describe.each(each(['SQLite', ...SERVERS]))('in $name, $level', ({ name, level }
 describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
   openShopIn(name);
 
-  test('names that differ only in case, whitespace or encoding have separate fences', async () => {
+  test('fence.guard() tracks fencing tokens separately for lock names that differ only in case, whitespace or encoding', async () => {
     const { one } = shop;
     const longest = '\u{10ffff}'.repeat(128);
     const spaces = ['a', 'A', 'a ', ' a', ' ', '%20', 'a\0', '\0'];
@@ -78,7 +78,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
       await expect(under(lock, 99 - index)).rejects.toMatchObject({ highest: 100 - index });
   });
 
-  test('a lock with a prefix shares its fence with its full name, and with its short name', async () => {
+  test('fence.guard() checks the token of a client with a `prefix` against both the prefixed and the unprefixed lock name', async () => {
     const under = (lock: FencedLock) => shop.under(lock, shop.one, levelsOf(name)[0] as string, () => {});
     const prefixed = (token: number): FencedLock => ({ name: 'import', prefix: 'shop:', token, slots: [1, 2] });
     await under(prefixed(5));
@@ -90,7 +90,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
     await expect(under(prefixed(7))).rejects.toMatchObject({ lockName: 'import', highest: 8 });
   });
 
-  test('a guard that is not awaited warns once', async () => {
+  test('fence.guard() warns once if it is not awaited', async () => {
     const warnings = recordWarnings();
     const fence = sqlFence(shop.database.dialect, { table: 'unawaited' });
     const query = async (sql: string, values: string[]) => shop.one.query(sql, values);
@@ -106,7 +106,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
     await shop.one.query('ROLLBACK');
   });
 
-  test('each name of a lock has a fence, and each slot of a semaphore', async () => {
+  test('fence.guard() checks the fencing token for each name of an acquireAll(), and for each slot of a semaphore', async () => {
     const { one } = shop;
     await shop.guard(one, { name: 'a', names: ['a', 'b'], token: 5 });
     await expect(shop.guard(one, { name: 'b', token: 4 })).rejects.toMatchObject({ lockName: 'b', highest: 5 });
@@ -124,7 +124,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
 describe('in SQLite', () => {
   openShopIn('SQLite');
 
-  test('the guard throws a retryable FenceConflict while another transaction writes', async () => {
+  test('in SQLite, fence.guard() throws a retryable FenceConflict while another transaction is writing', async () => {
     const { one, two } = shop;
     await one.begin('IMMEDIATE');
     await shop.guard(one, older);
@@ -155,20 +155,23 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
   test.each([
     ['for the first time', false],
     ['again', true],
-  ])('the next holder sees the late commit of a paused holder, if the fence is used %s', async (_, isKnown) => {
-    const { one, two } = shop;
-    if (isKnown) await shop.guard(one, { name: 'seat', token: 1 });
-    await one.begin(level);
-    await shop.guard(one, older);
-    await one.query('UPDATE shop SET stock = 0');
-    const next = shop.sell(newer, two, level);
-    await somebodyWaits(name);
-    await one.query('COMMIT');
-    expect(await next).toBe(false);
-    expect(await shop.stock(one)).toBe(0);
-  });
+  ])(
+    'fence.guard() makes the next lock holder wait for the open transaction of a paused holder, if the lock is fenced %s',
+    async (_, isKnown) => {
+      const { one, two } = shop;
+      if (isKnown) await shop.guard(one, { name: 'seat', token: 1 });
+      await one.begin(level);
+      await shop.guard(one, older);
+      await one.query('UPDATE shop SET stock = 0');
+      const next = shop.sell(newer, two, level);
+      await somebodyWaits(name);
+      await one.query('COMMIT');
+      expect(await next).toBe(false);
+      expect(await shop.stock(one)).toBe(0);
+    },
+  );
 
-  test('a holder is rejected if a newer token passes the fence after its first read', async () => {
+  test("fence.guard() rejects a holder if a newer fencing token was recorded after its transaction's first read", async () => {
     const { one, two } = shop;
     await shop.guard(two, { name: 'seat', token: 1 });
     await one.begin(level);
@@ -179,7 +182,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
     await one.query('ROLLBACK');
   });
 
-  test('concurrent first uses of a fence all succeed', async () => {
+  test('six concurrent transactions that call fence.guard() for a new lock name all succeed', async () => {
     const sessions = await Promise.all(Array.from({ length: 6 }, () => shop.database.connect()));
     const additions = sessions.map((session) =>
       shop.under(older, session, level, async () => {
@@ -196,7 +199,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
 describe.each(SERVERS)('in %s', (name) => {
   openShopIn(name);
 
-  test('the next holder proceeds when the idle timeout ends the transaction of a paused holder', async () => {
+  test("the next lock holder passes fence.guard() once the database's idle timeout ends the transaction of a paused holder", async () => {
     const { one, two } = shop;
     const limits = {
       PostgreSQL: "SET idle_in_transaction_session_timeout = '1s'",
@@ -214,7 +217,7 @@ describe.each(SERVERS)('in %s', (name) => {
     if (name === 'PostgreSQL') expect(isRetryable(failure)).toBe(true);
   });
 
-  test('the next holder gets a retryable FenceConflict when its database lock wait times out', async () => {
+  test('fence.guard() throws a retryable FenceConflict if its wait for the database row lock times out', async () => {
     const { one, two } = shop;
     const isPostgresql = name === 'PostgreSQL';
     await one.begin('READ COMMITTED');
@@ -229,7 +232,7 @@ describe.each(SERVERS)('in %s', (name) => {
     expect(await shop.sell(newer, two, 'READ COMMITTED')).toBe(true);
   });
 
-  test('in a deadlock, one transaction gets a FenceConflict and the other proceeds', async () => {
+  test('if two fence.guard() calls deadlock in the database, one throws FenceConflict and the other proceeds', async () => {
     const { one, two } = shop;
     const [a, b] = [
       { name: 'a', token: 1 },
@@ -256,7 +259,7 @@ describe.each(SERVERS)('in %s', (name) => {
 describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) => {
   openShopIn(name);
 
-  test('the guard uses a lock_timeout of 30 s if none is set, and restores the setting afterwards', async () => {
+  test('in PostgreSQL, fence.guard() uses a lock_timeout of 30 s if none is set, and restores the setting afterwards', async () => {
     const { one } = shop;
     await one.query('CREATE TABLE seen (bound text)');
     await one.query(`CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS
@@ -269,7 +272,7 @@ describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) =
     await one.query('ROLLBACK');
   });
 
-  test('a stale token in the last row fails the transaction before the guard has returned', async () => {
+  test('in PostgreSQL, a stale token for any name of a lock aborts the transaction, even if COMMIT is sent before fence.guard() resolves', async () => {
     const { one, two } = shop;
     await shop.under({ name: 'z', token: 9 }, two, 'READ COMMITTED', () => {});
     await one.begin('READ COMMITTED');
@@ -279,7 +282,7 @@ describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) =
     expect(await shop.stock(two)).toBe(1);
   });
 
-  test('requireTransaction accepts a savepoint, and rejects a guard outside a transaction', async () => {
+  test('with `requireTransaction`, fence.guard() works inside a savepoint, and rejects outside a transaction', async () => {
     const { one } = shop;
     const fence = sqlFence('postgresql', { requireTransaction: true });
     await expect(fence.guard(older, one.query)).rejects.toThrow('outside a transaction');
@@ -289,7 +292,7 @@ describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) =
     await one.query('ROLLBACK');
   });
 
-  test('a REPEATABLE READ transaction that read stale data before the guard gets a FenceConflict', async () => {
+  test('a REPEATABLE READ transaction that read stale data before fence.guard() gets a FenceConflict', async () => {
     const { one, two } = shop;
     await two.begin('REPEATABLE READ');
     await shop.stock(two);

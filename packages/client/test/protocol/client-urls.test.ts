@@ -13,7 +13,7 @@ describe('parsing endpoints', () => {
     ['WS://A:1', ['ws://A:1']],
     ['http://a:1', ['ws://a:1']],
     ['HTTPS://a', ['wss://a']],
-    // The default ports are 80 and 443, as in every URL.
+    // A URL with a scheme does not get port 7101: it uses the standard port 80 or 443.
     ['ws://a', ['ws://a']],
     ['[::1]', ['ws://[::1]:7101']],
     ['[::1]:1', ['ws://[::1]:1']],
@@ -28,7 +28,7 @@ describe('parsing endpoints', () => {
     // These are valid URLs, and earlier versions accepted them.
     [['ws://user:p,w@a:1'], ['ws://user:p,w@a:1']],
     [['wss://proxy/?to=a,b'], ['wss://proxy/?to=a,b']],
-  ])('%j is accepted and normalized', (given, urls) => {
+  ])('readEndpoints() accepts and normalizes %j', (given, urls) => {
     expect(readEndpoints(given)).toEqual({ urls, problem: undefined, isUsable: true });
   });
 
@@ -37,7 +37,7 @@ describe('parsing endpoints', () => {
   });
 
   test.each(['7101', ':7101', 'a;b', 'ftp://a', 'ws://', 'ws://[', 'a:99999', '10.0.0.256', '::1', 'ws://a/#b'])(
-    '%j is rejected with a hint',
+    'readEndpoints() rejects the invalid endpoint %j with a hint',
     (given) => {
       expect(readEndpoints(given)).toMatchObject({
         isUsable: false,
@@ -46,20 +46,20 @@ describe('parsing endpoints', () => {
     },
   );
 
-  test('the error quotes the input', () => {
+  test('the error for an invalid endpoint quotes the input', () => {
     expect(readEndpoints('7101').problem).toBe(
       '"7101": a number alone is not an address: give HOST:PORT, such as 127.0.0.1:7101',
     );
     expect(readEndpoints('"a;b"').problem).toMatch(/^"a;b": a host name cannot contain ";"/);
   });
 
-  test('a list with one valid endpoint is usable, and the invalid one is reported', () => {
+  test('an endpoint list with one valid and one invalid address is usable, and the invalid one is reported', () => {
     expect(readEndpoints(['a', 'b;c'])).toMatchObject({ isUsable: true, problem: expect.stringMatching(/b;c/) });
     expect(readEndpoints([])).toMatchObject({ isUsable: false });
   });
 
   test.each(['ws://u:SECRET,SECRET@a', 'u:SECRET,SECRET@a', 'ftp://u:SECRET@a', 'ws://SECRET@a:99999'])(
-    'the error about %s shows no password',
+    'the error for the invalid endpoint %s does not show its password',
     (given) => {
       expect(readEndpoints(given)).toMatchObject({ isUsable: false, problem: expect.not.stringMatching(/SECRET/) });
     },
@@ -73,12 +73,12 @@ test.each([
   [['ws://secret@b'], 'secret'],
   [['ws://:100%@b'], '100%'],
   [['ws://u:p@['], undefined],
-])('the password in %j is %s', (urls, password) => {
+])('the password found in the endpoint URLs %j is %s', (urls, password) => {
   expect(passwordIn(urls)).toBe(password);
 });
 
 test.each([`ws://${'a@'.repeat(200_000)}host:x`, `${':'.repeat(400_000)}]`])(
-  'a long endpoint that is no address is refused in linear time (%#)',
+  'readEndpoints() rejects an invalid endpoint of 400,000 characters without hanging (case %#)',
   (endpoint) => {
     expect(readEndpoints([endpoint]).isUsable).toBe(false);
   },

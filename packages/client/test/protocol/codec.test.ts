@@ -51,11 +51,11 @@ describe('numbers in MessagePack', () => {
     [Number.MAX_SAFE_INTEGER, 'cf001fffffffffffff'],
     [0.5, 'cb3fe0000000000000'],
     [-(2 ** 40), 'cbc270000000000000'],
-  ])('%d is encoded as %s', (value, bytes) => {
+  ])('the MessagePack codec encodes the number %d as the bytes %s', (value, bytes) => {
     expect(hex(value)).toBe(`9192a178${bytes}`);
   });
 
-  test('large integers are encoded as uint64 after strings and inside maps, and similar bytes in strings are unchanged', () => {
+  test('the MessagePack codec encodes large integers as uint64, and does not alter strings that contain the float marker byte', () => {
     const text = ['\u02c0'.repeat(10), '\u02c0'.repeat(100), '\u02c0'.repeat(1000), '\u02c0'.repeat(40_000)];
     const messages = [['x', ...text, { '\u02c0': 2 ** 40, list: Array.from({ length: 20 }, () => 2 ** 50) }, -1, null]];
     const frame = msgpackCodec.encode(messages) as Uint8Array;
@@ -65,7 +65,7 @@ describe('numbers in MessagePack', () => {
 });
 
 describe.each([msgpackCodec, jsonCodec])('codec $subprotocol', (codec) => {
-  test('decodes what it has encoded', () => {
+  test('each wire codec decodes any messages that it has encoded', () => {
     fc.assert(
       fc.property(frame, (messages) => {
         expect(codec.decode(codec.encode(messages))).toEqual(messages);
@@ -73,7 +73,7 @@ describe.each([msgpackCodec, jsonCodec])('codec $subprotocol', (codec) => {
     );
   });
 
-  test('throws a ProtocolError, and nothing else, on any other input', () => {
+  test('each wire codec throws only ProtocolError when it decodes random input', () => {
     fc.assert(
       fc.property(codec === jsonCodec ? fc.string() : fc.uint8Array({ maxLength: 200 }), (input) => {
         toleratesProtocolError(() => codec.decode(input));
@@ -81,17 +81,17 @@ describe.each([msgpackCodec, jsonCodec])('codec $subprotocol', (codec) => {
     );
   });
 
-  test('rejects a frame above the size limit', () => {
+  test('each wire codec rejects a frame above the size limit', () => {
     const large = codec.encode([['a', 'x'.repeat(100)]]);
     expect(() => codec.decode(large, 50)).toThrow(ProtocolError);
   });
 
-  test('rejects a frame of the other codec', () => {
+  test("the JSON and MessagePack codecs reject each other's frames", () => {
     const other = codec === jsonCodec ? msgpackCodec : jsonCodec;
     expect(() => codec.decode(other.encode([]))).toThrow(ProtocolError);
   });
 
-  test('encodes undefined as null, and rejects a message without a name', () => {
+  test('each wire codec encodes undefined as null, and rejects a message without a name', () => {
     expect(codec.decode(codec.encode([['a', undefined]]))).toEqual([['a', null]]);
     expect(() => codec.decode(codec.encode([[]]))).toThrow(ProtocolError);
     expect(() => codec.decode(codec.encode([[1]]))).toThrow(ProtocolError);
@@ -119,33 +119,33 @@ describe('MessagePack', () => {
     -(2 ** 31) - 1,
     Number.MIN_SAFE_INTEGER,
     1.5,
-  ])('carries %d exactly', (number) => {
+  ])('the MessagePack codec round-trips the number %d exactly', (number) => {
     expect(roundTrip(number)).toBe(number);
   });
 
-  test('refuses an integer beyond 2^53 instead of rounding it', () => {
+  test('the MessagePack decoder rejects an integer beyond 2^53 instead of rounding it', () => {
     // [["x", 2^53]] with the number as uint64.
     const bytes = Uint8Array.of(0x91, 0x92, 0xa1, 0x78, 0xcf, 0, 0x20, 0, 0, 0, 0, 0, 0);
     expect(() => msgpackCodec.decode(bytes)).toThrow(/2\^53/);
   });
 
-  test('rejects a length field that exceeds the frame', () => {
+  test('the MessagePack decoder rejects a length field that exceeds the frame', () => {
     // An array of 2^32 - 1 elements in five bytes.
     expect(() => msgpackCodec.decode(Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff))).toThrow(ProtocolError);
     expect(() => msgpackCodec.decode(Uint8Array.of(0xdb, 0xff, 0xff, 0xff, 0xff))).toThrow(ProtocolError);
   });
 
-  test('refuses deep nesting instead of running out of stack', () => {
+  test('the MessagePack decoder rejects deep nesting instead of overflowing the stack', () => {
     expect(() => msgpackCodec.decode(new Uint8Array(100_000).fill(0x91))).toThrow(/deeper/);
   });
 
-  test('refuses more values than a frame may have', () => {
+  test('the MessagePack decoder rejects a frame with more than a million values', () => {
     const empty = new Uint8Array(5 + 1_500_000).fill(0x90);
     empty.set([0xdd, 0, 0x16, 0xe3, 0x60]);
     expect(() => msgpackCodec.decode(empty)).toThrow(/values/);
   });
 
-  test('refuses bytes after the value, binary and extension types, and UTF-8 that is not well-formed', () => {
+  test('the MessagePack decoder rejects trailing bytes, binary and extension types, and malformed UTF-8', () => {
     expect(() => msgpackCodec.decode(Uint8Array.of(0x90, 0x90))).toThrow(/after/);
     expect(() => msgpackCodec.decode(Uint8Array.of(0xc4, 0))).toThrow(/0xc4/);
     expect(() => msgpackCodec.decode(Uint8Array.of(0xd6, 0xff, 0, 0, 0, 0))).toThrow(/0xd6/);
@@ -154,24 +154,27 @@ describe('MessagePack', () => {
     }
   });
 
-  test('decodes the key __proto__ without changing the prototype', () => {
+  test("the MessagePack decoder reads the key __proto__ without changing the object's prototype", () => {
     const decoded = roundTrip(JSON.parse('{"__proto__":{"isAdmin":true}}')) as object;
     expect(Object.getPrototypeOf(decoded)).toBe(Object.prototype);
     expect(JSON.stringify(decoded)).toBe('{"__proto__":{"isAdmin":true}}');
   });
 
-  test.each([1, 20, 70, 5000])('keeps the byte-order mark before %d letters', (length) => {
-    const text = `\ufeff${'x'.repeat(length)}`;
-    expect(roundTrip(text)).toBe(text);
-  });
+  test.each([1, 20, 70, 5000])(
+    'the MessagePack codec keeps a byte order mark at the start of a string of %d letters',
+    (length) => {
+      const text = `\ufeff${'x'.repeat(length)}`;
+      expect(roundTrip(text)).toBe(text);
+    },
+  );
 
   test.each([
     ['1', 'é', '名', '🔒', 'a🔒', '\u{10ffff}', '\ud7ff\ue000', 'x'.repeat(7), '名'.repeat(5000), `${'x'.repeat(9)}é`],
-  ])('round-trips short and long strings, including characters beyond U+FFFF', (...texts) => {
+  ])('the MessagePack codec round-trips short and long strings, including characters beyond U+FFFF', (...texts) => {
     for (const text of texts) expect(roundTrip(text)).toBe(text);
   });
 
-  test('round-trips strings of every length from 0 to 50', () => {
+  test('the MessagePack codec round-trips strings of every length from 0 to 50', () => {
     const letters = 'The quick brown fox jumps over the lazy dog, twice';
     for (let length = 0; length <= letters.length; length++) {
       for (const text of [letters.slice(0, length), `${letters.slice(0, length)}é`]) expect(roundTrip(text)).toBe(text);
@@ -179,27 +182,27 @@ describe('MessagePack', () => {
   });
 });
 
-test('a codec is found by its subprotocol', () => {
+test('codecFor() returns the codec of a WebSocket subprotocol, or undefined for an unknown one', () => {
   expect(codecFor('lockd.v1.json')).toBe(jsonCodec);
   expect(codecFor('lockd.v1.msgpack')).toBe(msgpackCodec);
   expect(codecFor('mqtt')).toBeUndefined();
 });
 
-test('a frame just below the size limit is accepted', () => {
+test('the MessagePack codec accepts a frame just below the size limit', () => {
   const text = 'x'.repeat(LIMITS.maxFrameBytes - 20);
   expect(msgpackCodec.decode(msgpackCodec.encode([[text]]))).toEqual([[text]]);
 });
 
 describe('JSON that would be slow to parse', () => {
   test.each([
-    ['depth', `${'['.repeat(100_000)}${']'.repeat(100_000)}`, /deeper/],
-    ['depth of maps', `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`, /deeper/],
+    ['array nesting', `${'['.repeat(100_000)}${']'.repeat(100_000)}`, /deeper/],
+    ['object nesting', `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`, /deeper/],
     ['values', `[["a"${',[]'.repeat(600_000)}]]`, /values/],
-  ])('is refused by its %s before it is parsed', (_, text, expected) => {
+  ])('the JSON codec rejects a frame that exceeds the limit on %s before parsing it', (_, text, expected) => {
     expect(() => jsonCodec.decode(text)).toThrow(expected);
   });
 
-  test('is not confused with brackets and quotes inside strings', () => {
+  test('the JSON codec does not count brackets and quotes inside strings towards its nesting limit', () => {
     const text = '[{"\\'.repeat(5000);
     expect(jsonCodec.decode(JSON.stringify([['a', text, '\\', text]]))).toEqual([['a', text, '\\', text]]);
   });

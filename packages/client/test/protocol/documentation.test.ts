@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 const page = readFileSync(new URL('../../../../docs/protocol.md', import.meta.url), 'utf8');
 const messages = readFileSync(new URL('../../src/protocol/messages.ts', import.meta.url), 'utf8');
 
-test('every member of ClientMessage has a docstring', () => {
+test('every client message type of the wire protocol has a docstring', () => {
   const [, union = ''] = /export type ClientMessage =\n(.*?);\n/s.exec(messages) ?? [];
   const members = union.split(/^ {2}\| /m);
   expect(members.length).toBeGreaterThan(20);
@@ -14,14 +14,14 @@ test('every member of ClientMessage has a docstring', () => {
 });
 
 describe('docs/protocol.md', () => {
-  test('describes every error code that a node sends, and no other', () => {
+  test('docs/protocol.md describes every error code that a node sends, and no other', () => {
     const section = page.slice(page.indexOf('## Error codes'));
     const described = [...section.matchAll(/^\| `(LOCKD_\w+)` \|/gm)].map(([, code]) => code);
     const sdkOnly = ['LOCKD_WAIT_TIMEOUT', 'LOCKD_LOST', 'LOCKD_STALE_TOKEN', 'LOCKD_OUTCOME_UNKNOWN', 'LOCKD_CLOSED'];
     expect(new Set([...described, ...sdkOnly])).toEqual(new Set(ERROR_CODES));
   });
 
-  test('shows every message, end reason and acquire option', () => {
+  test('docs/protocol.md mentions every message type, reason for ending a lock, and acquire option', () => {
     const namesIn = (declaration: string, pattern: RegExp): string[] => {
       const [body = ''] = new RegExp(`^export ${declaration}\\b.*?\\n\\n`, 'ms').exec(messages) ?? [];
       return [...body.matchAll(pattern)].map(([, name]) => name as string);
@@ -38,7 +38,7 @@ describe('docs/protocol.md', () => {
     expect(expected.filter((text) => !page.includes(text))).toEqual([]);
   });
 
-  test('has an example whose messages the client and the server can parse', () => {
+  test('the client and the server can parse the example messages in docs/protocol.md', () => {
     const lines = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(
       (match) =>
         [

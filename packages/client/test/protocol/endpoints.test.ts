@@ -35,11 +35,11 @@ test.each([
   ['proxy.example/?token=SECRET', 'proxy.example/?…'],
   ['ws://proxy.example/#SECRET', 'ws://proxy.example/#…'],
   ['wss://proxy.example/?token=SECRET', 'wss://proxy.example/?…'],
-])('%j is shown as %s', (endpoint, shown) => {
+])('withoutSecrets() shows the endpoint %j as %s', (endpoint, shown) => {
   expect(withoutSecrets(endpoint)).toBe(shown);
 });
 
-test('secrets are removed from a platform error that quotes the address', () => {
+test('the password is removed from a platform error message that quotes an endpoint URL', () => {
   const endpoint = 'ws://user:SECRET@$&:7101';
   expect(addressFailure(new SyntaxError(`Invalid URL: ${endpoint}`), endpoint)).toBe('Invalid URL: ws://$&:7101');
 });

@@ -16,11 +16,11 @@ test.each([
   ['[1, 2', ''],
   ['[1, 2', '}'],
   ['['.repeat(100_000), ''],
-])('endOfJson accepts the prefix %j and stops at %j', (right, wrong) => {
+])('endOfJson() locates the syntax error between the valid JSON prefix %j and the rest %j', (right, wrong) => {
   expect(endOfJson(right + wrong)).toBe(right.length);
 });
 
-test('endOfJson returns the full length of valid JSON', () => {
+test('endOfJson(), which locates syntax errors, returns the full length for valid JSON', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom('', ' ', '\t', 2), (value, space) => {
       const text = JSON.stringify(value, null, space);
@@ -29,7 +29,7 @@ test('endOfJson returns the full length of valid JSON', () => {
   );
 });
 
-test('endOfJson returns the length of a valid prefix of corrupt JSON', () => {
+test('endOfJson(), which locates syntax errors, returns the length of a valid prefix of corrupt JSON', () => {
   const damaged = fc
     .tuple(fc.jsonValue(), fc.nat(), fc.constantFrom('', '"', ',', '}', 'x', '\n', '\\'))
     .map(([value, at, more]) => {

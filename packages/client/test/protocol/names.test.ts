@@ -23,7 +23,7 @@ const utf16 = fc
   .map((units) => String.fromCharCode(...units));
 
 describe('canonical names', () => {
-  test('round-trip for any UTF-16 string', () => {
+  test('escaping a lock name for the wire and unescaping it restores any UTF-16 string', () => {
     fc.assert(
       fc.property(utf16, (name) => {
         expect(originalName(canonicalName(name))).toBe(name);
@@ -31,7 +31,7 @@ describe('canonical names', () => {
     );
   });
 
-  test('round-trip through MessagePack', () => {
+  test('escaped lock names round-trip through MessagePack', () => {
     fc.assert(
       fc.property(utf16, (name) => {
         const canonical = canonicalName(name);
@@ -40,7 +40,7 @@ describe('canonical names', () => {
     );
   });
 
-  test('are different for different names', () => {
+  test('different lock names stay different after escaping', () => {
     fc.assert(
       fc.property(utf16, utf16, (a, b) => {
         expect(canonicalName(a) === canonicalName(b)).toBe(a === b);
@@ -49,7 +49,7 @@ describe('canonical names', () => {
     expect(canonicalName('x\ud800')).not.toBe(canonicalName('x\ud801'));
   });
 
-  test("are unchanged by the gateway's escaping, which is idempotent", () => {
+  test("the server's escaping of lock names is idempotent, and leaves names that the SDK has escaped unchanged", () => {
     fc.assert(
       fc.property(utf16, (name) => {
         const canonical = canonicalName(name);
@@ -60,11 +60,11 @@ describe('canonical names', () => {
     );
   });
 
-  test("match the gateway's escaping of a raw lone surrogate from another client", () => {
+  test('the server escapes a raw lone surrogate in a lock name in the same way as the SDK', () => {
     expect(escapeLoneSurrogates('a\ud800')).toBe(canonicalName('a\ud800'));
   });
 
-  test('are measured in UTF-8', () => {
+  test('a lock name must have 1 to 512 bytes in UTF-8', () => {
     fc.assert(
       fc.property(utf16, (name) => {
         expect(utf8ByteLength(name)).toBe(Buffer.byteLength(name));
@@ -89,7 +89,7 @@ describe('durations', () => {
     ['10 sec', 10_000],
     ['2 minutes', 120_000],
     ['1m30s', 90_000],
-  ] as const)('%s is %d ms', (duration, expected) => {
+  ] as const)('durationMs() parses %s as %d ms', (duration, expected) => {
     expect(durationMs(duration)).toBe(expected);
   });
 
@@ -108,7 +108,7 @@ describe('durations', () => {
     undefined,
     {},
     '99999999999999999999h',
-  ])('%s is not a duration', (value) => {
+  ])('durationMs() returns undefined for the invalid duration %s', (value) => {
     expect(durationMs(value)).toBeUndefined();
   });
 });

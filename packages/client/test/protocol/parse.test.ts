@@ -14,7 +14,7 @@ import { toleratesProtocolError } from './tolerates.ts';
 const anything = fc.anything({ withNullPrototype: true });
 
 describe('what a server accepts', () => {
-  test('hello with only a version', () => {
+  test('the server accepts a `hello` handshake with only a version, and fills in defaults', () => {
     expect(parseHello({ version: 1 })).toEqual({
       version: 1,
       client: 'unknown',
@@ -25,7 +25,7 @@ describe('what a server accepts', () => {
     });
   });
 
-  test('hello with all fields, and unknown keys, which are dropped', () => {
+  test('the server accepts a `hello` handshake with all fields, and drops unknown keys', () => {
     const hello = {
       version: 1,
       client: 'x/1',
@@ -48,16 +48,16 @@ describe('what a server accepts', () => {
     { version: 1, sessions: [[1]] },
     { version: 1, sessions: 3 },
     { version: 1, onlyLeader: 'yes' },
-  ])('hello %j is refused', (hello) => {
+  ])('the server rejects the malformed `hello` handshake %j', (hello) => {
     expect(() => parseHello(hello)).toThrow(ProtocolError);
   });
 
-  test('absent trailing fields are null', () => {
+  test('the server reads missing trailing fields of a client message as null', () => {
     expect(parseClientMessage(['acquire', 9, 1, 0, 'a', 0])).toEqual(['acquire', 9, 1, 0, 'a', 0, null, null]);
     expect(parseClientMessage(['list', 1, 'p', 10])).toEqual(['list', 1, 'p', 10, null]);
   });
 
-  test('unknown and null options are dropped', () => {
+  test('the server drops unknown and null options of an acquire message', () => {
     const parsed = parseClientMessage(['acquire', 9, 1, 0, 'a', 0, null, { mode: 'shared', later: true, steal: null }]);
     expect(parsed?.[7 as never]).toEqual({ mode: 'shared' });
   });
@@ -78,22 +78,22 @@ describe('what a server accepts', () => {
     ['release', 9, 1, 0],
     ['ask', 9, [1, 'x']],
     ['attach', 1, 9, 'n'],
-  ])('%j is refused', (...raw) => {
+  ])('the server rejects the malformed client message %j', (...raw) => {
     expect(() => parseClientMessage(raw as RawMessage)).toThrow(ProtocolError);
   });
 
-  test('metadata keeps keys such as __proto__ as plain strings', () => {
+  test('the server keeps metadata keys such as __proto__ as plain strings when it parses an acquire', () => {
     const metadata = '{"__proto__":"a","constructor":"b","toJSON":"c","hasOwnProperty":"d","then":"e"}';
     const [acquire] = jsonCodec.decode(`[["acquire",9,1,0,"a",0,null,{"metadata":${metadata}}]]`);
     const options = parseClientMessage(acquire as RawMessage)?.[7 as never] as { readonly metadata: object };
     expect(JSON.stringify(options.metadata)).toBe(metadata);
   });
 
-  test('an unknown message type parses to undefined', () => {
+  test('parseClientMessage() returns undefined for an unknown message type', () => {
     expect(parseClientMessage(['frobnicate', 1])).toBeUndefined();
   });
 
-  test('arbitrary input throws only ProtocolError', () => {
+  test('parseClientMessage() throws only ProtocolError for arbitrary input', () => {
     const names = fc.constantFrom(
       'hello',
       'open',
@@ -122,7 +122,7 @@ describe('what a server accepts', () => {
 });
 
 describe('what a client accepts', () => {
-  test('a welcome without limits has the defaults', () => {
+  test("the client uses the default limits if the server's `welcome` handshake lists none", () => {
     const welcome = {
       version: 1,
       clusterId: 'c',
@@ -139,7 +139,7 @@ describe('what a client accepts', () => {
     ]);
   });
 
-  test('an unknown message is ignored, and an unknown error code is accepted', () => {
+  test('the client ignores an unknown server message, and accepts an unknown error code', () => {
     expect(parseServerMessage(['news', 1])).toBeUndefined();
     expect(parseServerMessage(['error', 0, 1, 'LOCKD_LATER', 'm', 'unknown', true, null])).toBeDefined();
     expect(isErrorCode('LOCKD_LATER')).toBe(false);
@@ -155,11 +155,11 @@ describe('what a client accepts', () => {
     ['leader', 3],
     ['lease-grace', 1],
     ['members', [{ name: 'a', role: 'king' }]],
-  ])('%j is refused', (...raw) => {
+  ])('the client rejects the malformed server message %j', (...raw) => {
     expect(() => parseServerMessage(raw as RawMessage)).toThrow(ProtocolError);
   });
 
-  test('arbitrary input throws only ProtocolError', () => {
+  test('parseServerMessage() throws only ProtocolError for arbitrary input', () => {
     const names = fc.constantFrom(
       'welcome',
       'opened',

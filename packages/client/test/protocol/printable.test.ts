@@ -15,26 +15,29 @@ const anyText = fc.oneof(
 describe('displaying untrusted text', () => {
   test.each([
     ['a terminal code', '\u001b[31mred', '\\u001b[31mred'],
-    ['a terminal code of one character', '\u009b31m', '\\u009b31m'],
-    ['a second line', 'a\nFORGED\rb\u2028c\u0085d', 'a\\u000aFORGED\\u000db\\u2028c\\u0085d'],
+    ['a single-character terminal code', '\u009b31m', '\\u009b31m'],
+    ['line breaks', 'a\nFORGED\rb\u2028c\u0085d', 'a\\u000aFORGED\\u000db\\u2028c\\u0085d'],
     ['an invisible character', 'zero\u200bwidth', 'zero\\u200bwidth'],
     ['an invisible character beyond U+FFFF', 'a\u{e0041}', 'a\\udb40\\udc41'],
-    ['text turned around', 'a\u202egpj.exe', 'a\\u202egpj.exe'],
-    ['a space that is another one', 'a\u00a0b', 'a\\u00a0b'],
-    ['half a character', 'a\ud800', 'a\\ud800'],
-    ['a letter in two parts', 'cafe\u0301', 'cafe\\u0301'],
+    ['a right-to-left override', 'a\u202egpj.exe', 'a\\u202egpj.exe'],
+    ['a no-break space', 'a\u00a0b', 'a\\u00a0b'],
+    ['a lone surrogate', 'a\ud800', 'a\\ud800'],
+    ['a decomposed letter', 'cafe\u0301', 'cafe\\u0301'],
     ['a letter that looks like another', '1\u212b', '1\\u212b'],
-    ['marks without end', `a${'\u0316'.repeat(5)}`, `a${'\\u0316'.repeat(5)}`],
-  ])('%s is escaped', (_, text, shown) => {
+    ['five combining marks in a row', `a${'\u0316'.repeat(5)}`, `a${'\\u0316'.repeat(5)}`],
+  ])('printable() escapes %s', (_, text, shown) => {
     expect(printable(text)).toBe(shown);
   });
 
-  test.each(['invoice:7', 'café', '東京 3', 'नमस्ते', 'שלום', '🔒', 'a\\b "c"'])('%s stays as it is', (text) => {
-    expect(printable(text)).toBe(text);
-    expect(printable(text, 'name')).toBe(text);
-  });
+  test.each(['invoice:7', 'café', '東京 3', 'नमस्ते', 'שלום', '🔒', 'a\\b "c"'])(
+    'printable() leaves the harmless text %s unchanged',
+    (text) => {
+      expect(printable(text)).toBe(text);
+      expect(printable(text, 'name')).toBe(text);
+    },
+  );
 
-  test('the output has no control or invisible characters, and escaping is idempotent', () => {
+  test('printable() removes all control and invisible characters from its output, and is idempotent', () => {
     fc.assert(
       fc.property(anyText, (text) => {
         const shown = printable(text);
@@ -44,7 +47,7 @@ describe('displaying untrusted text', () => {
     );
   });
 
-  test('printableJson parses back to the original text', () => {
+  test('the output of printableJson() parses back to the original value', () => {
     fc.assert(
       fc.property(anyText, (text) => {
         expect(JSON.parse(printableJson([text, { [text]: text }]))).toEqual([text, { [text]: text }]);
@@ -52,7 +55,7 @@ describe('displaying untrusted text', () => {
     );
   });
 
-  test('different names are displayed differently, even after Unicode normalization', () => {
+  test('printable() displays different lock names differently, even after Unicode normalization', () => {
     fc.assert(
       fc.property(anyText, anyText, (a, b) => {
         fc.pre(a !== b);
@@ -63,11 +66,14 @@ describe('displaying untrusted text', () => {
     expect(printable('zero\\u200bwidth', 'name')).toBe(String.raw`"zero\\u200bwidth"`);
   });
 
-  test.each(['', ' a', 'a ', 'a  1 held', '"a"', 'a\tb'])('the name %j is quoted', (name) => {
-    expect(printable(name, 'name')).toBe(JSON.stringify(name));
-  });
+  test.each(['', ' a', 'a ', 'a  1 held', '"a"', 'a\tb'])(
+    'printable() puts quotes around the ambiguous lock name %j',
+    (name) => {
+      expect(printable(name, 'name')).toBe(JSON.stringify(name));
+    },
+  );
 
-  test('a word that contains a space is quoted, so that it cannot look like two fields', () => {
+  test('printable() quotes a value that contains a space, so that it cannot look like two key=value fields', () => {
     expect(printable('x owner=root', 'word')).toBe('"x owner=root"');
   });
 });

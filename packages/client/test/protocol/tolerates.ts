@@ -1,6 +1,6 @@
 import { ProtocolError } from '@lockd/client/protocol';
 
-/** Runs `action`; lets a ProtocolError pass and any other exception fail the test. */
+/** Runs `action`, and ignores a ProtocolError. Any other exception fails the test. */
 export function toleratesProtocolError(action: () => unknown): void {
   try {
     action();

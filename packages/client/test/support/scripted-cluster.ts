@@ -20,18 +20,20 @@ import type { World } from './world.ts';
 interface SeenSession {
   readonly id: number;
   readonly epoch: number;
-  /** Undefined once it is closed. */
+  /** The session's connection. Undefined once that connection is closed. */
   readonly connection: ScriptedConnection | undefined;
 }
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** The messages that are dropped while `isMute` is set. Welcome and leader messages still pass. */
+/**
+ * The message types that are dropped while `isMute` is set. Handshake responses and leader announcements still pass.
+ */
 const MUTED = new Set('opened attached renewed requests result granted waiting ok ended'.split(' '));
 
 /**
- * Real lockd gateways and lock tables, whose messages a test can intercept, delay and drop. The test chooses the
- * leader. A node's endpoint is also its name.
+ * A test cluster of real lockd client gateways and lock tables, whose messages a test can intercept, delay and drop.
+ * The test chooses the leader. A node's endpoint is also its name.
  */
 export class ScriptedCluster extends GatewayFixture {
   readonly world: World;
@@ -39,18 +41,18 @@ export class ScriptedCluster extends GatewayFixture {
   readonly frames: { readonly endpoint: string; readonly messages: readonly ClientMessage[] }[] = [];
   readonly connections = new Set<ScriptedConnection>();
   readonly dials: string[] = [];
-  /** Attach requests, from hellos and from `attach` messages, in the order sent. */
+  /** Every request to attach a session, from handshakes and from `attach` messages, in the order sent. */
   readonly attachesAsked: [session: number, epoch: number][] = [];
   /** Nodes that clients cannot dial. */
   readonly unreachable = new Set<string>();
-  /** Nodes execute requests, but their responses are dropped. */
+  /** If true, nodes execute requests, but their responses are dropped. */
   isMute = false;
-  /** Requests are dropped before they reach a node. */
+  /** If true, requests are dropped before they reach a node. */
   isDeaf = false;
   acknowledgesRenewals = true;
   /** Returns true for server messages to drop. */
   loses: ((message: ServerMessage) => boolean) | undefined;
-  /** Returns true if it has dealt with the message. The node then does not get it. */
+  /** Called for each client message. If it returns true, the message is not delivered to the node. */
   intercept: ((connection: ScriptedConnection, message: ClientMessage) => boolean) | undefined;
   /** The tokens that were granted to clients, in order. */
   grants: number[] = [];
@@ -58,7 +60,7 @@ export class ScriptedCluster extends GatewayFixture {
   table = tableAt(LATEST_LEVEL);
   /** For each session, the connection that last received `opened` or `attached`. */
   readonly #attached = new Map<number, ScriptedConnection>();
-  /** Operations of each session, by number. */
+  /** The operations that each session has sent, indexed by sequence number. */
   readonly #operations = new Map<number, string[]>();
 
   constructor(
@@ -84,8 +86,7 @@ export class ScriptedCluster extends GatewayFixture {
     };
   }
 
-  // Recorded requests and state
-  // ----------------------------------------------------------------------------------------
+  // Recorded requests and state.
 
   /** Returns all messages of this type that clients have sent. */
   sent<Name extends ClientMessage[0]>(name: Name): Extract<ClientMessage, readonly [Name, ...unknown[]]>[] {
@@ -115,7 +116,7 @@ export class ScriptedCluster extends GatewayFixture {
     return this.table.inspect(name)?.waiterCount ?? 0;
   }
 
-  // What happens to nodes and connections ------------------------------------------------------------------------------
+  // Faults of nodes and connections.
 
   isReachable(endpoint: string): boolean {
     return this.nodes.has(endpoint) && !this.unreachable.has(endpoint);
@@ -163,7 +164,7 @@ export class ScriptedCluster extends GatewayFixture {
     this.turn();
   }
 
-  /** All nodes begin again with empty disks. */
+  /** Restarts all nodes with empty disks, as a new cluster with this ID. */
   wipe(clusterId: string): void {
     this.recover(clusterId, 0, null, false);
   }
@@ -174,10 +175,9 @@ export class ScriptedCluster extends GatewayFixture {
     this.restore([]);
   }
 
-  // Actions of other clients
-  // -------------------------------------------------------------------------------------------
+  // Actions of other clients.
 
-  /** Adds a command to the log, whoever leads. Returns its index. */
+  /** Appends a command directly to the log, even if there is no leader. Returns its index. */
   command(command: Command): number {
     this.add(encodeCommand(command));
     const index = this.lastIndex;
@@ -192,7 +192,7 @@ export class ScriptedCluster extends GatewayFixture {
     return () => void this.command([OP.cancel, id, 1, 3, 0, 1]);
   }
 
-  /** The other client that holds the name records that the work of this key is done. */
+  /** Records the job with this key as done, on behalf of the other client that holds the lock. */
   complete(name: string, key: string): void {
     const { session, handle } = this.holder(name) as { readonly session: number; readonly handle: number };
     this.command([OP.complete, session, 1, 2, 0, handle, key, DAY_MS]);
@@ -241,7 +241,7 @@ export class ScriptedCluster extends GatewayFixture {
     connection.push(['error', session, seq, code, 'refused by the test', 'not-applied', isRetryable, detail]);
   }
 
-  // For connections ----------------------------------------------------------------------------------------------------
+  // Methods that `ScriptedConnection` calls.
 
   /** Runs `action` on the node after the network delay. The node may be paused by then. */
   deliver(endpoint: string, action: () => void): void {
@@ -297,7 +297,10 @@ export class ScriptedCluster extends GatewayFixture {
     return this.loses?.(message) === true;
   }
 
-  /** Fails the test if a client leaves its window, skips a number, or repeats one with another content. */
+  /**
+   * Fails the test if a client has too many operations in flight, skips a sequence number, or reuses one for a
+   * different operation.
+   */
   #checkNumber([type, session, seq, acked, ...content]: readonly unknown[]): void {
     if (typeof session !== 'number' || typeof seq !== 'number' || typeof acked !== 'number') return;
     const sent = this.#operations.get(session) ?? [];

@@ -3,12 +3,12 @@ import { type ClientMessage, msgpackCodec, parseClientMessage, type ServerMessag
 import { FixtureConnection } from '../../../lockd/test/support/gateway-fixture.ts';
 import type { ScriptedCluster } from './scripted-cluster.ts';
 
-/** One client's connection to a node, with the test in between. */
+/** A simulated connection from a client to a node, whose messages the test can intercept. */
 export class ScriptedConnection implements Connection {
   readonly endpoint: string;
   readonly handler: ConnectionHandler;
   readonly #cluster: ScriptedCluster;
-  /** The node's end. */
+  /** The server side of the connection. */
   #end: FixtureConnection | undefined;
   isOpen = true;
   saidGoodbye = false;
@@ -31,7 +31,7 @@ export class ScriptedConnection implements Connection {
     this.handler.onOpen(msgpackCodec.subprotocol);
   }
 
-  // The client's side.
+  // Methods that the client calls.
 
   send(frame: Uint8Array | string): void {
     if (!this.isOpen) return;
@@ -44,9 +44,9 @@ export class ScriptedConnection implements Connection {
     this.#cluster.deliver(this.endpoint, () => this.break('closed by the client'));
   }
 
-  // The node's side.
+  // Methods that the scripted cluster calls.
 
-  /** Gives the node this message. */
+  /** Delivers a client message to the node. */
   pass(message: ClientMessage): void {
     this.saidGoodbye ||= message[0] === 'goodbye';
     this.#end?.send(message);

@@ -8,7 +8,7 @@ export interface Scene {
   readonly client: LockClient;
 }
 
-/** A client that is connected to the leader of a cluster, in virtual time. */
+/** Creates a scripted three-node cluster on a virtual clock, and a client that is connected to its leader. */
 export async function connected(options: Partial<ConnectOptions> = {}): Promise<Scene> {
   const world = new World();
   const cluster = new ScriptedCluster(world);

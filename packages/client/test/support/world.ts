@@ -49,7 +49,7 @@ export class VirtualClock implements Clock {
     return Math.max(0, Math.min(...[...this.timers].map(({ dueMs }) => dueMs)) - this.#monotonicMs);
   }
 
-  /** The earliest timer, once it is due by `limitMs`. */
+  /** Removes and returns the earliest timer, if it is due by `limitMs`. */
   takeTimer(limitMs: number): Timer | undefined {
     let first: Timer | undefined;
     for (const timer of this.timers) {
@@ -84,14 +84,17 @@ export function fixedRandom(seed = 1): Random {
   };
 }
 
-/** Runs clients and nodes turn by turn: microtasks, then ends of turns, then frames on the wire, until nothing is left. */
+/**
+ * A simulated event loop and network for clients and nodes. Each iteration runs microtasks, then `endOfTurn` callbacks,
+ * then delivers frames.
+ */
 export class World {
-  /** The clock of clients. */
+  /** The clock that all clients use. */
   readonly clock = new VirtualClock();
   /** Nodes have their own clocks, so freezing or suspending the clients' clock does not affect them. */
   readonly clusters: { readonly waitMs: number; advance(ms: number): void }[] = [];
   readonly wire: (() => void)[] = [];
-  /** Messages stay on the wire for this long; 0 delivers in the next turn. */
+  /** The one-way network delay. With 0, a message is delivered in the next event loop iteration. */
   delayMs = 0;
 
   post(deliver: () => void): void {
@@ -101,7 +104,7 @@ export class World {
 
   async settle(): Promise<void> {
     for (let turn = 0; turn < 10_000; turn++) {
-      // A real turn: every microtask of the virtual one has run after it.
+      // Wait for a real event loop iteration, so that all pending microtasks have run.
       await new Promise((resolve) => setImmediate(resolve));
       const turns = this.clock.turns.splice(0);
       for (const callback of turns) callback();
@@ -113,7 +116,7 @@ export class World {
     throw new Error('the world does not come to rest');
   }
 
-  /** Lets time pass, timer by timer. */
+  /** Advances virtual time by `ms`, and runs each timer and its effects in order. */
   async advance(ms: number): Promise<void> {
     await this.settle();
     for (let leftMs = ms, isOver = false; !isOver; ) {

@@ -16,7 +16,10 @@ import { WebSocketServer } from 'ws';
 
 const servers: WebSocketServer[] = [];
 
-/** Prints its port. While it is stopped, connections beyond its backlog wait. */
+/**
+ * The source of a WebSocket server with a backlog of 1, which prints its port. While it is stopped, further connections
+ * hang.
+ */
 const SLOW_NODE = `
   import { WebSocketServer } from 'ws';
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1', backlog: 1 });
@@ -32,7 +35,7 @@ afterEach(() => {
   }
 });
 
-/** A node that grants everything, over real sockets. */
+/** Starts a fake node on a real WebSocket server, which grants every lock. */
 async function listen(
   accepts: (offered: string[]) => string | false = (offered) => offered[0] ?? false,
 ): Promise<{ endpoint: string; subprotocols: string[]; received: ClientMessage[] }> {
@@ -91,23 +94,26 @@ function answer(message: ClientMessage): ServerMessage[] {
 }
 
 describe('over real WebSockets', () => {
-  test.each(['msgpack', 'json'] as const)('a lock is acquired and released with the %s codec', async (codec) => {
-    const { endpoint, subprotocols } = await listen();
-    const client = await connect({ endpoints: [endpoint], transport: webSocketTransport({ codec }) });
-    const value = await client.withLock('ä', (lock) => lock.token);
-    expect(value).toBe(41);
-    expect(subprotocols).toEqual([`lockd.v1.${codec}`]);
-    await client.close();
-  });
+  test.each(['msgpack', 'json'] as const)(
+    'a lock is acquired and released over a real WebSocket with the %s codec',
+    async (codec) => {
+      const { endpoint, subprotocols } = await listen();
+      const client = await connect({ endpoints: [endpoint], transport: webSocketTransport({ codec }) });
+      const value = await client.withLock('ä', (lock) => lock.token);
+      expect(value).toBe(41);
+      expect(subprotocols).toEqual([`lockd.v1.${codec}`]);
+      await client.close();
+    },
+  );
 
-  test('a node that insists on JSON gets JSON', async () => {
+  test('a client falls back to JSON if the node does not accept MessagePack', async () => {
     const { endpoint } = await listen(() => SUBPROTOCOL_JSON);
     const client = await connect({ endpoints: [endpoint] });
     expect((await client.acquire('a')).held).toBe(true);
     await client.close();
   });
 
-  test('another kind of server, a closed port and a wrong address fail with the reason', async () => {
+  test('connect() fails with the cause for a WebSocket server that is not lockd, a closed port, and an invalid address', async () => {
     const { endpoint } = await listen(() => false);
     const expectFailure = (address: string, reason: RegExp): Promise<void> =>
       expect(connect({ endpoints: [address], connectTimeout: '4s' })).rejects.toMatchObject({
@@ -119,14 +125,14 @@ describe('over real WebSockets', () => {
     await expect(connect({ endpoints: [] })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
-  test('wss:// to a node without a proxy for TLS fails with the reason', async () => {
+  test('connect() to a wss:// endpoint fails with a hint if the node does not use TLS', async () => {
     const { endpoint } = await listen();
     await expect(connect({ endpoints: [endpoint.replace('ws:', 'wss:')], connectTimeout: '4s' })).rejects.toMatchObject(
       { code: 'LOCKD_NO_QUORUM', message: expect.stringMatching(/does not use TLS/) },
     );
   });
 
-  test('closing while connecting calls onClose once, and never onOpen', async () => {
+  test('closing a WebSocket transport connection while it is connecting calls onClose once, and never onOpen', async () => {
     const { endpoint } = await listen();
     const told: string[] = [];
     await new Promise<void>((resolve) => {
@@ -143,9 +149,9 @@ describe('over real WebSockets', () => {
     expect(told).toEqual(['close']);
   });
 
-  // Elsewhere only 127.0.0.1 is a loopback address.
+  // Linux only: on other systems, 127.0.0.2 is not a loopback address.
   test.skipIf(process.platform !== 'linux').each(['before', 'after'])(
-    'one name for all nodes works while the node at its first address hangs %s the upgrade',
+    "a client reaches a host name's second address if the node at the first one hangs %s the WebSocket upgrade",
     async (when) => {
       const port = Number(new URL((await listen()).endpoint).port);
       const verifyClient = (_: unknown, accept: (isAccepted: boolean) => void): void => {
@@ -251,7 +257,7 @@ describe('over real WebSockets', () => {
   });
 });
 
-test("a connection that stays open for an abandoned body (`onDisconnect: 'release'`) lets the process exit", async () => {
+test("with onDisconnect: 'release', the process can exit after close() leaves the connection open for an unfinished callback", async () => {
   const { endpoint, received } = await listen();
   const program = `
     import { connect } from '@lockd/client';
