@@ -102,6 +102,10 @@ export class Init {
   #instances = new Map<string, Reserved>();
   /** The instances that were unreachable when the operator was asked about a replacement. Undefined before that. */
   #writtenOff: readonly Unreachable[] | undefined;
+  /** The summaries of all quarantined logs, including those of instances that have stopped since. */
+  readonly #summaries: LogSummary[] = [];
+  /** The assumptions and warnings about the pause that were already printed. */
+  readonly #announced = new Set<string>();
   #cancelRenewal: () => void = () => {};
 
   constructor(request: InitRequest, environment: InitEnvironment) {
@@ -115,22 +119,23 @@ export class Init {
     const { notify } = this.#environment;
     let done = await this.#reserveAll();
     if (done !== undefined) return done;
-    let { pauseMs = sessionPauseMs(this.#reports) } = this.#request;
     if (replaces === undefined) notify('Assumption: no client still holds a lock from an earlier cluster.');
-    else {
-      await this.#confirm(replaces);
-      await this.quarantineAll();
-      pauseMs = Math.max(pauseMs, this.announcePause());
-    }
-    if (pauseMs > 0) {
-      notify(`Waiting ${durationText(pauseMs)} for the locks of the earlier cluster to expire.`);
-      await this.#wait(pauseMs);
-      // Instances may have started or stopped during the pause, so discover and reserve them again.
+    else await this.#confirm(replaces);
+    let waitedMs = 0;
+    while (done === undefined) {
+      let { pauseMs = sessionPauseMs(this.#reports) } = this.#request;
+      if (replaces !== undefined) {
+        await this.quarantineAll();
+        pauseMs = Math.max(pauseMs, this.announcePause());
+      }
+      if (pauseMs <= waitedMs) return this.bootstrap();
+      notify(`Waiting ${durationText(pauseMs - waitedMs)} for the locks of the earlier cluster to expire.`);
+      await this.#wait(pauseMs - waitedMs);
+      waitedMs = pauseMs;
+      // An instance that has started during the pause may know of longer leases, which extend the pause.
       done = await this.#reserveAll();
-      if (done !== undefined) return done;
-      if (replaces !== undefined) await this.quarantineAll();
     }
-    return this.bootstrap();
+    return done;
   }
 
   get #reports(): Report[] {
@@ -308,6 +313,7 @@ export class Init {
         const answer = await ask(instance, 'quarantine', { replaces, pauseMs }, DISK_TIMEOUT_MS);
         if (!isLogSummary(answer)) throw malformed(instance);
         instance.summary = answer;
+        this.#summaries.push(answer);
       }),
     );
   }
@@ -318,14 +324,17 @@ export class Init {
    */
   announcePause(): number {
     const largest = (field: keyof PauseCoverage | 'pauseMs'): number =>
-      Math.max(...[...this.#instances.values()].map(({ summary }) => summary?.[field] ?? 0));
+      Math.max(...this.#summaries.map((summary) => summary[field] ?? 0));
     const longestKeyedLeaseMs = largest('longestKeyedLeaseMs');
     const coverage = {
       coveredTtlMs: largest('coveredTtlMs'),
       longestTtlMs: largest('longestTtlMs'),
       ...(longestKeyedLeaseMs > 0 && { longestKeyedLeaseMs }),
     };
-    for (const line of pauseAssumptions(coverage)) this.#environment.notify(line);
+    for (const line of pauseAssumptions(coverage)) {
+      if (!this.#announced.has(line)) this.#environment.notify(line);
+      this.#announced.add(line);
+    }
     return largest('pauseMs');
   }
 
@@ -358,7 +367,7 @@ export class Init {
           : `Recovering from the log of ${address}. \`once\` jobs that were completed after entry ${index} of that log may run again.`,
       );
     if (founder.summary !== undefined) this.#announceReservations(founder.summary);
-    const above = Math.max(...instances.flatMap(({ report, summary }) => [report.index, summary?.index ?? 0]));
+    const above = Math.max(...[...this.#reports, ...this.#summaries].map((each) => each.index));
     const pod = instances.find(({ report }) => report.pod !== undefined)?.report.pod;
     // An instance that never joined the lost cluster may still have seen it, and so know its family ID.
     const seen = this.#reports.find(({ lastFound }) => lastFound?.id === replaces)?.lastFound;

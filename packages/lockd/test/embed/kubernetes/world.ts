@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import type { Report } from '../../../src/embed/discovery/protocol.ts';
+import type { LogSummary, Report } from '../../../src/embed/discovery/protocol.ts';
 import { AutoInit } from '../../../src/embed/kubernetes/auto-init.ts';
 import type { Plan } from '../../../src/embed/kubernetes/conditions.ts';
 import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
@@ -18,6 +18,12 @@ export class World {
   readonly silent = new Set<string>();
   /** Client URLs that another connection has reserved. */
   readonly reserved = new Set<string>();
+  /** Fields of the answers to `quarantine`, by client URL. */
+  readonly summaries = new Map<string, Partial<LogSummary>>();
+  /** Client URLs whose connections the code under test has closed. */
+  readonly closed = new Set<string>();
+  /** Called before an instance answers. A result replaces the answer. */
+  onRequest = (_op: string, _client: string): object | undefined => undefined;
   /** Called before the API answers. */
   onList = (_selector: string | undefined): void => {};
   outcome: string | undefined;
@@ -44,6 +50,13 @@ export class World {
     this.onList(selector);
     return [...this.pods.values()].filter(({ labels }) => selector === undefined || labels['app'] === 'shop');
   };
+
+  /** Stops the instance in the pod with this name, and removes the pod. */
+  remove(name: string): void {
+    this.pods.delete(name);
+    this.reports.delete(clientOf(name));
+    this.sockets.get(clientOf(name))?.emit('close');
+  }
 
   /** Starts one attempt. */
   start(plan: Plan): this {
@@ -78,16 +91,18 @@ export class World {
       this.requests.push({ op, client, args, atMs: this.clock.nowMs() });
       if (op === 'reserve') this.sockets.set(client, socket);
       if (op === 'bootstrap') this.reports.set(client, { ...instance, leader: client });
-      const summary = { index: instance.index, term: 1, pauseMs: 60_000, coveredTtlMs: 0, longestTtlMs: 0 };
+      const pause = { pauseMs: args?.pauseMs ?? 60_000, coveredTtlMs: 0, longestTtlMs: 0 };
+      const summary = { index: instance.index, term: 1, ...pause, ...this.summaries.get(client) };
       const answer = op === 'quarantine' ? summary : op === 'bootstrap' ? { cluster: OLD } : instance;
       const isRefused = op === 'reserve' && this.reserved.has(client);
       const result = isRefused ? { ok: false, reason: 'reserved', message: 'in progress' } : { ok: true, ...answer };
-      queueMicrotask(() => socket.emit('message', JSON.stringify([['result', id, result]])));
+      const response = JSON.stringify([['result', id, this.onRequest(op, client) ?? result]]);
+      queueMicrotask(() => socket.emit('message', response));
     };
     queueMicrotask(() => {
       if (this.reports.has(client)) socket.emit('open');
       else if (!this.silent.has(client)) socket.emit('error', { code: 'ECONNREFUSED' });
     });
-    return Object.assign(socket, { send, terminate: () => {} }) as unknown as FrameSocket;
+    return Object.assign(socket, { send, terminate: () => this.closed.add(client) }) as unknown as FrameSocket;
   };
 }

@@ -1,9 +1,11 @@
-import { expect, test } from 'vitest';
-import type { Report } from '../../../src/embed/discovery/protocol.ts';
+import { expect, test, vi } from 'vitest';
+import { RESERVATION_MS, type Report } from '../../../src/embed/discovery/protocol.ts';
 import { InitHandler } from '../../../src/embed/member/init-handler.ts';
 import type { Member } from '../../../src/embed/member/member.ts';
 import type { Connection } from '../../../src/gateway/connection.ts';
 import { silentLogger } from '../../../src/support/log.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { OLD } from '../kubernetes/examples.ts';
 
 test('an instance stays reserved until the bootstrap of an interrupted command has ended', async () => {
   let finish = (): void => {};
@@ -28,4 +30,89 @@ test('an instance stays reserved until the bootstrap of an interrupted command h
   finish();
   await bootstrapping;
   expect(handler.reserve(next)).toMatchObject({ ok: true });
+});
+
+/** Returns the handler of an instance that belongs to the cluster `OLD`, and two connections to it. */
+function setUp(report: Partial<Report> = {}) {
+  const clock = new FakeClock();
+  const member = {
+    record: { cluster: OLD },
+    quarantine: vi.fn(async () => {}),
+    bootstrap: vi.fn(async () => {}),
+    readLog: async () => ({ index: 200, term: 7 }),
+  };
+  const handler = new InitHandler({
+    clock,
+    log: silentLogger,
+    member: member as unknown as Member,
+    report: () => ({ cluster: OLD, leader: null, term: 9, index: 300, ...report }) as Report,
+    newName: () => 'name',
+    onReleased: () => {},
+  });
+  const connect = (): Connection => {
+    const connection = { cut: () => handler.onClosed(connection) } as Connection;
+    return connection;
+  };
+  return { clock, member, handler, own: connect(), other: connect() };
+}
+
+const REPLACEMENT = { replaces: OLD.id, family: OLD.family };
+
+test('a reservation by lockd init ends if it is not renewed in time, but not if another connection closes', () => {
+  const { clock, handler, own, other } = setUp();
+  handler.reserve(own);
+  clock.advance(RESERVATION_MS - 1);
+  handler.reserve(own);
+  clock.advance(RESERVATION_MS - 1);
+  handler.onClosed(other);
+  expect(handler.isReserved).toBe(true);
+  clock.advance(1);
+  expect(handler.isReserved).toBe(false);
+});
+
+test('an instance refuses to quarantine or bootstrap for a connection without a current reservation', async () => {
+  const { member, handler, own, other } = setUp();
+  const refusals = [{ reason: 'not-reserved' }, { reason: 'not-reserved' }];
+  const request = (from: Connection) =>
+    Promise.all([handler.quarantine(REPLACEMENT, from), handler.bootstrap(REPLACEMENT, from)]);
+  handler.reserve(own);
+  expect(await request(other)).toMatchObject(refusals);
+  handler.abort();
+  expect(await request(own)).toMatchObject(refusals);
+  expect([member.quarantine.mock.calls, member.bootstrap.mock.calls]).toEqual([[], []]);
+});
+
+test('an instance that has a leader refuses a quarantine, and keeps its node running', async () => {
+  const { member, handler, own } = setUp({ leader: 'wss://b:7101' });
+  handler.reserve(own);
+  expect(await handler.quarantine(REPLACEMENT, own)).toMatchObject({ ok: false, reason: 'has-leader' });
+  expect(member.quarantine).not.toHaveBeenCalled();
+});
+
+test("a quarantine stops the node, and returns the log's last term and index and the pause of the latest request", async () => {
+  const { member, handler, own } = setUp();
+  handler.reserve(own);
+  const log = { ok: true, index: 200, term: 7, longestTtlMs: 0 };
+  expect(await handler.quarantine(REPLACEMENT, own)).toEqual({ ...log, pauseMs: 60_000, coveredTtlMs: 51_428 });
+  expect(member.quarantine).toHaveBeenCalledWith(OLD.id, expect.stringContaining('--replaces old'));
+  const repeated = await handler.quarantine({ ...REPLACEMENT, pauseMs: 7000 }, own);
+  expect(repeated).toEqual({ ...log, pauseMs: 7000, coveredTtlMs: 6000 });
+});
+
+test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
+  ['refuses', 'a plain bootstrap', {}, {}],
+  ['refuses', 'a plain bootstrap after leaving it', { isRemembered: true }, {}],
+  ['refuses', 'to create a successor without a family', { isRemembered: true }, { replaces: OLD.id }],
+  ['refuses', 'to create a successor without a predecessor', {}, { family: OLD.family }],
+  ['refuses', 'to create a successor in another family', {}, { replaces: 'x', family: 'x' }],
+  ['agrees', 'to create a successor in its family', {}, REPLACEMENT],
+  ['agrees', 'to create any successor after leaving it', { isRemembered: true }, { replaces: 'x', family: 'x' }],
+])('an instance that knows a cluster %s %s', async (verb, _, report, args) => {
+  const { member, handler, own } = setUp(report);
+  handler.reserve(own);
+  const answer = await handler.bootstrap({ ...args, above: 900 }, own);
+  const call = ['name', { id: args['replaces'], family: args['family'] }, 900, undefined];
+  expect([answer, member.bootstrap.mock.calls]).toMatchObject(
+    verb === 'agrees' ? [{ ok: true, cluster: OLD }, [call]] : [{ ok: false, reason: 'initialized' }, []],
+  );
 });

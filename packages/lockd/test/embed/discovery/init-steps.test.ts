@@ -1,0 +1,296 @@
+/** Whole runs of `lockd init` against scripted instances, on a fake clock. */
+import { describe, expect, test } from 'vitest';
+import { type InitEnvironment, type InitRequest, initCluster } from '../../../src/embed/discovery/init.ts';
+import type { LogSummary, Report } from '../../../src/embed/discovery/protocol.ts';
+import { clientOf, OLD, report, voter } from '../kubernetes/examples.ts';
+import { World } from '../kubernetes/world.ts';
+
+const REPLACE: InitRequest = { replaces: OLD.id, force: true };
+const AT_ONCE: InitRequest = { ...REPLACE, pauseMs: 0 };
+const SUCCESSOR = { id: 'new', family: OLD.family, firstIndex: 300, replaces: OLD.id };
+const UNRELATED = { id: 'other', family: 'other', firstIndex: 1, replaces: null };
+
+/** An instance outside Kubernetes that has no data. */
+const empty = (name: string, more: Partial<Report> = {}): Report => report(name, { pod: undefined, ...more });
+/** A voter of the lost cluster, outside Kubernetes. */
+const survivor = (name: string, more: Partial<Report> = {}): Report => voter(name, 5000, { pod: undefined, ...more });
+
+/** Starts `lockd init`, which discovers every pod of `world`. `outcome` becomes its result or its error. */
+function start(world: World, request: InitRequest, more: Partial<InitEnvironment> = {}) {
+  const run = { lines: [] as string[], outcome: undefined as unknown };
+  const discover = async (): Promise<string[]> => [...world.pods.keys()].map(clientOf);
+  const notify = (line: string): void => void run.lines.push(line);
+  const settle = (outcome: unknown): void => void (run.outcome = outcome);
+  initCluster(request, { clock: world.clock, dial: world.dial, discover, notify, ...more }).then(settle, settle);
+  return run;
+}
+
+/** Runs `lockd init` for `ms` of fake time. */
+async function init(world: World, request: InitRequest, ms = 0, more: Partial<InitEnvironment> = {}) {
+  const run = start(world, request, more);
+  await world.pass(ms);
+  return run;
+}
+
+/** Runs `lockd init` for `ms` of fake time, and calls `happen` after the first second of its pause. */
+async function duringPause(world: World, request: InitRequest, happen: () => void, ms = 60_000) {
+  const run = await init(world, request, 1000);
+  happen();
+  await world.pass(ms - 1000);
+  return run;
+}
+
+const failure = (code: string, text: string) => ({ code, message: expect.stringContaining(text) });
+const quarantines = (world: World): string[] =>
+  world.requests.flatMap(({ op, client }) => (op === 'quarantine' ? new URL(client).hostname : []));
+
+describe('the choice of the first voter', () => {
+  type Candidate = Partial<Report> & { readonly end?: Partial<LogSummary> };
+  const earlier = { ...OLD, id: 'earlier', firstIndex: 1 };
+
+  test.each<[string, Candidate, Candidate]>([
+    ['a later last term to a longer log', { end: { term: 3, index: 150 } }, { end: { term: 2, index: 900 } }],
+    ['a later last term to a later current term', { term: 3, end: { term: 3 } }, { term: 9, end: { term: 2 } }],
+    ['the longer of two logs of one term', { end: { index: 151 } }, { index: 900, end: { index: 150 } }],
+    ['a log of the lost cluster to a later term of its predecessor', {}, { cluster: earlier, end: { term: 9 } }],
+    ['a log of an earlier cluster to no log', { cluster: earlier }, { end: { term: 0, index: 0 } }],
+    ['a longer log to free disk space', { isDiskFull: true, end: { index: 201 } }, {}],
+    ['free disk space to an instance that stays', { isLeaving: true }, { isDiskFull: true }],
+    ['an instance that stays to an older version', { level: 4 }, { isLeaving: true }],
+    ['the oldest version among equal logs', { level: 3 }, { level: 4 }],
+  ])('lockd init --replaces prefers %s', async (_, better, worse) => {
+    for (const best of ['a', 'b', 'c']) {
+      const world = new World();
+      for (const name of ['a', 'b', 'c']) {
+        const { end = {}, ...more } = name === best ? better : worse;
+        world.add(survivor(name, more));
+        world.summaries.set(clientOf(name), end);
+      }
+      await init(world, AT_ONCE);
+      expect(world.clientsOf('bootstrap')).toEqual([clientOf(best)]);
+    }
+  });
+});
+
+describe('values that depend on all instances', () => {
+  test.each([
+    ['has seen', 900, 100],
+    ['has in its log', 100, 900],
+  ])(
+    'lockd init --replaces starts the new log above the highest index that any instance %s',
+    async (_, seen, index) => {
+      const world = new World(survivor('a'), survivor('b', { index: seen }), survivor('c'));
+      world.summaries.set(clientOf('a'), { term: 2 }).set(clientOf('b'), { index });
+      await init(world, AT_ONCE);
+      expect(world.bootstrap).toMatchObject({ client: clientOf('a'), args: { above: 900 } });
+    },
+  );
+
+  test.each<[string, Report, string]>([
+    ['belongs to it', survivor('b'), OLD.family],
+    ['has only seen it', empty('b', { lastFound: OLD }), OLD.family],
+    ['runs in a pod', report('b'), 'kubernetes-'],
+    ['has only seen another cluster', empty('b', { lastFound: UNRELATED }), OLD.id],
+  ])('the successor of a lost cluster gets the right family if one of three instances %s', async (_, one, family) => {
+    const world = new World(empty('a'), one, empty('c'));
+    await init(world, AT_ONCE);
+    expect(world.bootstrap?.args).toMatchObject({ replaces: OLD.id, family: expect.stringMatching(`^${family}`) });
+  });
+
+  test('lockd init --replaces warns of the longest session TTL and keyed lease in any surviving log', async () => {
+    const world = new World(survivor('a'), survivor('b'), survivor('c'));
+    world.summaries.set(clientOf('b'), { longestTtlMs: 120_000, longestKeyedLeaseMs: 180_000, coveredTtlMs: 51_000 });
+    expect((await init(world, REPLACE)).lines.join()).toMatch(/above 51 s.*session TTL of 2 min.*keyed lease of 3 min/);
+  });
+
+  test('lockd init --replaces takes the missing voters from the most advanced instance that knows the members', async () => {
+    const members: Report['members'] = [
+      { name: 'b-0f', role: 'voter', client: clientOf('b') },
+      { name: 'x', role: 'voter', client: clientOf('x') },
+      { name: 'y', role: 'voter', client: null },
+      { name: 'z', role: 'learner', client: null },
+    ];
+    const world = new World(survivor('a'), survivor('b', { members, index: 201 }), empty('d', { index: 900 }));
+    const { lines, outcome } = await init(world, { replaces: OLD.id });
+    expect(lines).toEqual(['Missing voters of cluster old: x (x:7101), y.']);
+    expect(outcome).toMatchObject(failure('unconfirmed', '(x (x:7101), y). If a quorum'));
+    expect(quarantines(world)).toEqual([]);
+  });
+
+  test.each<[string, Report, string]>([
+    ['has a leader', survivor('b', { leader: clientOf('x'), leaderlessMs: 0 }), 'has-leader'],
+    ['belongs to an unrelated cluster', survivor('b', { cluster: UNRELATED }), 'initialized'],
+    ['belongs to a successor without a leader', survivor('b', { cluster: SUCCESSOR }), 'initialized'],
+    ['remembers a successor', survivor('b', { cluster: SUCCESSOR, isRemembered: true }), 'initialized'],
+  ])('lockd init --replaces reserves no instance and fails if one of three %s', async (_, one, code) => {
+    const world = new World(survivor('a'), one, survivor('c'));
+    expect((await init(world, REPLACE)).outcome).toMatchObject(failure(code, 'b:7101 belongs to cluster'));
+    expect(world.clientsOf('reserve')).toEqual([]);
+  });
+
+  test('a plain lockd init does not recommend --replaces if any instance has a leader', async () => {
+    const world = new World(survivor('a'), survivor('b', { leader: clientOf('x'), leaderlessMs: 0 }));
+    expect((await init(world, {})).outcome).toMatchObject(failure('initialized', 'has a leader at x:7101'));
+  });
+});
+
+describe('changes during the pause', () => {
+  test('lockd init --replaces stops a voter that returns during the pause, and recovers from its newer log', async () => {
+    const world = new World(survivor('a'));
+    const { lines } = await duringPause(world, REPLACE, () => world.add(survivor('b', { index: 201 })));
+    expect(quarantines(world)).toEqual(['a', 'b']);
+    expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 60_000, args: { above: 201 } });
+    expect(lines).toEqual([...new Set(lines)]);
+  });
+
+  test('lockd init --replaces extends the pause if a voter returns during it with a longer TTL in its log', async () => {
+    const world = new World(survivor('a'));
+    world.summaries.set(clientOf('b'), { pauseMs: 70_000, coveredTtlMs: 60_000 });
+    const { lines } = await duringPause(world, REPLACE, () => world.add(survivor('b')), 70_000);
+    expect(world.bootstrap?.atMs).toBe(70_000);
+    expect(lines.join()).toMatch(/Waiting 60 s.*TTL above 60 s.*Waiting 10 s/);
+  });
+
+  test('lockd init extends the pause if a pod with a longer session TTL starts during it', async () => {
+    const world = new World(report('a'));
+    await duringPause(world, {}, () => world.add(report('b', {}, { sessionTtlMs: 12_000 })), 14_000);
+    expect([world.bootstrap?.atMs, quarantines(world)]).toEqual([14_000, []]);
+  });
+
+  test('lockd init --replaces keeps an explicit --pause, but warns if a returning voter knows a longer TTL', async () => {
+    const world = new World(survivor('a'));
+    world.summaries.set(clientOf('b'), { longestTtlMs: 120_000 });
+    const { lines } = await duringPause(world, { ...REPLACE, pauseMs: 2100 }, () => world.add(survivor('b')), 2250);
+    expect(world.bootstrap?.atMs).toBe(2250);
+    expect(lines).toContainEqual(expect.stringContaining('--pause 140s'));
+  });
+
+  test('lockd init --replaces starts the new log above the log of an instance that stops during the pause', async () => {
+    const world = new World(survivor('a'), survivor('b', { index: 900 }));
+    await duringPause(world, REPLACE, () => world.remove('b'));
+    expect(world.bootstrap).toMatchObject({ client: clientOf('a'), args: { above: 900 } });
+  });
+
+  test('lockd init --replaces stops an instance again if its reservation was lost during the pause', async () => {
+    const world = new World(survivor('a'), survivor('b'));
+    await duringPause(world, REPLACE, () => world.sockets.get(clientOf('b'))?.emit('close'));
+    expect(quarantines(world)).toEqual(['a', 'b', 'b']);
+  });
+
+  test.each<[string, InitRequest, Report, object]>([
+    ['a cluster', { pauseMs: 2000 }, survivor('b'), { code: 'initialized' }],
+    ['a leader of the old cluster', AT_ONCE, survivor('b', { leader: clientOf('x') }), { code: 'has-leader' }],
+    ['the successor', AT_ONCE, survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }), { already: true }],
+  ])(
+    'lockd init creates no cluster if an instance arrives during the pause with %s',
+    async (_, request, late, outcome) => {
+      const world = new World(empty('a'));
+      const run = await duringPause(world, { ...request, pauseMs: 2000 }, () => world.add(late), 2000);
+      expect([run.outcome, world.bootstrap]).toMatchObject([outcome, undefined]);
+    },
+  );
+
+  test('lockd init --replaces fails if an instance becomes unreachable after the operator has confirmed', async () => {
+    const world = new World(survivor('a'), survivor('b'), survivor('c'), empty('d'));
+    for (const name of ['c', 'd']) world.reports.delete(clientOf(name));
+    const run = await init(world, { replaces: OLD.id, pauseMs: 2000 }, 1000, { confirm: async () => true });
+    world.remove('b');
+    await world.pass(1000);
+    expect(run.outcome).toMatchObject({ code: 'unreachable', message: expect.not.stringMatching(/[cd]:7101/) });
+  });
+
+  test('lockd init renews its reservations during the pause, and releases them at the end', async () => {
+    const world = new World(empty('a'), empty('b'));
+    await init(world, { pauseMs: 10_000 }, 9000);
+    const renewals = world.requests.filter(({ op, client }) => op === 'reserve' && client === clientOf('b'));
+    expect(renewals.map(({ atMs }) => atMs)).toEqual([0, 2500, 5000, 7500]);
+    await world.pass(1000);
+    expect([world.closed.size, world.clock.waitMs]).toEqual([2, Number.POSITIVE_INFINITY]);
+  });
+});
+
+describe('repeated and concurrent commands', () => {
+  test.each<[InitRequest, object]>([
+    [REPLACE, { clusterId: SUCCESSOR.id, leader: 'x:7101', already: true }],
+    [{ ...REPLACE, replaces: 'mistyped' }, { code: 'initialized' }],
+    [{ ...REPLACE, replaces: SUCCESSOR.id }, { code: 'has-leader' }],
+    [{ force: true }, { code: 'initialized' }],
+  ])('after a replacement, lockd init with %j changes nothing and ends with %j', async (request, outcome) => {
+    const world = new World(empty('a'), survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }));
+    expect((await init(world, request)).outcome).toMatchObject(outcome);
+    expect(world.clientsOf('reserve')).toEqual([]);
+  });
+
+  test('lockd init fails if an instance joins a cluster between its first report and its reservation', async () => {
+    const world = new World(empty('a'), empty('b'));
+    world.onRequest = (op, client) =>
+      op === 'reserve' && client === clientOf('b') ? { ok: true, ...survivor('b') } : undefined;
+    expect([(await init(world, {})).outcome, world.bootstrap]).toMatchObject([{ code: 'initialized' }, undefined]);
+  });
+
+  test('lockd init reserves instances in the order of their IDs, so that one of two concurrent commands gets all', async () => {
+    const world = new World(empty('b'), empty('c'), empty('a'));
+    await init(world, {});
+    expect(world.clientsOf('reserve')).toEqual(['a', 'b', 'c'].map(clientOf));
+  });
+});
+
+describe('results and errors', () => {
+  test('a plain lockd init resolves with the new cluster and its leader, without a pause', async () => {
+    const world = new World(empty('a'));
+    expect(await init(world, {})).toEqual({
+      outcome: { clusterId: OLD.id, leader: 'a:7101', already: false },
+      lines: [expect.stringContaining('Assumption')],
+    });
+    expect(world.bootstrap?.args).toEqual({ above: 0 });
+  });
+
+  test('lockd init --replaces reports that completed jobs may run again if no log has survived', async () => {
+    expect((await init(new World(empty('a')), AT_ONCE)).lines).toContainEqual(expect.stringContaining('No log has'));
+  });
+
+  test.each([
+    [1, 'until lockd release --force: x'],
+    [3, '2 more locks had no expiry'],
+  ])('if %i locks had no expiry and one is named, lockd init --replaces ends with "%s"', async (count, last) => {
+    const world = new World(survivor('a'));
+    world.summaries.set(clientOf('a'), { withoutExpiry: ['x'], withoutExpiryCount: count });
+    expect((await init(world, AT_ONCE)).lines.at(-1)).toContain(last);
+  });
+
+  test('lockd init fails after 30 s, and does not bootstrap again, if the new cluster gets no leader', async () => {
+    const world = new World(empty('a'), empty('b'));
+    world.onRequest = (op, client) =>
+      op === 'reserve' ? { ok: true, ...world.reports.get(client), leader: null, reason: 'disk error' } : undefined;
+    const run = await init(world, {}, 29_750);
+    expect(run.outcome).toBeUndefined();
+    await world.pass(250);
+    expect(run.outcome).toMatchObject(failure('failed', 'does not serve: disk error'));
+    expect(world.requests.filter(({ op }) => op === 'bootstrap')).toHaveLength(1);
+  });
+
+  test.each<[string, InitEnvironment['discover'], string]>([
+    ['fails', () => Promise.reject(new Error('no such name')), 'discovery failed: no such name'],
+    ['hangs', () => new Promise(() => {}), 'discovery timed out'],
+    ['finds nothing', async () => [], 'discovery returned no address'],
+    ['finds only stopped instances', async () => [clientOf('x')], 'no instance responds'],
+  ])('lockd init --force fails as unreachable if discovery %s', async (_, discover, text) => {
+    const { outcome } = await init(new World(), { force: true }, 10_000, { discover });
+    expect(outcome).toMatchObject(failure('unreachable', text));
+  });
+
+  test.each([
+    ['reserve', { ok: true }, 'failed'],
+    ['quarantine', { ok: true }, 'failed'],
+    ['bootstrap', { ok: true }, 'failed'],
+    ['bootstrap', {}, 'failed'],
+    ['reserve', { ok: false, reason: 'reserved' }, 'reserved'],
+    ['quarantine', { ok: false, reason: 'has-leader' }, 'has-leader'],
+    ['bootstrap', { ok: false, reason: 'initialized' }, 'initialized'],
+    ['bootstrap', { ok: false, reason: 'not-reserved' }, 'failed'],
+  ])('if an instance answers %s with %j, lockd init fails with the code %s', async (failing, answer, code) => {
+    const world = new World(survivor('a'));
+    world.onRequest = (op) => (op === failing ? answer : undefined);
+    expect((await init(world, AT_ONCE)).outcome).toMatchObject(failure(code, 'a:7101'));
+  });
+});
