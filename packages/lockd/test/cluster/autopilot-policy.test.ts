@@ -1,7 +1,13 @@
 import { nodeId } from '@lockd/raft';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type Change, type MemberView, nextChange, voterWarnings } from '../../src/cluster/autopilot-policy.ts';
+import {
+  type Change,
+  hasRoomFor,
+  type MemberView,
+  nextChange,
+  voterWarnings,
+} from '../../src/cluster/autopilot-policy.ts';
 
 const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   leaving: { leavingMs: 0 },
@@ -145,6 +151,8 @@ describe('embedded instances, with A as the leader', () => {
     ['A@x/1 B@x/2 C@x/3', []],
     ['A B C', []],
     ['A@1', []],
+    ['A@1 B@2', []],
+    ['A@1 B@1', ['a quorum of the voters runs on "1"']],
     ['A B C:quiet', []],
     ['A B C:silent', ['voter C does not respond']],
     ['A B C:full', ['the disk of voter C is full']],
@@ -176,4 +184,10 @@ describe('a standalone cluster that lists A, B and C or c', () => {
     expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);
     expect(nextChange({ ...view, isEnabled: false })).toBeUndefined();
   });
+});
+
+test('instances that wait to join count toward the limit of 32 members', () => {
+  const crashed = members(Array.from({ length: 31 }, (_, at) => `x${at}:silent`).join(' '));
+  const applicant = { name: nodeId('z') };
+  expect([[], applying('y')].map((ahead) => hasRoomFor(applicant, ahead, crashed))).toEqual([true, false]);
 });
