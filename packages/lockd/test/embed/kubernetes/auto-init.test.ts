@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { familyOf, type InitRequest, initCluster } from '../../../src/embed/discovery/init.ts';
+import type { Report } from '../../../src/embed/discovery/protocol.ts';
+import { describeObstacles } from '../../../src/embed/kubernetes/auto-init.ts';
 import type { Plan } from '../../../src/embed/kubernetes/conditions.ts';
 import { watchOwnPod } from '../../../src/embed/kubernetes/own-pod.ts';
 import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
@@ -89,6 +91,86 @@ describe('an attempt to create or replace a cluster', () => {
       if (world.clock.nowMs() < 12_000) throw new Error('the API is down');
     };
     expect((await world.pass(10_000)).bootstrap?.atMs).toBe(12_000);
+  });
+});
+
+describe('changes while pods create or replace a cluster', () => {
+  const SUCCESSOR = { ...OLD, id: 'new', firstIndex: 300, replaces: OLD.id };
+  const change = (world: World, name: string, more: Partial<Report>): unknown =>
+    world.reports.set(clientOf(name), { ...(world.reports.get(clientOf(name)) as Report), ...more });
+
+  it.each<[string, (world: World) => unknown, string]>([
+    ['an empty pod joins the old cluster', (world) => change(world, 'd', { cluster: OLD }), 'd:7101 has appeared'],
+    ['a survivor joins a successor', (world) => change(world, 'a', { cluster: SUCCESSOR }), 'with cluster new'],
+    ['a pod finds a leader', (world) => change(world, 'd', { leader: clientOf('x') }), 'has a leader'],
+    ['its own reservation ends', (world) => world.sockets.get(clientOf('a'))?.emit('close'), 'reservation has ended'],
+  ])('an automatic replacement aborts and releases all pods if %s during the pause', async (_, happen, outcome) => {
+    const world = await new World(report('d'), voter('a', 5000), report('e')).start(REPLACEMENT).pass(3000);
+    happen(world);
+    await world.pass(57_000);
+    expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining(outcome), undefined]);
+    expect([...world.closed]).toEqual(expect.arrayContaining(['d', 'e'].map(clientOf)));
+  });
+
+  it('an automatic creation stops no node if a pod knows a cluster that the plan did not include', async () => {
+    const world = await new World(report('a'), voter('b', 60_000)).start(CREATION).pass(250);
+    expect([world.outcome, world.clientsOf('reserve')]).toEqual(['the cluster has changed', []]);
+  });
+
+  it.each<[string, (world: World) => unknown]>([
+    ['a pod starts', (world) => world.add(report('c'))],
+    ['the reservation of one pod ends', (world) => world.sockets.get(clientOf('b'))?.emit('close')],
+  ])('an automatic creation lists the pods again if %s just before its last list', async (_, happen) => {
+    const world = await new World(report('a'), report('b')).start(CREATION).pass(PAUSE_MS - 250);
+    let lists = 0;
+    world.onList = (selector) => selector !== undefined && ++lists === 2 && happen(world);
+    await world.pass(250);
+    expect([world.outcome, lists]).toEqual(['done', 3]);
+    expect(world.clientsOf('quarantine')).toEqual([...world.reports.keys()]);
+  });
+
+  it('an automatic creation gives up if every pod list has a new pod', async () => {
+    const world = new World(report('a'));
+    world.onList = () => world.add(report(`p${world.pods.size}`));
+    expect((await world.start(CREATION).pass(250)).outcome).toBe('the pods keep changing');
+  });
+
+  it('an automatic creation waits up to 30 s after the pause for a new pod to respond', async () => {
+    const world = await new World(report('a')).start(CREATION).pass(3000);
+    world.pods.set('b', pod('b'));
+    expect((await world.pass(PAUSE_MS + 26_750)).outcome).toBeUndefined();
+    expect((await world.pass(250)).outcome).toContain('b does not respond');
+  });
+
+  it('an automatic replacement uses the log with the latest term, and the longest pause of any log', async () => {
+    const world = new World(voter('a', 30_000), voter('b', 30_000, { index: 150 }), voter('c', 30_000));
+    world.summaries.set(clientOf('b'), { term: 2 }).set(clientOf('c'), { pauseMs: 70_000 });
+    await world.start({ ...REPLACEMENT, missingVoters: [] }).pass(70_000);
+    const args = { above: 200, origin: { recoveredIndex: 150 } };
+    expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 70_000, args });
+  });
+
+  it('an automatic replacement ignores an ended pod and an empty instance outside the selector', async () => {
+    const world = new World(voter('a', 5000));
+    world.add(voter('x', 0), { labels: {}, hasEnded: true });
+    world.add(report('b'), { labels: {} });
+    expect((await world.start(REPLACEMENT).pass(60_000)).outcome).toBe('done');
+  });
+
+  it('an automatic replacement records at most 12 missing voters, those of the lost cluster first', async () => {
+    const earlier = Array.from({ length: 12 }, (_, at) => ({ client: clientOf(`p${at}`), clusterId: 'earlier' }));
+    const lost = { ...OLD, origin: { kind: 'replaced' as const, atMs: 0, recoveredIndex: 0, missingVoters: earlier } };
+    const world = await new World(voter('a', 5000)).start({ ...REPLACEMENT, lost }).pass(60_000);
+    const missingVoters = [{ clusterId: OLD.id }, { clusterId: OLD.id }, ...earlier.slice(0, 10)];
+    expect(world.bootstrap?.args).toMatchObject({ origin: { missingVoters } });
+  });
+
+  it.each([
+    [5, 'p4 is silent'],
+    [7, 'p4 is silent; and 2 more'],
+  ])('the message about %i pods that block a new cluster ends with "%s"', (length, end) => {
+    const obstacles = Array.from({ length }, (_, at) => ({ name: `p${at}`, reason: 'is silent' }));
+    expect(describeObstacles(obstacles).slice(-end.length)).toBe(end);
   });
 });
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { familyOf } from '../../../src/embed/discovery/init.ts';
 import type { Report } from '../../../src/embed/discovery/protocol.ts';
-import { judge, objectionOfOutsider, rankOf } from '../../../src/embed/kubernetes/conditions.ts';
-import { failureDomainOf, type Pod } from '../../../src/embed/kubernetes/pod.ts';
+import { isPodOfMissingVoter, judge, objectionOfOutsider, rankOf } from '../../../src/embed/kubernetes/conditions.ts';
+import { addressesIn, failureDomainOf, type Pod } from '../../../src/embed/kubernetes/pod.ts';
 import { clientOf, OLD, pod, report, SELF, voter, voterIn } from './examples.ts';
 
 /** Pod a runs the instance. An address without a report refuses the connection. */
@@ -81,6 +81,8 @@ describe('the conditions for a new cluster', () => {
     ['knows a cluster', voter('x', 60_000), true],
     ['knows a cluster and reports no pod', voter('x', 0, { pod: undefined }), true],
     ['is empty', report('x'), false],
+    ['is empty and reports no pod', report('x', { pod: undefined }), false],
+    ['is idle with an earlier selector', report('x', {}, { selector: 'a=b' }), false],
     ['is in another namespace', report('x', { cluster: OLD }, { namespace: 'preview' }), false],
     ['creates a cluster for an earlier selector', report('x', {}, { selector: 'a=b', isInitializing: true }), true],
     ['creates a cluster for a later selector', report('x', {}, { selector: 'b=c', isInitializing: true }), false],
@@ -107,4 +109,72 @@ it('running pods that are not terminating are ranked by age', () => {
 it('the failure domain comes from the pod’s node and zone label', () => {
   expect(failureDomainOf(pod('a'))).toBe('node');
   expect(failureDomainOf(pod('a', { labels: { 'topology.kubernetes.io/zone': 'north' } }))).toBe('north/node');
+});
+
+it.each<[string, Pod, Report]>([
+  ['an ended pod', pod('b', { hasEnded: true }), voter('b', 0)],
+  ['an unlisted pod', pod('b', { hasStarted: false }), voter('x', 0)],
+  ['an unlisted address that reports no pod', pod('b', { hasStarted: false }), voter('x', 0, { pod: undefined })],
+])('the check of the listed pods ignores a leader that is reported by %s', (_, other, led) => {
+  expect(verdictOn([other], [report('a'), { ...led, leader: clientOf('c') }])).toMatchObject({ type: 'clear' });
+});
+
+it('an instance of version 0.3 and a silent pod each block a new cluster with their own reason', () => {
+  expect(verdictOn([pod('b'), pod('c')], [report('a'), report('b', { pod: undefined })])).toMatchObject({
+    obstacles: [{ reason: expect.stringContaining('does not use') }, { reason: expect.stringContaining('refused') }],
+  });
+});
+
+it('an automatic replacement takes the voters from the most advanced instance that knows the members', () => {
+  const members: Report['members'] = [
+    ...['a', 'b', 'x'].map((name) => ({ ...voterIn(name), role: 'voter' as const })),
+    { name: 'without an address', client: null, role: 'voter' },
+    { ...voterIn('y'), role: 'learner' },
+  ];
+  const reports = [
+    voter('a', 4000),
+    voter('b', 4000, { members, index: 201 }),
+    voter('d', 4000, { members: [], index: 900 }),
+  ];
+  // Two of the four voters are missing, which leaves no quorum.
+  for (const order of [reports, reports.toReversed()])
+    expect(verdictOn([pod('b'), pod('d')], order)).toMatchObject({
+      waitMs: 1000,
+      plan: { missingVoters: [voterIn('x')] },
+    });
+});
+
+it('an automatic replacement waits 30 s for an election if a quorum has its logs, even if one voter has none', () => {
+  const reports = [voter('a', 5000), voter('b', 5000), voter('c', 5000, { name: null })];
+  expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 25_000 });
+});
+
+it.each([
+  ['shop-0', 'b', 'shop-0-0f', true],
+  ['shop-0.example', 'b', 'shop-0-0f', true],
+  ['x'.repeat(60), 'b', `${'x'.repeat(48)}-0f`, true],
+  ['shop-0', 'other', 'shop-0-0f', false],
+  ['shop-1', 'b', 'shop-0-0f', false],
+])(
+  'the pod %s at address %s is recognized as that of the missing voter %s at address b: %s',
+  (name, ip, member, isSame) => {
+    const plan = {
+      lost: OLD,
+      family: OLD.family,
+      missingVoters: [voterIn('c'), { name: member, client: clientOf('b') }],
+    };
+    expect(isPodOfMissingVoter(pod(name, { ip }), plan, clientOf)).toBe(isSame);
+  },
+);
+
+it('pods of equal age get the same rank in any order of the pod list', () => {
+  for (const names of ['abc', 'cba', 'bca']) {
+    const pods = [...names].map((name) => pod(name));
+    expect(['a', 'b', 'c'].map((name) => rankOf(pods, `uid-${name}`))).toEqual([0, 1, 2]);
+  }
+});
+
+it('discovery returns each address of a running pod once, and none of other pods', () => {
+  const pods = [pod('a'), pod('b', { ip: 'a' }), pod('c', { ip: undefined }), pod('d', { hasEnded: true })];
+  expect(addressesIn(pods)).toEqual(['a']);
 });

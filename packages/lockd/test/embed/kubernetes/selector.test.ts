@@ -8,6 +8,7 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
     ['kubernetes:app=shop', 'app=shop'],
     [' Kubernetes: tier == web , app=shop ', 'app=shop,tier=web'],
     ['kubernetes:app in (shop),app=shop', 'app=shop'],
+    ['kubernetes:App_Name  in (shop)', 'App_Name=shop'],
     [
       'kubernetes:app.kubernetes.io/name in (b, a),track notin(x,canary)',
       'app.kubernetes.io/name in (a,b),track notin (canary,x)',
@@ -20,6 +21,11 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
 
   it.each([
     ['kubernetes:', 'expected a label selector'],
+    ['kubernetes:my app=shop', 'expected LABEL=VALUE'],
+    ['kubernetes:my app in (shop)', 'expected LABEL=VALUE'],
+    ['kubernetes:app in (shop) tier', 'expected LABEL=VALUE'],
+    ['kubernetes:Example.com/app=shop', 'expected LABEL=VALUE'],
+    ['kubernetes:/app=shop', 'expected LABEL=VALUE'],
     ['kubernetes:app=', 'expected LABEL=VALUE'],
     ['kubernetes:app=shop,', 'expected LABEL=VALUE'],
     ['kubernetes:app: shop', 'expected LABEL=VALUE'],
@@ -40,4 +46,8 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
   it('does not apply to a host that is named kubernetes', () => {
     expect(parse('kubernetes:8000,other')).toMatchObject({ addresses: [{ host: 'kubernetes', port: 8000 }, {}] });
   });
+});
+
+it('a label selector of more than 1,024 characters is rejected', () => {
+  expect(() => parse(`kubernetes:${'a,'.repeat(512)}a`)).toThrow('longer than 1024');
 });
