@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
 import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pause.ts';
 import { recoveredState } from '../../src/backup/recovered-state.ts';
+import type { Wanted } from '../../src/lock-table/apply/keyed.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { type Client, TableFixture } from './table-fixture.ts';
 
 /** Applies the command, and returns its answer. */
@@ -12,6 +15,12 @@ function answerTo(fixture: TableFixture, command: Command): unknown {
 
 function acquire(fixture: TableFixture, key: string, names = ['a'], leaseMs = 6000, waitMs = 0): unknown {
   return answerTo(fixture, [OP.keyedAcquire, key, fixture.index, names, waitMs, leaseMs, MODE.exclusive, 0, []]);
+}
+
+/** Applies a keyed acquire whose attempt number is the index of its entry, and returns its answer. */
+function acquireWith(fixture: TableFixture, key: string, wanted: Partial<Wanted> = {}): unknown {
+  const { names = ['a'], waitMs = 0, leaseMs = 6000, mode = MODE.exclusive, limit = 0, metadata = [] } = wanted;
+  return answerTo(fixture, [OP.keyedAcquire, key, fixture.index + 1, names, waitMs, leaseMs, mode, limit, metadata]);
 }
 
 function operate(client: Client, op: number, ...fields: unknown[]) {
@@ -127,5 +136,221 @@ test.each([
       expect.stringContaining('no keyed lock'),
       ...warnings,
     ]);
+  },
+);
+
+const [HELD, WAITING, BUSY] = [{ type: 'held' }, { type: 'waiting' }, { code: 'LOCKD_BUSY' }];
+const permitOf = (limit: number): Partial<Wanted> => ({ mode: MODE.permit, limit });
+
+/** Returns the lengths of the timers that a new leader would start for the name `a`. */
+function timersOf({ table }: TableFixture): number[] {
+  const lengths: number[] = [];
+  for (const _ of table.deadlines((_kind, _session, _handle, name, ms) => name === 'a' && lengths.push(ms)));
+  return lengths;
+}
+
+test.each<[string, Partial<Wanted>]>([
+  ['', {}],
+  ['k', { leaseMs: 0 }],
+  ['k', { names: [] }],
+  ['k', { names: ['a', 'a'] }],
+  ['k', { names: ['a', 'b'], mode: MODE.shared }],
+  ['k', { mode: MODE.permit + 1 }],
+  ['k', { mode: MODE.permit }],
+  ['k', { limit: 2 }],
+])('the lock table refuses a keyed acquire with the key "%s" and %j as invalid', (key, wanted) => {
+  const fixture = new TableFixture();
+  expect([acquireWith(fixture, key, wanted), fixture.list('', 10)]).toMatchObject([{ code: 'LOCKD_INVALID' }, []]);
+});
+
+test.each<[string, Partial<Wanted>]>([
+  ['maxWaitersPerName', { waitMs: 1000 }],
+  ['maxKeyedLocks', { names: ['b'] }],
+  ['maxNames', { names: ['a', 'b', 'c'], waitMs: 1000 }],
+])('the lock table accepts keyed acquires up to its limit %s, and refuses the next one', (limit, wanted) => {
+  const fixture = new TableFixture({ ...TABLE_LIMITS, [limit]: limit === 'maxWaitersPerName' ? 1 : 2 });
+  const second = { names: limit === 'maxNames' ? ['a', 'b'] : ['a'], waitMs: 1000 };
+  const answers = [{}, second, wanted].map((each, at) => acquireWith(fixture, `${at}`, each));
+  expect(answers).toMatchObject([HELD, WAITING, { code: 'LOCKD_LIMIT' }]);
+});
+
+test('a shared keyed acquire does not overtake a waiting exclusive one', () => {
+  const fixture = new TableFixture();
+  const answers = [{ mode: MODE.shared }, { waitMs: 1000 }, { mode: MODE.shared }].map((each, at) =>
+    acquireWith(fixture, `${at}`, each),
+  );
+  expect(answers).toMatchObject([HELD, WAITING, BUSY]);
+});
+
+test.each<[Partial<Wanted>, Partial<Wanted>]>([
+  [{}, { mode: MODE.shared }],
+  [{ mode: MODE.shared }, {}],
+  [permitOf(1), permitOf(2)],
+  [permitOf(2), permitOf(1)],
+])('a key that holds or waits with %j cannot repeat its acquire with %j, and keeps its state', (first, repeat) => {
+  for (const isWaiting of [false, true]) {
+    const fixture = new TableFixture();
+    if (isWaiting) acquireWith(fixture, 'holder');
+    acquireWith(fixture, 'k', { ...first, waitMs: 1000 });
+    const before = fixture.table.inspect('a');
+    expect(acquireWith(fixture, 'k', { ...repeat, leaseMs: 60_000 })).toMatchObject({ code: 'LOCKD_INVALID' });
+    expect(fixture.table.inspect('a')).toEqual({ ...before, index: fixture.index });
+  }
+});
+
+test.each([
+  ['holds', 6000, 60_000],
+  ['holds', 60_000, 6000],
+  ['waits', 6000, 60_000],
+  ['waits', 60_000, 6000],
+])(
+  'a key that %s with a lease of %i ms and repeats its acquire with %i ms gets the longer lease',
+  (state, first, repeat) => {
+    const fixture = new TableFixture();
+    if (state === 'waits') acquireWith(fixture, 'holder');
+    acquireWith(fixture, 'k', { leaseMs: first, waitMs: 1000, metadata: ['try', '1'] });
+    acquireWith(fixture, 'k', { leaseMs: repeat, waitMs: 1000, metadata: ['try', '2'] });
+    fixture.apply([OP.keyedRelease, 'holder', 0]);
+    expect([timersOf(fixture), fixture.table.longestKeyedLeaseMs]).toEqual([[60_000], 60_000]);
+    expect(fixture.table.inspect('a')?.holders).toMatchObject([{ metadata: { try: '1' } }]);
+  },
+);
+
+test('a repeated acquire of a held keyed lock restarts its lease, and voids an expiry that was already proposed', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'k', { leaseMs: 60_000 });
+  for (let step = 0; step < 10; step++) fixture.apply([OP.countStep]);
+  acquireWith(fixture, 'k', { leaseMs: 45_000 });
+  fixture.apply([OP.endGrant, 1, 0, fixture.term, 0]);
+  // What remains of the first lease, after a certain age of 16 s, is longer than the second lease.
+  expect(timersOf(fixture)).toEqual([46_286]);
+});
+
+test('a waiting key that repeats its acquire with another waitMs waits that long, also after a failover', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'holder');
+  acquireWith(fixture, 'k', { waitMs: 9000 });
+  acquireWith(fixture, 'k', { waitMs: 1000 });
+  expect(fixture.calls).toContainEqual(['deadlineStarted', 'wait', 2, 0, 'a', 1000, 1]);
+  expect(acquireWith(fixture, 'k', { waitMs: 0 })).toMatchObject(BUSY);
+  expect(timersOf(fixture).sort()).toEqual([1000, 6000]);
+});
+
+test('the disconnect of a keyed acquire has no effect after a repeat, a grant or a release', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'holder');
+  for (let count = 0; count < 2; count++) acquireWith(fixture, 'k', { waitMs: 1000 });
+  expect(fixture.apply([OP.keyedDetach, 'k', 2])).toEqual([]);
+  fixture.apply([OP.keyedRelease, 'holder', 0]);
+  expect([fixture.apply([OP.keyedDetach, 'k', 3]), fixture.apply([OP.keyedDetach, 'holder', 1])]).toEqual([[], []]);
+  expect(fixture.holders('a')).toEqual(['2/0']);
+});
+
+test('a disconnected keyed waiter that was skipped gets the free lock when it repeats its acquire', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'holder');
+  acquireWith(fixture, 'k', { waitMs: 1000 });
+  fixture.apply([OP.keyedDetach, 'k', 2]);
+  fixture.apply([OP.keyedRelease, 'holder', 0]);
+  expect([fixture.holders('a'), acquireWith(fixture, 'k')]).toMatchObject([[], HELD]);
+});
+
+test('the timeout of a keyed wait has no effect after the grant or the release', () => {
+  const fixture = new TableFixture();
+  for (const key of ['holder', 'granted', 'released']) acquireWith(fixture, key, { waitMs: 1000 });
+  for (const key of ['released', 'holder']) fixture.apply([OP.keyedRelease, key, 0]);
+  for (const id of [2, 3]) expect(fixture.apply([OP.endKeyedWait, id, fixture.term, 0])).toEqual([]);
+  expect(fixture.holders('a')).toEqual(['2/0']);
+});
+
+test('the timeout of a keyed wait for several names reports the name that is held', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'holder', { names: ['b'] });
+  acquireWith(fixture, 'k', { names: ['a', 'b', 'c'], waitMs: 1000 });
+  expect(answerTo(fixture, [OP.endKeyedWait, 2, fixture.term, 0])).toMatchObject({ message: '"b" is taken' });
+});
+
+test('a keyed acquire of several names is refused as a whole if only the last name is held', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'holder', { names: ['c'] });
+  expect([acquireWith(fixture, 'k', { names: ['a', 'b', 'c'] }), fixture.holders('a')]).toMatchObject([BUSY, []]);
+});
+
+test('a key whose lock was stolen cannot acquire again while its other names are reserved', () => {
+  const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 1 });
+  acquireWith(fixture, 'k', { names: ['a', 'b'] });
+  fixture.open('client').acquire('a', 0, { steal: true });
+  fixture.apply([OP.keyedRelease, 'displaces k from the ended keys', 0]);
+  expect(acquireWith(fixture, 'k', { names: ['a', 'b'] })).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+});
+
+test('a repeated Redis acquire with the same value and another lease fails, and leaves the lease unchanged', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  operate(client, OP.redisAcquire, ['a'], 'v', 6000);
+  expect(operate(client, OP.redisAcquire, ['a'], 'v', 60_000)).toEqual({ ok: { token: 0 } });
+  expect(operate(client, OP.redisAcquire, ['b', 'c'], 'v', 0)).toMatchObject({ refused: 'LOCKD_INVALID' });
+  expect(operate(client, OP.redisExtend, ['a'], 'v', 0, 0)).toEqual({ ok: { count: 0 } });
+  expect(timersOf(fixture)).toEqual([6000]);
+});
+
+test('a Redis operation that is sent again with the same sequence number and other arguments gets its first answer', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  const first = operate(client, OP.redisAcquire, ['a'], 'v', 6000);
+  client.seq--;
+  expect([operate(client, OP.redisAcquire, ['b'], 'w', 6000), fixture.holders('b')]).toEqual([first, []]);
+});
+
+test('a Redis extend or release of several separate locks checks the value of each', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  for (const name of ['b', 'a', 'c']) operate(client, OP.redisAcquire, [name], name === 'c' ? 'other' : 'v', 6000);
+  expect(operate(client, OP.redisExtend, ['b', 'a', 'c'], 'v', 0, 9000)).toEqual({ ok: { count: 0 } });
+  expect(operate(client, OP.redisExtend, ['b', 'a'], 'v', 0, 8000)).toEqual({ ok: { count: 2 } });
+  expect(timersOf(fixture)).toEqual([8000]);
+  expect(operate(client, OP.redisRelease, ['b', 'a', 'c'], 'v', 0)).toEqual({ ok: { count: 2 } });
+  expect(fixture.list('', 10)).toMatchObject([{ name: 'c' }]);
+});
+
+test('the Redis adapter cannot release, extend, delete or read the value of a lock that was acquired with a key', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  acquireWith(fixture, 'k');
+  expect([
+    operate(client, OP.redisRelease, ['a'], '', 0),
+    operate(client, OP.redisExtend, ['a'], '', 0, 1000),
+    operate(client, OP.redisDelete, ['a']),
+    fixture.table.redisEntry('a'),
+  ]).toMatchObject([{ ok: { count: 0 } }, { ok: { count: 0 } }, { refused: 'LOCKD_CONFLICT' }, { value: null }]);
+});
+
+test('after a steal, a Redis release must give all reserved names, and counts none of them as held', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  operate(client, OP.redisAcquire, ['a', 'b', 'c'], 'v', 6000);
+  client.acquire('a', 0, { steal: true });
+  expect(operate(client, OP.redisRelease, ['b'], 'v', 0)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
+  expect(operate(client, OP.redisRelease, ['b', 'c'], 'v', 0)).toEqual({ ok: { count: 0 } });
+});
+
+test.each([
+  ['delete', 'another', { by: { credential: 'another' } }],
+  ['delete', 'owner', undefined],
+  ['release', 'another', undefined],
+])(
+  'a Redis %s by the client "%s" of a lock of the client "owner" is recorded with the force %j',
+  (how, credential, force) => {
+    const { table } = new TableFixture();
+    const forces: unknown[] = [];
+    const sink = { ...SILENT_SINK, holdEnded: (...args: unknown[]) => void forces.push(args[3]) };
+    const commands: Command[] = [
+      [OP.open, 'first', 15_000, 0, 0, [], ['credential', 'owner']],
+      [OP.open, 'second', 15_000, 0, 0, [], ['credential', credential]],
+      [OP.redisAcquire, 1, 1, 1, 0, ['a', 'b'], 'v', 6000],
+      how === 'delete' ? [OP.redisDelete, 2, 1, 1, 0, ['a', 'b']] : [OP.redisRelease, 2, 1, 1, 0, ['a', 'b'], 'v', 0],
+    ];
+    commands.forEach((command, at) => table.applyEntry(encodeCommand(command), at + 1, 1, sink));
+    expect(forces).toEqual([force]);
   },
 );
