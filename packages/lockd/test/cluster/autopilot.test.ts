@@ -45,7 +45,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
     progressOf: (name: string) => ({ ...peer(name), lastHeardMs: clock.nowMs() - peer(name).silentMs }),
     instanceOf: (name: string) => (peer(name).isRegistered ? `directory-${name}` : undefined),
     hasRemoved: (directory: string) => directory === 'removed',
-    proposeAddress: vi.fn(),
+    proposeAddress: vi.fn<() => void>(),
     proposeConfiguration: (steps: readonly ConfigurationChange[]) => {
       proposals.push(steps.map(({ type, node }) => `${type} ${node}`).join(', '));
       return { type: 'accepted' };
@@ -56,7 +56,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
     lastVersionOf: (name: string) => ({ failureDomain: `machine-${name}` }),
     isDiskFull: (name: string) => peer(name).isDiskFull,
   };
-  const addresses = { onDiscovered: vi.fn() };
+  const addresses = { onDiscovered: vi.fn<() => void>() };
   const roster = new EmbeddedMembers({
     ...{ self: 'A', own: { sinceMs: 0, failureDomain: 'own' }, electionTimeoutMs: 500, levels: { requiredLevel: 3 } },
     ...{ clock, driver, transport, addresses, log: silentLogger, metrics: new MetricsRegistry() },
@@ -266,7 +266,7 @@ describe('the members of a standalone cluster', () => {
   /** Returns the roster of leader A. Only B's `--initial-cluster` lists C, which is disconnected and answers with `hello`. */
   function setUp(hello: object | undefined, recorded?: object, peer: Peer = {}) {
     const { clock, driver, autopilot } = leaderOf('A B C', { C: peer });
-    const inquire = vi.fn((_: string, answer: (hello: unknown) => void) => answer(hello));
+    const inquire = vi.fn<(peer: string, answer: (hello: unknown) => void) => void>((_, answer) => answer(hello));
     const roster = new ListedMembers({
       ...{ self: 'A', clock, initialCluster: ['A', 'B'], driver: { ...driver, addressOf: () => recorded } },
       addresses: { peerAddressOf: () => (recorded === undefined ? 'proxy:7100' : undefined) },

@@ -233,7 +233,7 @@ test('a waiting key that repeats its acquire with another waitMs waits that long
   acquireWith(fixture, 'k', { waitMs: 1000 });
   expect(fixture.calls).toContainEqual(['deadlineStarted', 'wait', 2, 0, 'a', 1000, 1]);
   expect(acquireWith(fixture, 'k', { waitMs: 0 })).toMatchObject(BUSY);
-  expect(timersOf(fixture).sort()).toEqual([1000, 6000]);
+  expect(timersOf(fixture).sort((one, other) => one - other)).toEqual([1000, 6000]);
 });
 
 test('the disconnect of a keyed acquire has no effect after a repeat, a grant or a release', () => {

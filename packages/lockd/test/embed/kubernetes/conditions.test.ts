@@ -169,7 +169,7 @@ it.each([
 
 it('pods of equal age get the same rank in any order of the pod list', () => {
   for (const names of ['abc', 'cba', 'bca']) {
-    const pods = [...names].map((name) => pod(name));
+    const pods = names.split('').map((name) => pod(name));
     expect(['a', 'b', 'c'].map((name) => rankOf(pods, `uid-${name}`))).toEqual([0, 1, 2]);
   }
 });

@@ -6,7 +6,7 @@ import { pod, SELF } from './examples.ts';
 
 function setUp(count: number) {
   const clock = new FakeClock();
-  const list = vi.fn(async (): Promise<Pod[]> => Array.from({ length: count }, (_, at) => pod(`${at}`)));
+  const list = vi.fn<() => Promise<Pod[]>>(async () => Array.from({ length: count }, (_, at) => pod(`${at}`)));
   return { clock, list, cache: new PodList({ list, watch: async () => {} }, SELF.selector, clock) };
 }
 

@@ -37,8 +37,8 @@ function setUp(report: Partial<Report> = {}) {
   const clock = new FakeClock();
   const member = {
     record: { cluster: OLD },
-    quarantine: vi.fn(async () => {}),
-    bootstrap: vi.fn(async () => {}),
+    quarantine: vi.fn<Member['quarantine']>().mockResolvedValue(),
+    bootstrap: vi.fn<Member['bootstrap']>().mockResolvedValue(),
     readLog: async () => ({ index: 200, term: 7 }),
   };
   const handler = new InitHandler({
