@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const DISCOVERY = 'lockd/dist/embed/discovery';
+const MEMBER = 'lockd/dist/embed/member';
 /** These bugs need no scripted scenario. */
 const RANDOM = 'random faults on machines';
 
@@ -16,7 +16,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     RANDOM,
     [
       {
-        module: `${DISCOVERY}/split-brain`,
+        module: `${MEMBER}/split-brain`,
         find: 'isFork(own, other, secondLeader) && yieldsTo(own, other)',
         replace: 'false',
       },
@@ -29,11 +29,11 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     RANDOM,
     [
       {
-        module: `${DISCOVERY}/controller-policy`,
+        module: `${MEMBER}/controller-policy`,
         find: 'isConnected && client !== null ? client : []',
         replace: 'client ?? []',
       },
-      { module: `${DISCOVERY}/split-brain`, find: 'return isReplaced ||', replace: 'return ' },
+      { module: `${MEMBER}/split-brain`, find: 'return isReplaced ||', replace: 'return ' },
     ],
     24,
   ),
@@ -41,18 +41,18 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     'empty-copy-stays',
     'a copy with an empty log never yields to its original',
     'a disk is copied while its member joins',
-    [{ module: `${DISCOVERY}/member`, find: "&& service.driver.condition() !== 'joining'", replace: '' }],
+    [{ module: `${MEMBER}/member`, find: "&& service.driver.condition() !== 'joining'", replace: '' }],
   ),
   bug(
     'cluster-forgotten',
     'an instance that has left advises a plain lockd init',
     RANDOM,
-    [{ module: `${DISCOVERY}/member`, find: 'await store.writeCluster?.(cluster);', replace: ';' }],
+    [{ module: `${MEMBER}/member`, find: 'await store.writeCluster?.(cluster);', replace: ';' }],
     19,
   ),
   bug('ready-with-full-disk', 'an instance with a full disk lets a rollout continue', 'rollout onto full disks', [
     {
-      module: `${DISCOVERY}/diagnosis`,
+      module: `${MEMBER}/diagnosis`,
       find: 'if (joinStatus !== undefined && diskShortage !== undefined)',
       replace:
         "if (joinStatus !== undefined && diskShortage !== undefined) return { state: 'ready', reason: null }; if (false)",
@@ -62,7 +62,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     'peer-port-unchecked',
     'an instance whose peer port is blocked lets a rollout continue',
     'rollout with blocked peer ports',
-    [{ module: `${DISCOVERY}/controller`, find: 'check?.isReached === false', replace: 'false' }],
+    [{ module: `${MEMBER}/controller`, find: 'check?.isReached === false', replace: 'false' }],
     3,
   ),
   bug(
@@ -71,7 +71,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     'rollout and rollback with cached DNS answers',
     [
       {
-        module: `${DISCOVERY}/diagnosis`,
+        module: `${MEMBER}/diagnosis`,
         find: 'noClusterMs >= UNLISTED_AFTER_MS',
         replace: 'noClusterMs >= UNINITIALIZED_AFTER_MS',
       },
