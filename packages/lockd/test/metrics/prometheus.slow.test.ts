@@ -55,7 +55,7 @@ async function startPrometheus(folder: string, jobs: object[]): Promise<<Data>(p
 }
 
 describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
-  test('promtool accepts the rules, and every alert fires in a unit test', () => {
+  test('promtool accepts the shipped Prometheus alert rules, and every alert fires in a unit test', () => {
     expect(promtool('check', 'rules', '--lint-fatal', RULES)).toBe('ok');
     expect(promtool('test', 'rules', RULE_TESTS)).toBe('ok');
     const alerts = readFileSync(RULES, 'utf8').match(/(?<=alert: )\w+/g) ?? [];
@@ -72,7 +72,7 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     const client = await connect({ endpoints, tls: pemIn(files) });
     const port = await neighbouringPorts(101);
     const { embed } = await builtPackage();
-    // Before `lockd init`, an instance has no node.
+    // An embedded instance runs no node before `lockd init`, so this also covers the metrics of that state.
     const instance = await embed({ peers: '127.0.0.1', port, secret: 's'.repeat(32), dataDir: join(folder, 'embed') });
     onTestFinished(async () => {
       await instance.close();
@@ -101,9 +101,9 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     const { groups } = await ask<{ groups: { rules: Rule[] }[] }>('rules');
     const rules = groups.flatMap((group) => group.rules);
     expect(rules.filter(({ duration }) => duration === 0)).toEqual([]);
-    // With `bool`, the last comparison returns 0 instead of dropping a healthy series.
+    // Add PromQL's `bool` to each rule's last comparison, so that it returns 0 instead of nothing for a healthy node.
     const conditions = rules
-      // Only instances in Kubernetes export its metric.
+      // Skip this alert: only instances in Kubernetes export the metric that it uses.
       .filter(({ name }) => name !== 'LockdClusterCreated')
       .map(({ query }) => query.replace(/^(.*) (==|<|>) /, '$1 $2 bool '));
     const { panels } = JSON.parse(readFileSync(DASHBOARD, 'utf8')) as Dashboard;

@@ -34,7 +34,7 @@ export class RaftNode {
   #unsupported: { readonly request: VoteRequest; readonly atMs: number } | undefined;
   /** Caches the result of `status`, which the driver calls often, until the next call that can change the state. */
   #status: RaftStatus | undefined;
-  /** Whether an input, proposal or read since the last `takeReady` may have created a duty. */
+  /** Whether an input, proposal or read since the last `takeReady` may have created work for the driver. */
   #hasNewInput = true;
 
   constructor(options: RaftOptions, initial: InitialState, nowMs: number) {
@@ -72,7 +72,7 @@ export class RaftNode {
         return;
       case 'applied':
         if (state.applied(input.lastIndex)) this.#leader?.configurationApplied();
-        // Applying entries other than a configuration creates no duty.
+        // Applying entries creates no work for the driver, unless one of them is a configuration.
         else this.#hasNewInput = hadNewInput;
         return;
       case 'unreachable':
@@ -173,8 +173,8 @@ export class RaftNode {
   }
 
   /**
-   * False if a call of `takeReady` would do nothing. One call returns all duties that the inputs before it have created,
-   * except during a membership change, of which the leader takes one step in each call.
+   * False if a call of `takeReady` would do nothing. One call returns all work that earlier inputs have created,
+   * except during a membership change, which the leader advances by one step per call.
    */
   get hasWork(): boolean {
     return this.#hasNewInput || this.#leader?.isSettlingChange === true;
@@ -236,7 +236,7 @@ export class RaftNode {
     return this.#leader?.progressOf(peer);
   }
 
-  /** Whether the log has a configuration that is not in force yet. */
+  /** Whether the log has a configuration entry that is not applied yet. */
   get isChangePending(): boolean {
     return this.#state.isChangePending;
   }

@@ -240,7 +240,10 @@ export class TurnLoop {
     if (this.#node !== undefined) this.#runNode(this.#node, nowMs);
   }
 
-  /** Skips each part whose `hasWork` is false. Running such a part must have no effect, which a simulator test checks. */
+  /**
+   * Runs one iteration of the main loop, and skips each component whose `hasWork` is false. Running such a component
+   * must have no effect, which a simulator test checks.
+   */
   #runNode(node: RaftNode, nowMs: number): void {
     const inputs = this.#inputs;
     if (inputs.length > 0) {

@@ -53,7 +53,7 @@ export class SnapshotIntake {
     this.#waiting.push({ from, transfer });
   }
 
-  /** False if `take` would do nothing. */
+  /** Whether there is incoming snapshot traffic to handle. If false, `take` would do nothing. */
   get hasWork(): boolean {
     return this.#waiting.length > 0 || this.#receiver?.isIdle === false;
   }

@@ -115,7 +115,7 @@ export class Snapshots {
     return this.#maker.isDue(this.#isAsked || (this.#wanted.size > 0 && this.#isNewerWanted()));
   }
 
-  /** False if `advance` would do nothing. */
+  /** Whether a snapshot may have to be started, written or sent. If false, `advance` would do nothing. */
   get hasWork(): boolean {
     return this.#wanted.size > 0 || this.#maker.isBusy || this.#maker.isDue(this.#isAsked);
   }

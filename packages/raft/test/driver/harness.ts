@@ -10,7 +10,7 @@ import type { SnapshotReader, SnapshotWriter, StateMachine } from '../../src/nod
 import type { MemoryNetwork } from '../../src/testing/memory-network.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 
-/** Keeps the text of every command, in order, with its index. */
+/** A state machine that records the text and index of every command, in order. */
 export class ListMachine implements StateMachine {
   commands: { index: number; text: string }[] = [];
   restores = 0;

@@ -13,7 +13,7 @@ import { IDS, leaderOf, openNode, propose, type TestNode } from './harness.ts';
 
 const until = (condition: () => boolean) => poll(String(condition), condition, 25_000, 5);
 
-/** A disk write that outlasts the election timeout deposes the leader. */
+/** A long election timeout, because a slow write to the real disk that outlasts it would depose the leader. */
 const RAFT = { electionTimeoutMs: 1000 };
 
 const TICK_MS = 20;
@@ -27,7 +27,7 @@ let nodes: TestNode[];
 
 beforeEach(async () => {
   root = await mkdtemp(path.join(tmpdir(), 'lockd-raft-'));
-  // Time advances in ticks, so a stall of this process causes no election.
+  // Advance the clock by a fixed amount per tick, so that a pause of the test process causes no election.
   const time = new ManualClock();
   clock = {
     nowMs: () => time.nowMs(),
@@ -86,7 +86,7 @@ async function crash(node: TestNode): Promise<void> {
 }
 
 describe('three nodes on LevelDB', () => {
-  test('three nodes bootstrap, elect a leader, and apply each proposal on every node', async () => {
+  test('three nodes on LevelDB bootstrap, elect a leader, and apply each proposal on every node', async () => {
     const leader = await startAll();
     expect(propose(leader, 'a', 'b', 'c').type).toBe('accepted');
     await until(() => nodes.every(({ machine }) => machine.commands.length === 3));
@@ -97,7 +97,7 @@ describe('three nodes on LevelDB', () => {
     }
   });
 
-  test('a restarted node keeps its instance ID and entries, and increments its incarnation', async () => {
+  test('a restarted node keeps its data directory ID and its entries, and increments its start count', async () => {
     const leader = await startAll();
     propose(leader, 'before');
     await until(() => nodes.every(({ machine }) => machine.commands.length === 1));
@@ -129,7 +129,7 @@ describe('three nodes on LevelDB', () => {
   test('stop() on the leader transfers leadership without an election timeout', async () => {
     const leader = await startAll();
     await until(() => nodes.every(({ driver }) => driver.status().commitIndex === leader.driver.status().commitIndex));
-    // From now on, no timeout can cause an election.
+    // Stop the clock, so that no timeout can cause an election.
     isTimeStopped = true;
     await leader.driver.stop();
     network.detach(leader.id);
@@ -137,7 +137,7 @@ describe('three nodes on LevelDB', () => {
     await until(() => leaderOf(nodes) !== undefined);
   });
 
-  test('an emptied directory under the name of a member is refused', async () => {
+  test('a node with an empty data directory cannot join under the name of an existing member', async () => {
     const leader = await startAll();
     const follower = nodes.find((node) => node !== leader)!;
     propose(leader, 'a');
@@ -163,7 +163,7 @@ describe('three nodes on LevelDB', () => {
         await rename(`${directory}-copy`, directory);
       },
     ],
-  ])('a node whose directory is %s while it runs reports the damage and stops serving', async (_how, change) => {
+  ])('a node whose data directory is %s while it runs reports the damage and stops serving', async (_how, change) => {
     const leader = await startAll({ minFreeBytes: 1, freeSpaceIntervalMs: 50 });
     await change(path.join(root, leader.id));
     await until(() => leader.driver.condition() === 'damaged');
@@ -171,7 +171,7 @@ describe('three nodes on LevelDB', () => {
     await until(() => leaderOf(nodes) !== undefined);
   });
 
-  test('a node that starts late is admitted by the leader', async () => {
+  test('an initial member that starts after the bootstrap is admitted by the leader and catches up', async () => {
     await Promise.all([start(IDS[0]!, { found: true }), start(IDS[1]!)]);
     await until(() => leaderOf(nodes) !== undefined);
     propose(leaderOf(nodes)!, 'a');
@@ -180,7 +180,7 @@ describe('three nodes on LevelDB', () => {
     expect(late.driver.condition()).toBe('serving');
   });
 
-  test('a follower far behind receives a snapshot in chunks', async () => {
+  test('a follower that is far behind catches up from the leader’s snapshot, and restores it again after a restart', async () => {
     const options: Partial<DriverOptions> = { snapshotMinBytes: 100_000, keepLogBytes: 10_000 };
     const leader = await startAll(options);
     const follower = nodes.find((node) => node !== leader)!;
