@@ -29,7 +29,7 @@ export function waitFor<Value>(
 /** The value of `promise`, or undefined if it takes longer than `timeoutMs`. Rejections pass through. */
 export function within<Value>(promise: Promise<Value>, timeoutMs: number): Promise<Value | undefined>;
 
-/** The unbundled `lockd` command. It consists of separate modules, so bugs can be planted in it. */
+/** The unbundled `lockd` command. It consists of separate modules, so tests can inject bugs into them. */
 export const BUILT_LOCKD: string;
 
 /** The `lockd` command. In tests it is the bundle that users get: see test/setup/command.ts. */
@@ -40,7 +40,7 @@ export class Subprocess {
   readonly child: ChildProcess;
   readonly pid: number;
   readonly stdout: string;
-  /** At least the last megabyte. */
+  /** The end of the process's standard error: at least the last megabyte. */
   stderr: string;
   readonly isRunning: boolean;
   /** Resolves when the process has exited, or could not be started. */
@@ -57,7 +57,7 @@ export class Subprocess {
 }
 
 interface LockdOptions extends Omit<SpawnOptions, 'env'> {
-  /** The default is `LOCKD_BIN`. */
+  /** The path of the `lockd` executable. Default: `LOCKD_BIN`. */
   readonly bin?: string | undefined;
   readonly nodeFlags?: readonly string[];
   /** The words before `node` on the command line, for example to enter a network namespace. */

@@ -6,11 +6,12 @@ export const BUILT_LOCKD = fileURLToPath(new URL('../../packages/lockd/bin/lockd
 export const LOCKD_BIN = process.env.TESTED_COMMAND ?? BUILT_LOCKD;
 
 const TIMEOUT_MS = 30_000;
-/** A node may log for hours. */
+/** Number of characters of stderr to keep. It is bounded because a node may log for hours. */
 const KEPT_STDERR = 1 << 20;
 
 const running = new Set();
-// This runs before the listeners that remove data directories. They are all synchronous, so children get SIGKILL.
+// Kill the children before other exit listeners remove their data directories. An exit listener cannot wait for a
+// graceful shutdown, so the signal is SIGKILL.
 process.prependListener('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
@@ -68,7 +69,7 @@ export class Subprocess {
     return false;
   }
 
-  // This does not poll, because benchmarks measure the time until an event.
+  // React to the output instead of polling it, because benchmarks measure the time until an event.
   async event(name, timeoutMs = TIMEOUT_MS) {
     let look;
     const printed = new Promise((resolve) => {
