@@ -112,7 +112,7 @@ test("lockd why lists the clients that wait for a countdown latch, and the latch
   expect(await whyOf('report')).toContain('is itself waiting for the latch import to count 3');
 });
 
-test("lockd why does not report a deadlock because a lock's holder is also a standby in a leader election", async () => {
+test('lockd why does not count waiting as a standby in a leader election as part of a deadlock', async () => {
   const { one, two, start, whyOf } = await setUp();
   await start(
     () => one.election('scheduler').run(forever),

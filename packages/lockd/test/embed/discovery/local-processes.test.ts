@@ -34,7 +34,7 @@ describe('the instance of several local processes', () => {
     expect(controller.isLeaving).toBe(false);
   });
 
-  test('an embedded instance leaves the cluster when its only process that had not called leave() is killed', () => {
+  test('an embedded instance leaves the cluster if one of its two processes has called leave(), and the other is killed', () => {
     const { controller, processes, register } = setUp();
     register(guest, false);
     processes.registerHost(true);

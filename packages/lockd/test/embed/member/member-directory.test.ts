@@ -26,7 +26,7 @@ test('creating a member directory moves the old one to member.previous, and disc
   expect(readdirSync(dataDir)).toEqual(['member.previous']);
 });
 
-test('a member directory stays marked as a copy until a new member directory is created', async () => {
+test('a data directory that was detected as a copy stays flagged across restarts, until it is replaced', async () => {
   expect(await store.isCopy()).toBe(false);
   await store.markCopy();
   expect(await new MemberDirectory(dataDir, realClock).isCopy()).toBe(true);
