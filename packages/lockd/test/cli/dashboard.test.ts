@@ -15,7 +15,7 @@ import { TestNodes } from '../support/nodes.ts';
 const KEY = 'the-key';
 const hello = (credentials: string | null): unknown[] => ['hello', { version: 1, client: 'lockd-page', credentials }];
 
-/** Opens a WebSocket as the page does, and sends one frame. */
+/** Opens a WebSocket as the dashboard page does, and sends `messages` in one frame. */
 async function openSocket(port: number, messages: unknown[][], headers: Record<string, string> = {}) {
   const socket = new WebSocket(`ws://127.0.0.1:${port}`, SUBPROTOCOL_JSON, { headers });
   onTestFinished(() => socket.terminate());
@@ -50,13 +50,16 @@ describe('the server of lockd dashboard', () => {
     ['history', 7, 'a', null, null, 10],
   ];
 
-  test.each(READS)('forwards %s with its own request ID', async (type, id, ...rest) => {
-    const { port } = await serve();
-    const { first } = await openSocket(port, [hello(` ${KEY}\n`), [type, id, ...rest]]);
-    expect(await first()).toEqual(['result', id, [type, 99, ...rest]]);
-  });
+  test.each(READS)(
+    "lockd dashboard forwards a %s request to the cluster, and returns the result under the page's request ID",
+    async (type, id, ...rest) => {
+      const { port } = await serve();
+      const { first } = await openSocket(port, [hello(` ${KEY}\n`), [type, id, ...rest]]);
+      expect(await first()).toEqual(['result', id, [type, 99, ...rest]]);
+    },
+  );
 
-  test('forwards no other request, even with the key', async () => {
+  test('lockd dashboard forwards only read requests, even if the page has the correct key', async () => {
     const { port, forwarded } = await serve();
     const others = Object.keys(REQUESTS).filter((type) => type !== 'status' && !READS.some(([read]) => read === type));
     const wellFormed = [
@@ -74,7 +77,7 @@ describe('the server of lockd dashboard', () => {
   });
 
   test.each([[[hello(null)]], [[hello('')]], [[hello(`${KEY}x`)]], [[hello('x'), hello(KEY)]], [[]]])(
-    'forwards nothing without a valid key in the first hello: %j',
+    'lockd dashboard forwards no request unless the first message has the correct key (sent first: %j)',
     async (before) => {
       const { port, forwarded } = await serve();
       const { closed, replies } = await openSocket(port, [...before, ['status', 1]]);
@@ -92,15 +95,18 @@ describe('the server of lockd dashboard', () => {
     { host: '127.0.0.1:9000', origin: 'http://127.0.0.1:3000', isServed: false },
     { host: '127.0.0.1:9000', origin: 'https://shop.example', isServed: false },
     { host: '127.0.0.1:9000', origin: 'null', isServed: false },
-  ])('checks the host $host and the origin $origin (served: $isServed)', async ({ isServed, ...headers }) => {
-    const { port, forwarded } = await serve();
-    const { first } = await openSocket(port, [hello(KEY), ['status', 1]], headers);
-    expect([(await first())[0], forwarded()]).toEqual(isServed ? ['result', 1] : ['error', 0]);
-    const [response] = (await once(get({ host: '127.0.0.1', port, headers }), 'response')) as [IncomingMessage];
-    expect(response.resume().statusCode).toBe(isServed ? 200 : 403);
-  });
+  ])(
+    'lockd dashboard serves only same-origin requests to a loopback host (Host $host, Origin $origin, served: $isServed)',
+    async ({ isServed, ...headers }) => {
+      const { port, forwarded } = await serve();
+      const { first } = await openSocket(port, [hello(KEY), ['status', 1]], headers);
+      expect([(await first())[0], forwarded()]).toEqual(isServed ? ['result', 1] : ['error', 0]);
+      const [response] = (await once(get({ host: '127.0.0.1', port, headers }), 'response')) as [IncomingMessage];
+      expect(response.resume().statusCode).toBe(isServed ? 200 : 403);
+    },
+  );
 
-  test('serves only the page, without the key, a cookie or a referrer', async () => {
+  test('lockd dashboard serves only its page over HTTP, which contains no key, sets no cookie and sends no referrer', async () => {
     const { port } = await serve();
     const response = await fetch(`http://127.0.0.1:${port}/`);
     expect(await response.text()).not.toContain(KEY);
@@ -113,13 +119,13 @@ describe('the server of lockd dashboard', () => {
       expect((await fetch(`http://127.0.0.1:${port}/${path}`)).status).toBe(404);
   });
 
-  test('closes a connection after a frame that is too large', async () => {
+  test('lockd dashboard closes a WebSocket that sends a frame above the size limit', async () => {
     const { port, forwarded } = await serve();
     const { closed } = await openSocket(port, [hello(KEY), ['inspect', 1, 'a'.repeat(DASHBOARD_LIMITS.maxFrameBytes)]]);
     expect([await closed, forwarded()]).toEqual([1009, 0]);
   });
 
-  test('refuses requests beyond the limit of pending ones', async () => {
+  test('lockd dashboard rejects a request with LOCKD_OVERLOADED if too many are pending on the connection', async () => {
     const { port, read, forwarded } = await serve();
     read.mockReturnValue(new Promise(() => {}));
     const { maxPendingRequests: max } = DASHBOARD_LIMITS;
@@ -128,7 +134,7 @@ describe('the server of lockd dashboard', () => {
     expect([(await first()).slice(2, 4), forwarded()]).toEqual([[max + 1, 'LOCKD_OVERLOADED'], max]);
   });
 
-  test('limits the number and lifetime of idle connections, and still serves the user', async () => {
+  test('lockd dashboard still serves the user when idle connections fill its limit, and closes them after a timeout', async () => {
     const clock = new FakeClock();
     const { port } = await serve(Object.assign(clock, { endOfTurn: setImmediate }));
     const { maxConnections, maxOverflow, helloTimeoutMs } = DASHBOARD_LIMITS;
@@ -150,7 +156,7 @@ describe('ClusterReader', () => {
     return reader;
   }
 
-  test('reports all nodes through one endpoint, and follows the leader when that endpoint and DNS fail', async () => {
+  test('lockd dashboard discovers all nodes from one endpoint, and follows the new leader when that endpoint and DNS fail', async () => {
     const cluster = await startNodes(3);
     const { name, clientUrl } = await cluster.leader();
     const endpoints = vi.fn<() => string[] | Promise<never>>(() => [clientUrl]);
@@ -169,7 +175,7 @@ describe('ClusterReader', () => {
     expect(await reader.status()).toMatchObject({ name: successor.name });
   });
 
-  test('reports an outage, and recovers when the cluster restarts at another address with another auth token', async () => {
+  test('lockd dashboard reports an outage, and recovers when the cluster restarts with another address and auth token', async () => {
     const cluster = await startNodes(1, { clientToken: 'first-token' });
     let [url, token] = [(await cluster.leader()).clientUrl, 'first-token'];
     const reader = readerOf(
@@ -185,7 +191,7 @@ describe('ClusterReader', () => {
     expect(await reader.read((id) => ['inspect', id, 'a'])).toMatchObject({ name: 'a' });
   });
 
-  test('refuses to read from the endpoints of two clusters', async () => {
+  test('lockd dashboard refuses to read if its endpoints belong to two clusters', async () => {
     const nodes = await Promise.all([1, 2].map(async () => (await startNodes(1)).leader()));
     const reader = readerOf(() => nodes.map(({ clientUrl }) => clientUrl));
     await expect(reader.read((id) => ['inspect', id, 'a'])).rejects.toThrow('belong to 2 clusters');
@@ -193,7 +199,7 @@ describe('ClusterReader', () => {
 });
 
 describe('lockd dashboard', () => {
-  test('reads with its own auth token, and exits with 0 on SIGINT while a page is connected', async () => {
+  test('lockd dashboard reads from the cluster with its own auth token, and exits with code 0 on SIGINT while a page is connected', async () => {
     const { clientUrl } = await (await startNodes(1, { clientToken: 'planted-token' })).leader();
     await using client = await connect({ endpoints: [clientUrl], credentials: 'planted-token' });
     await client.acquire('a');
@@ -209,7 +215,7 @@ describe('lockd dashboard', () => {
     expect([await command.ended(), command.stderr]).toEqual([0, '']);
   });
 
-  test('reports the cause if it cannot start', async () => {
+  test('lockd dashboard exits with the cause if no node responds, or its listen port is in use or invalid', async () => {
     const { clientUrl } = await (await startNodes(1)).leader();
     const [free] = await freePorts(1);
     for (const [code, text, ...flags] of [

@@ -20,7 +20,7 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
     peer.close();
   });
 
-  test('is accepted as a lock name by run, inspect, ls and release', async () => {
+  test('lockd run, inspect, ls and release accept a lock name that starts with a dash if it follows --', async () => {
     const commands = ['inspect "$2" "$3" -- -x', 'ls "$2" "$3" -- -', 'release --force "$2" "$3" -- -y'];
     const script = commands.map((command) => `"$0" "$1" ${command}`).join(' && ');
     const words = ['sh', '-c', script, process.execPath, LOCKD_BIN, ...endpoints];
@@ -35,7 +35,7 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
     ]);
   });
 
-  test('is accepted as a node name by member and transfer-leader', async () => {
+  test('lockd member and transfer-leader accept a node name that starts with a dash if it follows --', async () => {
     const address = `127.0.0.1:${(peer.address() as AddressInfo).port}`;
     const commands = [['member', 'add', '--peer', address], ['member', 'promote'], ['transfer-leader']];
     for (const command of [...commands, ['member', 'remove'], ['member', 'replace']]) {
@@ -46,14 +46,14 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
   });
 
   test.each([[['--', 'true']], [['--']], [['-n', '--', 'true', 'x']]])(
-    'is reported as missing by run %j',
+    'lockd run reports a missing lock name for the arguments %j',
     async (words) => {
       const { code, stderr } = await lockd('run', ...endpoints, ...words);
       expect([code, stderr]).toEqual([64, expect.stringContaining('the name of the lock is missing')]);
     },
   );
 
-  test('the error for an unknown flag omits its value', async () => {
+  test("the CLI's error for an unknown flag omits the flag's value, which may be a secret", async () => {
     const { code, stderr } = await lockd('ls', ...endpoints, '--credentails=SECRET\u001b[31m');
     expect([code, stderr]).toEqual([64, expect.stringContaining("'--credentails=…'")]);
     expect(stderr).not.toContain('SECRET');
@@ -63,7 +63,7 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
 test.each([
   ['release', 'x', '—force'],
   ['run', 'x', '–', 'true'],
-])('a typographic dash in place of a hyphen is reported: %s %s %s', async (...words) => {
+])('the CLI points out a typographic dash that was typed instead of a hyphen: lockd %s %s %s', async (...words) => {
   const { code, stderr } = await lockd(...words);
   expect([code, stderr]).toEqual([
     64,

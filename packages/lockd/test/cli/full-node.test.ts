@@ -6,7 +6,7 @@ import { freePorts, LockdProcess, lockd, until } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 
 test.skipIf(process.platform !== 'linux')(
-  'a node with more clients than file handles answers probes and commands',
+  'a node with more clients than file descriptors still answers readiness probes and CLI commands',
   async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-full-'));
     const [client = 0, peer = 0] = await freePorts(2);

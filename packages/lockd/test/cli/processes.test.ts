@@ -37,7 +37,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** `lockd cluster` on free ports, with its data in a folder of that name. */
+/** Returns the arguments of `lockd cluster` for free ports, with its data in the folder `dataDir`. */
 async function clusterFlags(
   dataDir: string,
   ...more: string[]
@@ -56,7 +56,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     ...['--initial-cluster', cluster, '-o', 'json'],
   ];
 
-  test('prints a ready line, serves, and exits with code 0 on SIGTERM', async () => {
+  test('lockd start prints a ready line, keeps other nodes from using its directory or port, and exits with code 0 on SIGTERM', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const node = new LockdProcess(
       flags('n1', join(directory, 'alone'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`),
@@ -82,7 +82,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     expect(await node.ended()).toBe(0);
   });
 
-  test('takes its name from the config file, not from the LOCKD_NAME that an enclosing lockd run sets', async () => {
+  test('lockd start takes its name from the config file, not from the LOCKD_NAME that an enclosing lockd run sets', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const config = join(directory, 'node.json');
     writeFileSync(config, JSON.stringify({ name: 'n1', 'initial-cluster': `n1=127.0.0.1:${peerPort}` }));
@@ -95,7 +95,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     expect(await node.ended()).toBe(0);
   });
 
-  test('keeps running after its log pipe is closed', async () => {
+  test('lockd start keeps running after its stdout and stderr pipes are closed', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const node = new LockdProcess(
       flags('n1', join(directory, 'unread'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`),
@@ -109,7 +109,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     expect(await node.ended()).toBe(0);
   });
 
-  test('exits if its parent process exited during its startup', async () => {
+  test('lockd start exits if the IPC channel to its parent process closes during startup', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const args = flags('n1', join(directory, 'orphan'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`);
     const child = spawn(process.execPath, [LOCKD_BIN, ...args], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
@@ -118,7 +118,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     expect(await once(child, 'exit')).toEqual([0, null]);
   });
 
-  test('exits with code 70 on an uncaught error', async () => {
+  test('lockd start exits with code 70 on an uncaught exception', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const bug = `process.on('SIGUSR2',()=>{throw(new(Error)('planted'))})`;
     const node = new LockdProcess(
@@ -135,21 +135,24 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
     ]);
   });
 
-  test('reports the required Node.js version', async () => {
+  test('lockd reports the required Node.js version when it runs on an older one', async () => {
     const older = `Object.defineProperty(process,'versions',{value:{node:'20.18.3'}})`;
     const node = new LockdProcess(['--version'], { NODE_OPTIONS: `--import=data:text/javascript,${older}` });
     expect([await node.ended(), node.stderr]).toEqual([64, expect.stringMatching(/20\.19, 22\.12 or later is needed/)]);
   });
 
-  test.skipIf(!existsSync('/dev/full'))('reports output that was lost on a full disk', async () => {
-    const toFullDisk = '"$0" "$1" --version > /dev/full';
-    await expect(promisify(execFile)('sh', ['-c', toFullDisk, process.execPath, LOCKD_BIN])).rejects.toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(/^lockd: cannot write the output: ENOSPC/) as string,
-    });
-  });
+  test.skipIf(!existsSync('/dev/full'))(
+    'lockd exits with code 1 if it cannot write its output because the disk is full',
+    async () => {
+      const toFullDisk = '"$0" "$1" --version > /dev/full';
+      await expect(promisify(execFile)('sh', ['-c', toFullDisk, process.execPath, LOCKD_BIN])).rejects.toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/^lockd: cannot write the output: ENOSPC/) as string,
+      });
+    },
+  );
 
-  test('reports missing and invalid settings', async () => {
+  test('lockd start exits with an error that names a missing or invalid setting', async () => {
     const missing = await lockd('start', '--name', 'n1');
     expect([missing.code, missing.stderr]).toEqual([64, expect.stringMatching(/--data-dir/)]);
     const stranger = await lockd(...flags('n9', directory, 1, 2, 'n1=127.0.0.1:2'));
@@ -175,7 +178,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
 });
 
 describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS }, () => {
-  test('a cluster starts, survives the crash of its leader, and restarts', async () => {
+  test('lockd cluster keeps a held lock through a crash of its leader, and fencing tokens keep rising after a restart', async () => {
     const { args, clientPort } = await clusterFlags('three');
     const cluster = new LockdProcess(args);
     try {
@@ -264,7 +267,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('nodes run the preloads of the command line but not those of NODE_OPTIONS, and run passes NODE_OPTIONS on', async () => {
+  test('lockd cluster passes --require on to its nodes but not the preloads of NODE_OPTIONS, while lockd run passes NODE_OPTIONS on', async () => {
     const { args, clientPort } = await clusterFlags('preloads', '--nodes', '1');
     const preload = join(directory, 'preload.cjs');
     writeFileSync(preload, "console.error('preloaded', process.argv[2])");
@@ -283,7 +286,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     expect([await cluster.ended(), cluster.stderr]).toEqual([0, 'preloaded cluster\nprobed cluster\nprobed start\n']);
   });
 
-  test('cluster reports a data directory that belongs to a cluster with more or fewer nodes', async () => {
+  test('lockd cluster reports a data directory that belongs to a cluster with more or fewer nodes than --nodes', async () => {
     const { args } = await clusterFlags('resized', '--nodes', '1');
     const ended = async (cluster: LockdProcess): Promise<string> => {
       await cluster.event('ready');
@@ -305,7 +308,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     ]);
   });
 
-  test("run reports the command's exit code, or that it could not start", async () => {
+  test("lockd run exits with the command's exit code, or with 126 or 127 if the command cannot be started", async () => {
     const { args, clientPort } = await clusterFlags('one', '--nodes', '1');
     const cluster = new LockdProcess(args);
     try {
@@ -341,7 +344,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
       expect((await run('x', '-w', 'soon', '--', 'true')).code).toBe(64);
       expect((await run('x', '-w', '.5', '--', 'true')).code).toBe(0);
       expect((await run('x', '-w', '1', '-n', '--', 'true')).code).toBe(64);
-      // A flag overrides a conflicting environment variable, even one with another name.
+      // A flag overrides a conflicting environment variable: -n overrides LOCKD_WAIT, and -x overrides LOCKD_SHARED.
       const usually = { LOCKD_ENDPOINTS: `ws://127.0.0.1:${clientPort}`, LOCKD_WAIT: '9', LOCKD_SHARED: 'true' };
       expect(await new LockdProcess(['run', '-n', '-x', 'x', '--', 'true'], usually).ended()).toBe(0);
       const shared = new LockdProcess([
@@ -365,7 +368,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('Ctrl-Z also suspends the command, which would otherwise outlive its lock', async () => {
+  test('Ctrl-Z on lockd run also suspends its command, which would otherwise keep running after the lock expires', async () => {
     const { args, clientPort } = await clusterFlags('stopped', '--nodes', '1');
     const cluster = new LockdProcess(args);
     const [pidFile, go] = [join(directory, 'stopped-pid'), join(directory, 'stopped-go')];
@@ -400,7 +403,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('run keeps waiting after being paused or partitioned for longer than its session TTL', async () => {
+  test('lockd run resumes waiting for the lock after it was suspended for longer than its session TTL', async () => {
     const { args, clientPort } = await clusterFlags('patient', '--nodes', '1');
     const cluster = new LockdProcess(args);
     const endpoint = `ws://127.0.0.1:${clientPort}`;
@@ -423,7 +426,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('output to a slow reader is not truncated, and the process list shows no auth token', async () => {
+  test('lockd ls does not truncate its output for a slow reader, and lockd cluster keeps auth tokens out of the process list', async () => {
     const { args, clientPort } = await clusterFlags('slow', '--nodes', '1', '--client-token', 'planted-secret');
     const cluster = new LockdProcess(args);
     const endpoint = `ws://127.0.0.1:${clientPort}`;
@@ -444,7 +447,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('auth tokens can be read from files', async () => {
+  test('lockd cluster and lockd run read auth tokens from files', async () => {
     const file = join(directory, 'token');
     writeFileSync(file, 'new\nold\n');
     const { args, clientPort } = await clusterFlags('files', '--nodes', '1');
@@ -462,7 +465,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('run stops connecting immediately on a signal, and shortly after -w', async () => {
+  test('lockd run stops connecting to an unresponsive node at once on a signal, and after a short timeout with -w', async () => {
     let isAsked = false;
     const silent = createServer(() => {
       isAsked = true;
@@ -481,7 +484,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('run keeps waiting after an outage longer than its session TTL', async () => {
+  test('lockd run keeps waiting for the lock after a cluster outage longer than its session TTL', async () => {
     const { args, clientPort } = await clusterFlags('away', '--nodes', '1');
     const cluster = new LockdProcess(args);
     const endpoints = `ws://127.0.0.1:${clientPort}`;
@@ -493,7 +496,7 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
       const waiting = new LockdProcess(['run', '--endpoints', endpoints, '--session-ttl', '2s', 'away', '--', 'true']);
       await until('it to wait', async () => (await holder.inspect('away')).waiters.length === 1);
       process.kill(pid, 'SIGSTOP');
-      // Longer than the waiter's session TTL.
+      // Keep the node frozen for longer than the waiter's session TTL.
       await pause(3000);
       process.kill(pid, 'SIGCONT');
       await lock.release();
@@ -504,12 +507,12 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
-  test('run kills the command and its descendants when the lock is lost', async () => {
+  test('lockd run kills the command and its descendants when the lock is lost', async () => {
     const { args, clientPort } = await clusterFlags('lost', '--nodes', '1');
     const cluster = new LockdProcess(args);
     const pidFile = join(directory, 'pid');
     await cluster.event('ready');
-    // The command ignores SIGTERM, and its child holds no terminal.
+    // The command ignores SIGTERM and starts a child process, so only a SIGKILL to the group stops both.
     const script = `trap '' TERM; sleep 600 & echo $! > ${pidFile}; wait; wait`;
     const holder = new LockdProcess([
       'run',

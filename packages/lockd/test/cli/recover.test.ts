@@ -57,7 +57,9 @@ async function start(dataDir: string): Promise<LockNode> {
   return started;
 }
 
-/** Passes `--force` by default, so that recover does not probe the ports of stopped nodes. */
+/**
+ * Runs `lockd recover` with `--force`, which skips the check for running nodes. The pseudo-flag `--asking` omits it.
+ */
 const recover = (source: string, dataDir: string, ...more: string[]) =>
   lockd(
     ...['recover', source, '--name', 'n1', '--data-dir', dataDir, '--initial-cluster', `n1=${peer}`],
@@ -66,7 +68,7 @@ const recover = (source: string, dataDir: string, ...more: string[]) =>
   );
 
 describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => {
-  test('backup --inspect summarizes a backup', async () => {
+  test('lockd backup --inspect prints a summary of a backup file', async () => {
     const { code, stdout } = await lockd('backup', '--inspect', at('backup'), '-o', 'json');
     expect(code).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({ sessions: 1, held: 1, completions: 1, members: ['n1'], node: 'n1' });
@@ -75,7 +77,7 @@ describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => 
     );
   });
 
-  test('a backup can be piped, and fails if the reader exits early', async () => {
+  test('lockd backup can write to a pipe, and fails if the reader exits early', async () => {
     const sh = (script: string) =>
       promisify(execFile)('bash', ['-c', script, process.execPath, LOCKD_BIN, at('piped')]);
     const command = `"$0" "$1" backup - --endpoints ${endpoint}`;
@@ -86,7 +88,7 @@ describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => 
     expect(cut).toEqual({ stdout: '1\n', stderr: expect.stringContaining('not a complete backup') as string });
   });
 
-  test('recover refuses invalid input with a one-line error, and changes nothing', async () => {
+  test('lockd recover rejects invalid input with a one-line error, and changes nothing', async () => {
     const whole = readFileSync(at('backup'));
     writeFileSync(at('cut'), whole.subarray(0, -5));
     writeFileSync(at('foreign'), 'PK\x03\x04');
@@ -114,7 +116,7 @@ describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => 
     expect(readdirSync(directory).sort()).toEqual(before);
   });
 
-  test('backup and recover report a full disk, and leave no files behind', async ({ skip }) => {
+  test('lockd backup and lockd recover report a full disk, and leave no files behind', async ({ skip }) => {
     const volume = at('volume');
     mkdirSync(volume);
     const isMounted =
@@ -135,7 +137,7 @@ describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => 
     }
   });
 
-  test('recovering from a stopped node, and then from its successor, gives larger fencing tokens each time', async () => {
+  test('lockd recover gives larger fencing tokens each time, also when it recovers an already recovered cluster', async () => {
     await node?.stop();
     const inspected = await lockd('backup', '--inspect', at('n1'), '-o', 'json');
     expect(inspected, 'a directory is no backup').toMatchObject({ code: 64, stdout: '' });
@@ -170,7 +172,7 @@ describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => 
     node = undefined;
   });
 
-  test('recovering as root keeps the owner of the data', async ({ skip }) => {
+  test('lockd recover run as root gives the new data directory the same owner as the source', async ({ skip }) => {
     skip(process.getuid?.() !== 0, 'only root can work for another user');
     const inside = (name: string): string[] =>
       readdirSync(at(name), { recursive: true, encoding: 'utf8' }).map((file) => join(at(name), file));

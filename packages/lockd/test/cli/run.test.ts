@@ -62,7 +62,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     };
   }
 
-  test('--key runs a command once across concurrent and later starts, and again after a failure', async () => {
+  test('lockd run --key runs a command once across concurrent and later invocations, but runs it again after a failure', async () => {
     const job = (text: string) => run('nightly', '--key', 'monday', '-c', text);
     expect(await job('exit 3')).toEqual({ code: 3, stdout: '', stderr: '' });
     const results = [...(await Promise.all([job('echo ran'), job('echo ran')])), await job('echo ran')];
@@ -70,7 +70,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     expect(results.map(({ stdout }) => stdout).join('')).toBe('ran\n');
   });
 
-  test('--key does not record a command that exits with code 0 after a forwarded signal', async () => {
+  test('lockd run --key does not record the key as completed if the command exits with code 0 after a signal', async () => {
     const first = start('import', '--key', 'monday', '-c', 'trap "exit 0" TERM; echo ready; sleep 60 & wait');
     await until('the command to run', () => first.stdout.includes('ready'));
     first.child.kill('SIGTERM');
@@ -79,7 +79,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     expect((await run('import', '--key', 'monday', '-c', 'echo again')).stdout).toBe('again\n');
   });
 
-  test('--limit takes a permit, and --min-hold keeps it reserved after the command', async () => {
+  test('lockd run --limit takes a semaphore permit, and --min-hold keeps it reserved after the command exits', async () => {
     const build = () => run('builds', '--limit', '2', '--min-hold', '1h', '-n', '-c', 'echo $LOCKD_SLOT');
     expect([await build(), await build(), await build()]).toMatchObject([
       { code: 0, stdout: '1\n' },
@@ -94,11 +94,11 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     [{ 'min-hold': '8d' }, /7 days/],
     [{ key: 'a', limit: '2' }, /mutually exclusive/],
     [{ key: 'a', shared: true }, /mutually exclusive/],
-  ])('rejects the flags %j', async (flags, message) => {
+  ])('lockd run rejects the invalid flags %j', async (flags, message) => {
     await expect(runInProcess('job', ['true'], new Settings(flags, {}))).rejects.toThrow(message);
   });
 
-  test('keeps the lock for background processes, reports them, and stops them on a signal', async () => {
+  test("lockd run keeps the lock while the command's background processes run, lists them, and stops them on a signal", async () => {
     const { text, pid } = sleeper('background');
     const holder = start('job', '--', 'sh', '-c', `${text}; exit 3`);
     const left = await pid();
@@ -110,7 +110,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     expect(isAlive(left)).toBe(false);
   });
 
-  test('waits for a short-lived background process to finish', async () => {
+  test('lockd run waits without a warning for a short-lived background process of the command', async () => {
     const file = join(directory, 'late');
     expect(await run('job', '--', 'sh', '-c', `(sleep 0.3; echo done > ${file}) &`)).toMatchObject({
       code: 0,
@@ -119,13 +119,13 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     expect(readIfThere(file)).toBe('done');
   });
 
-  test('ignores background processes with -o', async () => {
+  test("lockd run -o exits without waiting for the command's background processes", async () => {
     const { text, pid } = sleeper('closed');
     expect(await run('job', '-o', '--', 'sh', '-c', text)).toMatchObject({ code: 0, stderr: '' });
     expect(isAlive(await pid())).toBe(true);
   });
 
-  test('stops the command when it is killed itself', async () => {
+  test('the command is stopped if lockd run itself is killed with SIGKILL', async () => {
     const { text, pid } = sleeper('orphan');
     const holder = start('killed', '--', 'sh', '-c', `${text}; wait`);
     const command = await pid();
@@ -135,7 +135,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     await until('the command to end', () => !isAlive(command));
   });
 
-  test('when paused, has its command killed before another client gets the lock', async () => {
+  test('if lockd run is frozen, its command is killed before another client gets the lock', async () => {
     const { text, pid } = sleeper('frozen');
     // The command ignores SIGTERM.
     const holder = start('--session-ttl', '8', 'frozen', '--', 'sh', '-c', `trap '' TERM; ${text}; wait`);
@@ -150,7 +150,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     expect([await holder.ended(), holder.stderr]).toEqual([75, expect.stringMatching(/lost/)]);
   });
 
-  test('accepts the flag aliases of flock(1), and prints the holder', async () => {
+  test('lockd run accepts the flag aliases of flock(1), and prints the holder of a busy lock', async () => {
     expect(await run('job', '-c', 'echo "$LOCKD_NAME"; exit 5')).toMatchObject({ code: 5, stdout: 'job\n' });
     expect(await run('-c', 'echo "$LOCKD_NAME"', '--', '-x')).toMatchObject({ code: 0, stdout: '-x\n' });
     expect(await run('job', '-c', 'true', '--', 'true')).toMatchObject({ code: 64 });
@@ -166,7 +166,7 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
     expect(await holder.ended()).toBe(143);
   });
 
-  test('fails quickly with -n if the nodes refuse connections or do not respond', async () => {
+  test('lockd run -n fails quickly if the nodes refuse connections or do not respond', async () => {
     const silent = createServer();
     await new Promise<void>((done) => silent.listen(0, '127.0.0.1', done));
     onTestFinished(() => void silent.close());
@@ -182,7 +182,10 @@ describe('lockd run (built package)', { timeout: 240_000 }, () => {
   });
 });
 
-/** `lockd run` passes the command to its watchdog only after the start. The watchdog then starts a timer process. */
+/**
+ * Waits until the watchdog shell of `lockd run` is watching the command, which shows as a timer child process. That
+ * happens only after the command has started.
+ */
 function untilGuarded({ child }: LockdProcess): Promise<unknown> {
   return until('the watchdog to guard the command', () => {
     const table = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8', maxBuffer: 1 << 26 });

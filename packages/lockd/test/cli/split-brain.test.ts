@@ -40,7 +40,7 @@ function recover(name: Name, dataDir: string, members: Name[], ...more: string[]
   return lockd('recover', at('backup'), ...target, '--successor', '--pause', '0', ...more);
 }
 
-/** The old cluster advertises a client address at which it cannot be reached from here, as in a container. */
+/** Starts the old cluster, whose advertised client address is unreachable from here, as in a container. */
 const startOld = (): Promise<LockNode> =>
   start('n1', 'old', {
     initialCluster: listOf('n1'),
@@ -64,7 +64,7 @@ afterEach(stopAll);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
-  test('recover finds a live node at the peer address in its source, and at a given endpoint', async () => {
+  test('lockd recover refuses to run if an old node responds at a peer address from the backup, or at an address in --endpoints', async () => {
     await startOld();
     const stderr = expect.stringContaining(`n1 at 127.0.0.1:${ports.n1} responds`) as string;
     expect(await recover('n2', 'refused', ['n2'])).toMatchObject({ code: 1, stderr });
@@ -79,9 +79,9 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
   });
 
   test.each([
-    ['refuses if a port speaks TLS', () => createTlsServer(), 1],
+    ['refuses to run if a port accepts TLS', () => createTlsServer(), 1],
     ['ignores a proxy without a node behind it', () => createServer((socket) => socket.destroy()), 0],
-  ])('recover %s, as a peer address or an endpoint', async (_, serverOf, code) => {
+  ])('when it checks peer addresses and endpoints for running nodes, lockd recover %s', async (_, serverOf, code) => {
     const server = serverOf();
     await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));
     const asPeer = await recover('n2', `peer-${code}`, ['n2', 'n3']);
@@ -94,7 +94,7 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
     ]);
   });
 
-  test('recover ignores an empty node, and of two recoveries on different machines one serves and one is quarantined', async () => {
+  test('if lockd recover is run on two machines of one cluster, one node serves and the other is quarantined', async () => {
     const members: Name[] = ['n1', 'n2', 'n3'];
     const initialCluster = listOf(...members);
     const empty = await start('n3', 'empty', { initialCluster });
@@ -123,7 +123,7 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
     expect((await lockd('verify', '--data-dir', at('recovered-n1'))).stdout).toContain('Quarantined');
   });
 
-  test('status and member promote warn once a quorum needs no initial member', async () => {
+  test('lockd status and member promote advise --join for the initial member once the added members can form a quorum without it', async () => {
     const founder = await start('n1', 'grown-n1', { initialCluster: listOf('n1') });
     const ask = (...args: string[]): ReturnType<typeof lockd> => lockd(...args, '--endpoints', founder.clientUrl);
     const warning = 'Restart n1 with --join';

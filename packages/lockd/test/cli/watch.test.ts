@@ -17,7 +17,7 @@ const linesOf = (watcher: LockdProcess, count: number): Promise<string[]> =>
     return lines.length >= count ? lines : undefined;
   });
 
-test('lockd watch prints a line for each state, and exits with 0 on SIGINT or when its reader is gone', async () => {
+test('lockd watch prints a line for each change of a lock, and exits with code 0 on SIGINT or when its output pipe closes', async () => {
   await using client = await connect({ endpoints: [endpoint] });
   const text = new LockdProcess(['watch', 'job', '--endpoints', endpoint]);
   const json = new LockdProcess(['watch', 'job', '--endpoints', endpoint, '-o', 'json']);

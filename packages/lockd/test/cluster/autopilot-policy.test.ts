@@ -21,7 +21,10 @@ const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   full: { isHealthy: false, diskFullMs: 5000 },
 };
 
-/** Parses `A B:silent c@zone/machine`. Voters have capital letters, and earlier members have run for longer. */
+/**
+ * Builds members from text such as `A B:silent c@zone/machine`, where each word is `name@failureDomain:state`. Voters
+ * have capital letters, and earlier members have run for longer.
+ */
 function members(text: string): MemberView[] {
   return text.split(' ').map((word, startedMs) => {
     const [located = '', state = ''] = word.split(':');
@@ -65,7 +68,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C d:silent', '', 'nothing'],
     ['A B C d:gone', '', 'remove d'],
     ['A B C d e f g h', '', 'remove h'],
-    // Full disks.
+    // Cases with a member whose disk is full.
     ['A B C:filling d', '', 'nothing'],
     ['A B C:full d', '', 'voters A B d'],
     ['A:full B C d', '', 'voters B C d'],
@@ -81,7 +84,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A:full B:full C:silent d', '', 'voters d'],
     ['A:overdue B:overdue C:overdue d:filling e:filling f:filling', '', 'nothing'],
     ['A B C d e f g:full', 'x', 'add x'],
-    // Failure domains.
+    // Cases with failure domains, written as `@machine` or `@zone/machine`.
     ['A@1 b@1 c@2 d@2 e@3', '', 'voters A c e'],
     ['A@x/1 b@x/2 c@x/3 d@y/4', '', 'voters A b d'],
     ['A@x/1 b@x/1 c@y/2 d@y/2 e@y/3', '', 'voters A c e'],
@@ -101,17 +104,20 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@1 C@2 d@1 e@1 f@2 g@2 h@3:behind', 'y@3', 'nothing'],
     ['A@1 B@2 C@3 d@1 e@1 f@2 g@2', 'x@4', 'nothing'],
     ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
-  ])('with the members %s and the applicants "%s", the next change is: %s', (text, applicants, expected) => {
-    const view = {
-      mode: 'embedded',
-      leader: nodeId('A'),
-      members: members(text),
-      applicants: applying(applicants),
-    } as const;
-    expect(shown(nextChange({ ...view, ledMs: 500 }))).toBe(expected);
-  });
+  ])(
+    'with the members %s (voters in capitals) and join requests from "%s", the autopilot\'s next membership change is: %s',
+    (text, applicants, expected) => {
+      const view = {
+        mode: 'embedded',
+        leader: nodeId('A'),
+        members: members(text),
+        applicants: applying(applicants),
+      } as const;
+      expect(shown(nextChange({ ...view, ledMs: 500 }))).toBe(expected);
+    },
+  );
 
-  test('a new leader admits new instances, but promotes none until leaving members have had time to announce it', () => {
+  test('a new leader adds joining instances, but promotes none until leaving members have had time to announce that they leave', () => {
     const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
     expect(shown(nextChange({ ...view, applicants: [] }))).toBe('nothing');
     expect(shown(nextChange({ ...view, applicants: applying('x') }))).toBe('add x');
@@ -120,12 +126,15 @@ describe('embedded instances, with A as the leader', () => {
   test.each([
     ['A B C:silent d e f', 'voters A B d'],
     ['A B C d e f g h', 'remove h'],
-  ])('members %s are ranked by start time, not by their order in the configuration', (text, expected) => {
-    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
-    expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
-  });
+  ])(
+    'the autopilot promotes the oldest learner and removes the newest, whatever their order in the configuration (members %s)',
+    (text, expected) => {
+      const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+      expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
+    },
+  );
 
-  test('from any placement, single swaps reach the best spread over failure domains and keep the leader', () => {
+  test('the autopilot spreads any three voters over the most zones and machines by swapping one at a time, and keeps the leader', () => {
     const domain = fc.tuple(fc.nat(3), fc.nat(2)).map((numbers) => numbers.join('/'));
     const count = (domains: string[]) => [domains.map((each) => each[0]), domains].map((all) => new Set(all).size);
     fc.assert(
@@ -158,11 +167,11 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C:full', ['the disk of voter C is full']],
     ['A B C:stalled', ['the disk of voter C does not complete writes']],
     ['A@x/1 B@x/2 C@x/2', ['a quorum of the voters runs on "x/2"']],
-  ])('members %s cause the warnings %j', (text, expected) => {
+  ])('for the members %s (voters in capitals), the leader reports the availability warnings %j', (text, expected) => {
     expect(voterWarnings(members(text)).map((warning) => warning.split(',')[0])).toEqual(expected);
   });
 
-  test('instances that crash in a loop do not grow the cluster without bound', () => {
+  test('the autopilot adds no member beyond 32, so that crash-looping instances cannot grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
     const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: applying('y') };
     expect(nextChange({ mode: 'embedded', ledMs: 500, ...view })).toBeUndefined();
@@ -179,11 +188,14 @@ describe('a standalone cluster that lists A, B and C or c', () => {
     ['A B c:behind', '', 'nothing'],
     ['A B c', '', 'voters A B c'],
     ['A B C d', '', 'nothing'],
-  ])('with the members %s, of which "%s" restarted empty, the next change is: %s', (text, empty, expected) => {
-    const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
-    expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);
-    expect(nextChange({ ...view, isEnabled: false })).toBeUndefined();
-  });
+  ])(
+    'with --autopilot and the members %s (voters in capitals), of which "%s" lost its data, the next membership change is: %s',
+    (text, empty, expected) => {
+      const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
+      expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);
+      expect(nextChange({ ...view, isEnabled: false })).toBeUndefined();
+    },
+  );
 });
 
 test('instances that wait to join count toward the limit of 32 members', () => {

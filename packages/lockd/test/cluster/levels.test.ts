@@ -19,13 +19,13 @@ const levels = (nodes: TestNodes): (number | undefined)[] =>
   [...nodes.nodes.values()].map((node) => node.status().level);
 
 describe('the cluster level', () => {
-  test('a new cluster gets the latest level that all initial members support', async () => {
+  test('a new cluster gets the latest feature level that all initial members support', async () => {
     cluster = await TestNodes.start(3);
     const nodes = cluster;
     await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
   });
 
-  test('stays pinned by --cluster-level, rises with finish-upgrade, and then excludes nodes that do not support it', async () => {
+  test('--cluster-level pins the feature level, finish-upgrade raises it, and a node that is still pinned is then refused', async () => {
     cluster = await TestNodes.start(3, { clusterLevel: FIRST_LEVEL });
     const nodes = cluster;
     const client = await RawClient.connect((await nodes.leader()).clientUrl);
@@ -59,12 +59,12 @@ describe('the cluster level', () => {
 });
 
 describe('the recorded time of an upgrade', () => {
-  test('is reset by a start of an earlier version, by a later level, and by a clock that went back', async () => {
+  test("the stored time of a node's upgrade is reset by a rollback, by a further upgrade, and by a clock that went back", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-upgraded-'));
     try {
       expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
       expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
-      // Start 7 was by a version that writes no record.
+      // The jump from 6 to 8 means that start number 7 was by an older version, which does not write the file.
       expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
       expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);
       // If the clock was set back, the elapsed time is unknown.

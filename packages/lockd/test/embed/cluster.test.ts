@@ -54,7 +54,7 @@ const reasonOf = (client: EmbeddedClient, pattern: RegExp): Promise<InstanceStat
   });
 
 describe('two instances', { timeout: 240_000 }, () => {
-  test('report the command to run before init and after a lost quorum, and recover without a restart', async () => {
+  test('embedded instances report the lockd init command to run, before the first start and after a lost quorum, and recover without a restart', async () => {
     const first = await embed(0, { sessionTtl: '8s' });
     await reasonOf(first, /no cluster exists/);
     const command = `lockd init --peers 127.0.0.1:${port},127.0.0.1:${port + 1}`;
@@ -86,13 +86,13 @@ describe('two instances', { timeout: 240_000 }, () => {
     await second.once('job', { key: 'today' }, job);
     expect(job).toHaveBeenCalledOnce();
 
-    // The old voter returns with its disk, and must not lead its old cluster.
+    // The old voter returns with its disk. It must join the new cluster instead of leading its old one.
     const returned = await embed(0);
     expect(await returned.cluster.settled()).toBe('ready');
     expect((await returned.inspect('name')).holders).toHaveLength(1);
   });
 
-  test("hand over only after the drain if the closing client has onDisconnect: 'release'", async () => {
+  test("with onDisconnect: 'release', close() hands the instance's vote over only after the held locks are released", async () => {
     const first = await embed(0, { onDisconnect: 'release', sessionTtl: '10m', releaseTimeout: '1m' });
     await first.cluster.init({ force: true });
     const second = await embed(1);
@@ -107,20 +107,20 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect((await second.inspect('name', { timeout: '1m' })).holders).toEqual([]);
   });
 
-  test('refuse a control connection without a certificate', async () => {
+  test('an embedded instance refuses cluster management requests from a connection without a client certificate', async () => {
     await embed(0);
     const dial = (client: string) => new WebSocket(client, SUBPROTOCOL_CONTROL, { rejectUnauthorized: false });
     const connection = new ControlConnection(`wss://127.0.0.1:${port}`, { clock: realClock, dial });
     await expect(connection.request('reserve')).rejects.toThrow('requires its shared secret');
   });
 
-  test('stay pending if their secrets differ', async () => {
+  test('an embedded instance stays pending, and names the secret as the cause, if its peer has a different secret', async () => {
     const [, other] = await Promise.all([embed(0), embed(1, { secret: 't'.repeat(32) })]);
     expect(await reasonOf(other, /secret/)).toMatchObject({ state: 'pending' });
   });
 
   test.each([[['t']], [['t', 's']]])(
-    'do not advise a replacement after a restart with the secrets %j',
+    'an embedded instance that restarts with the wrong secrets %j reports that, and does not advise lockd init --replaces',
     async (letters) => {
       await embed(0);
       const remembered = { id: 'x', family: 'x', firstIndex: 1, replaces: null };
@@ -131,14 +131,14 @@ describe('two instances', { timeout: 240_000 }, () => {
     },
   );
 
-  test('do not share a port if the directory of one is a copy of the other, with its ID', async () => {
+  test("embed() rejects if its port belongs to a running instance and its data directory is only a copy of that instance's", async () => {
     await embed(0);
     const dataDir = join(directory, 'copy');
     cpSync(join(directory, '0', 'directory-id'), join(dataDir, 'directory-id'));
     await expect(embed(0, { dataDir })).rejects.toMatchObject({ code: 'listen' });
   });
 
-  test('are hosted by one process for each data directory, and another takes over', async () => {
+  test('one of the processes that share a data directory runs the embedded instance, and another takes over when it is killed', async () => {
     const host = await startWorker({ peers: `127.0.0.1:${port}`, secret, port, dataDir: join(directory, '0') });
     const guest = await embed(0, { peers: `127.0.0.1:${port}` });
     await guest.cluster.init();
@@ -151,7 +151,7 @@ describe('two instances', { timeout: 240_000 }, () => {
   });
 });
 
-test('a second close() shortens the handover of the only instance', async () => {
+test('a second close() with a shorter handover timeout ends the wait of the first close()', async () => {
   const client = await embed(0, { peers: `127.0.0.1:${port}` });
   await client.cluster.init();
   await client.cluster.settled();
@@ -159,7 +159,7 @@ test('a second close() shortens the handover of the only instance', async () => 
   expect(await client.cluster.status()).toMatchObject({ isHost: false });
 });
 
-test('init and the clients of all local processes work without a route to the advertised address', async () => {
+test('cluster.init() and all local processes work even if the machine cannot reach its own advertised address', async () => {
   // Nothing listens on the published port, as behind a NAT without hairpinning.
   const options = { peers: '127.0.0.1', host: '127.0.0.1', advertise: `127.0.0.1:${port + 1}` };
   const host = await embed(0, options);
@@ -171,12 +171,12 @@ test('init and the clients of all local processes work without a route to the ad
   guest.child.kill('SIGKILL');
 });
 
-test('an instance exports its state as metrics, without a node and with one', async () => {
+test('an embedded instance exports its state as metrics, both before and after it becomes a cluster member', async () => {
   const metrics = async (): Promise<string[]> => {
     const [response] = await once(get(`https://127.0.0.1:${port}/metrics`, { rejectUnauthorized: false }), 'response');
     return (await text(response)).split('\n').filter((line) => /^lockd_(instance|build_info).* [1-9]/.test(line));
   };
-  // A static peer list cannot be stale, so the instance settles although the list omits it.
+  // A static peer list cannot be stale, so `settled()` resolves promptly although the list omits this instance.
   const client = await embed(0, { peers: `127.0.0.1:${port + 1}`, host: '127.0.0.1' });
   expect(await client.cluster.settled()).toBe('uninitialized');
   expect(await metrics()).toEqual([
@@ -202,7 +202,7 @@ describe('local faults', () => {
     await expect(client.close({ handover: 'soon' as never })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
-  test('embed rejects if another program has the peer port', async () => {
+  test('embed() rejects if another program listens on the peer port', async () => {
     const server = createServer().listen(port + 100, '127.0.0.1');
     cleanups.push(() => server.close());
     const message = expect.stringContaining('`port` plus 100');
@@ -210,7 +210,7 @@ describe('local faults', () => {
   });
 
   test.each(['this-machine', '127.0.0.1'])(
-    'embed with peers %s rejects if the directory is read-only',
+    'embed() with peers %s rejects if the data directory is read-only',
     async (peers) => {
       await builtPackage();
       chmodSync(directory, 0o555);
@@ -235,17 +235,17 @@ describe('local faults', () => {
     },
   );
 
-  test('with background: false, embed rejects unless it gets a session', async () => {
+  test('embed() with background: false rejects if it gets no session before the connect timeout', async () => {
     const embedding = embed(0, { peers: () => [], background: false, connectTimeout: '4s' });
     await expect(embedding).rejects.toThrow('discovery returned no address');
   });
 
-  test('a connect timeout error includes the address of the instance', async () => {
+  test('the connect timeout error of embed() includes the address of the local instance', async () => {
     const embedding = embed(0, { background: false, connectTimeout: 100 });
     await expect(embedding).rejects.toThrow(`no session within 100 ms at wss://127.0.0.1:${port}:`);
   });
 
-  test('findOwnHost prefers a local address with the instance’s port, and falls back to the route’s source address', async () => {
+  test('an embedded instance takes as its own address the local one among its peers, or else the source address of the route to them', async () => {
     const at = (host: string, offset = 0) => ({ host, port: port + offset });
     expect(await findOwnHost([at('127.0.0.2', 1), at('127.0.0.3')], port)).toBe('127.0.0.3');
     expect(await findOwnHost([at('127.0.0.1', 1)], port)).toBe('127.0.0.1');

@@ -74,7 +74,7 @@ describe("the directory of a port of 'this-machine'", () => {
   /** Simulates the start of a process whose default directory has this name. Returns the directory that it uses. */
   const start = (own: string, port = 1): string => fill(directoryOfPort(port, at(own), 'update').dataDir);
 
-  test('is that of the first process, for as long as it exists', () => {
+  test("with peers: 'this-machine', all processes on a port use the first process's default data directory while it exists", () => {
     expect([start('shell'), start('cron'), start('other', 2)]).toEqual([at('shell'), at('shell'), at('other')]);
     expect(directoryOfPort(1, at('cron'), 'read')).toEqual({ dataDir: at('shell') });
     rmSync(at('shell'), { recursive: true });
@@ -82,7 +82,7 @@ describe("the directory of a port of 'this-machine'", () => {
     expect(readdirSync(join(records(), '1'))).toHaveLength(1);
   });
 
-  test('is the process’s own default directory if that has data, with a warning that names both', () => {
+  test("with peers: 'this-machine', a process whose own default directory has data keeps it, and warns that the port has two directories", () => {
     for (const name of ['shell', 'cron']) fill(at(name));
     expect(directoryOfPort(1, at('shell'), 'update')).toEqual({ dataDir: at('shell') });
     expect(directoryOfPort(1, at('cron'), 'update')).toEqual({
@@ -95,42 +95,45 @@ describe("the directory of a port of 'this-machine'", () => {
   });
 
   test.each([
-    ['no record', undefined],
-    ['a deleted directory', 'gone'],
+    ['no recorded directory', undefined],
+    ['a recorded directory that was deleted', 'gone'],
     ["the second process's deleted directory", 'cron'],
     ["the first process's deleted directory", 'shell'],
-  ])('is the same for two racing processes, at every interleaving, with %s', (_, deleted) => {
-    for (let step = 0, isRaced = true; isRaced; step++) {
-      for (const name of readdirSync(root)) rmSync(at(name), { recursive: true });
-      if (deleted !== undefined) rmSync(start(deleted), { recursive: true });
-      let other: string | undefined;
-      const meanwhile = (): void => {
-        // A third process has created its default directory, but has not recorded it yet.
-        if (deleted === 'cron') mkdirSync(at('cron'), { recursive: true });
-        other = start('cron');
-      };
-      Object.assign(race, { at: race.calls + step, meanwhile });
-      const first = start('shell');
-      race.at = -1;
-      isRaced = other !== undefined;
-      expect({ step, other: other ?? first, later: start('later') }).toEqual({ step, other: first, later: first });
-    }
-  });
+  ])(
+    "with peers: 'this-machine', two racing processes choose the same data directory in every interleaving, starting from %s",
+    (_, deleted) => {
+      for (let step = 0, isRaced = true; isRaced; step++) {
+        for (const name of readdirSync(root)) rmSync(at(name), { recursive: true });
+        if (deleted !== undefined) rmSync(start(deleted), { recursive: true });
+        let other: string | undefined;
+        const meanwhile = (): void => {
+          // A third process has created its default directory, but has not recorded it yet.
+          if (deleted === 'cron') mkdirSync(at('cron'), { recursive: true });
+          other = start('cron');
+        };
+        Object.assign(race, { at: race.calls + step, meanwhile });
+        const first = start('shell');
+        race.at = -1;
+        isRaced = other !== undefined;
+        expect({ step, other: other ?? first, later: start('later') }).toEqual({ step, other: first, later: first });
+      }
+    },
+  );
 
-  test('is not recorded by the CLI, or if it is temporary and the home directory is elsewhere', () => {
+  test("the data directory of a 'this-machine' port is not recorded for other processes by the CLI, or if it is a temporary directory", () => {
     directoryOfPort(1, at('shell'), 'read');
     vi.stubEnv('HOME', '/srv/account');
     expect([start('one'), start('two')]).toEqual([at('one'), at('two')]);
     expect(existsSync(records())).toBe(false);
   });
 
-  test('is ignored if it belongs to another user', () => {
+  test("with peers: 'this-machine', a process ignores the port's recorded data directory if another user owns it", () => {
     start('shell');
     vi.spyOn(process, 'geteuid').mockReturnValue(54_321);
     expect(start('cron')).toBe(at('cron'));
   });
 
-  test('causes an error if it is read-only, and the error states that other processes share it', async () => {
+  test('embed() rejects if the data directory that other processes use for its port is read-only, and explains that it is shared', async () => {
     start('shell');
     const probe = vi.spyOn(promises, 'mkdtemp').mockRejectedValue(new Error('EROFS'));
     syncBuiltinESMExports();
@@ -143,7 +146,7 @@ describe("the directory of a port of 'this-machine'", () => {
     );
   });
 
-  test('is each process’s default directory if the record cannot be written', () => {
+  test("with peers: 'this-machine', each process uses its own default directory if the port's directory cannot be recorded", () => {
     mkdirSync(lockdDirectoryIn(root), { recursive: true });
     writeFileSync(records(), '');
     expect([start('shell'), start('cron')]).toEqual([at('shell'), at('cron')]);
@@ -151,7 +154,7 @@ describe("the directory of a port of 'this-machine'", () => {
     expect([start('systemd'), existsSync(at('nonexistent'))]).toEqual([at('systemd'), false]);
   });
 
-  test('is shared by processes that start concurrently in different environments, and by the CLI', async () => {
+  test("with peers: 'this-machine', concurrent processes with different XDG_STATE_HOME and the CLI all use one data directory", async () => {
     const NODE_OPTIONS = `--import=${new URL('account.mjs', import.meta.url).href}`;
     const port = await neighbouringPorts(1);
     const explicit = await startWorker({ peers: 'this-machine', port, dataDir: at('explicit') }, NODE_OPTIONS);
@@ -196,45 +199,58 @@ describe('the default directory of an instance whose host has changed', () => {
 
   test.each<[string, string[], Partial<EmbedOptions>, string | undefined]>([
     [
-      'is adopted from the only earlier directory of the port',
+      'is taken over from the only earlier directory of the port',
       ['80-10.0.0.1', '800-10.0.0.2', '8'],
       { host: '10.0.0.9' },
       '80-10.0.0.1',
     ],
     [
-      'is adopted from a host whose name starts with the new one',
+      'is taken over from an old host whose name starts with the new name',
       ['80-10.0.0.91'],
       { host: '10.0.0.9' },
       '80-10.0.0.91',
     ],
-    ['is adopted from a directory without a host', ['80'], { host: 'fd00::1' }, '80'],
-    ['is adopted if `host` was removed', ['80-fd00__1'], {}, '80-fd00__1'],
+    ['is taken over from a directory that was used without `host`', ['80'], { host: 'fd00::1' }, '80'],
+    ['is taken over if `host` was removed', ['80-fd00__1'], {}, '80-fd00__1'],
     ['is kept if it exists', ['80-a', '80-b'], { host: 'b' }, '80-b'],
-    ['is not adopted from a host that `peers` lists', ['80-a', '80-b'], { host: 'c', peers: 'A,c' }, '80-b'],
-    ['is empty after it was moved away', ['80-10.0.0.9.old'], { host: '10.0.0.9' }, undefined],
-    ['is empty after it was moved away at the earlier host', ['80-10.0.0.1.old'], { host: '10.0.0.9' }, undefined],
-    ['is not adopted from a backup copy', ['80-10.0.0.1', '80-10.0.0.1-backup'], { host: '10.0.0.9' }, '80-10.0.0.1'],
-    ['is empty after it was moved away, without a host', ['80-old'], {}, undefined],
-  ])('%s', async (_, left, options, expected) => {
-    leave(...left);
-    expect(await start(options)).toBe(expected);
-    expect(warnings).toEqual([]);
-  });
+    ['is not taken over from a host that `peers` lists', ['80-a', '80-b'], { host: 'c', peers: 'A,c' }, '80-b'],
+    ['starts empty if an operator has renamed it to DIR.old', ['80-10.0.0.9.old'], { host: '10.0.0.9' }, undefined],
+    [
+      'starts empty if an operator has renamed the old one to DIR.old',
+      ['80-10.0.0.1.old'],
+      { host: '10.0.0.9' },
+      undefined,
+    ],
+    [
+      'is not taken over from a backup copy',
+      ['80-10.0.0.1', '80-10.0.0.1-backup'],
+      { host: '10.0.0.9' },
+      '80-10.0.0.1',
+    ],
+    ['starts empty if `host` is unset and it was renamed to DIR-old', ['80-old'], {}, undefined],
+  ])(
+    "after a change of the `host` option, an embedded instance's default data directory %s",
+    async (_, left, options, expected) => {
+      leave(...left);
+      expect(await start(options)).toBe(expected);
+      expect(warnings).toEqual([]);
+    },
+  );
 
-  test('is empty, with a warning, if there are several candidates', async () => {
+  test('after a change of `host`, an embedded instance warns and starts empty if several old data directories could be its own', async () => {
     leave('80-a', '80-b');
     expect(await start({ host: 'c' })).toBeUndefined();
     expect(warnings).toEqual([expect.stringContaining(`${at('80-a')}, ${at('80-b')}`)]);
   });
 
-  test('is not adopted from an instance that is running, or has no data yet', async () => {
+  test('after a change of `host`, an embedded instance does not reuse a data directory that is in use or has no data', async () => {
     leave('80-running', '80-stopped');
     mkdirSync(at('80-new'));
     onTestFinished(await lockDirectory(join(at('80-running'), 'lock')));
     expect(await start({ host: 'c' })).toBe('80-stopped');
   });
 
-  test('is not adopted from an instance that starts concurrently', async () => {
+  test('after a change of `host`, an embedded instance does not reuse the data directory of an instance that is just starting', async () => {
     leave('80-starting');
     const clock = await import('../../src/support/clock.ts');
     vi.spyOn(clock, 'pause').mockImplementation(async () =>
@@ -243,12 +259,12 @@ describe('the default directory of an instance whose host has changed', () => {
     expect(await start({ host: 'c' })).toBeUndefined();
   });
 
-  test('is the same for workers that start at once', async () => {
+  test('after a change of `host`, workers that start at the same time all reuse the same old data directory', async () => {
     leave('80-a');
     expect(await Promise.all([1, 2, 3, 4].map(() => start({ host: 'b' }, 20)))).toEqual(Array(4).fill('80-a'));
   });
 
-  test('keeps the cluster and its completions', async () => {
+  test('after a change of `host`, an embedded instance keeps its cluster and its completed once() jobs', async () => {
     const port = await neighbouringPorts(101);
     const { embed } = await builtPackage();
     const optionsAt = (host: string): EmbedOptions => ({ peers: host, host, port, secret, releaseTimeout: 200 });

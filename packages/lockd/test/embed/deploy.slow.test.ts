@@ -38,7 +38,7 @@ beforeEach(async () => {
 
 afterEach(() => dns.close());
 
-/** Returns a new address. DNS keeps it until `unpublish`, even if its instance has stopped. */
+/** Adds a new address to DNS, and returns it. It stays there until `unpublish`, even if its instance has stopped. */
 function publish(): string {
   const host = `127.0.0.${++hosts}`;
   dns.records.set(NAME, [...(dns.records.get(NAME) ?? []), host]);
@@ -117,7 +117,7 @@ async function deploy(old: readonly Pod[], options: StartOptions = {}): Promise<
   return fresh;
 }
 
-/** Expects that the instance gets a lock, with a higher token than all before. */
+/** Expects that the instance gets a lock, with a higher fencing token than all earlier ones. */
 async function expectGrant(pod: Pod): Promise<void> {
   const token = await pod.call<number>('cycle', 'counter');
   expect(token).toBeGreaterThan(lastToken);
@@ -138,7 +138,7 @@ async function hold(name = 'held throughout', secret = SECRET): Promise<() => Pr
 
 // macOS has only one loopback address.
 describe.runIf(process.platform === 'linux')('instances that find each other through DNS', { timeout: 300_000 }, () => {
-  test('keep a lock through a rolling deploy and kill -9 of the leader, and refuse a second init', async () => {
+  test('an embedded cluster keeps a lock through a rolling deploy and kill -9 of the leader, and refuses a second lockd init', async () => {
     const old = await createCluster();
     const expectHeld = await hold();
     const pods = [...(await deploy(old)), await start()];
@@ -153,7 +153,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     expect(await init()).toEqual({ code: 1, output: expect.stringContaining('which has a leader') });
   });
 
-  test('do not stall the first deploy beside instances without lockd, and accept one of two concurrent inits', async () => {
+  test('the first rolling deploy of embed() is not blocked by old instances without lockd, and only one of two concurrent lockd init runs succeeds', async () => {
     const pods: Pod[] = [];
     for (const withoutLockd of [publish(), publish(), publish()]) {
       pods.push(await start());
@@ -161,7 +161,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
       expect(await init()).toEqual({ code: expect.toBeOneOf([1, 69]), output: expect.stringContaining(withoutLockd) });
       unpublish(withoutLockd);
     }
-    // The pause makes the two commands overlap.
+    // The --pause makes the two commands overlap.
     const results = await Promise.all([init('--pause', '2s'), init('--pause', '2s')]);
     expect(results.filter(({ code }) => code === 0)).toHaveLength(1);
     await untilVoters(pods);
@@ -169,7 +169,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     expect(new Set(statuses.map(({ clusterId }) => clusterId)).size).toBe(1);
   });
 
-  test('keep a lock if all close at once, and return with their disks at new addresses', async () => {
+  test('an embedded cluster keeps a lock if all instances close at once, and restart with their disks at new addresses', async () => {
     const old = await createCluster();
     const expectHeld = await hold();
     await Promise.all(old.map(close));
@@ -180,7 +180,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('keep a lock if one voter shuts down while another has crashed', async () => {
+  test('an embedded cluster keeps a lock if one voter shuts down while another has crashed', async () => {
     const [dead, leaving, last] = await createCluster();
     const expectHeld = await hold();
     await kill(dead);
@@ -190,7 +190,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('get a successor from init --replaces after an earlier run was interrupted', async () => {
+  test('lockd init --replaces creates a new cluster after a lost quorum, even if an earlier run of it was killed', async () => {
     const [survivor, ...lost] = await createCluster();
     const { clusterId } = await statusOf(survivor);
     await Promise.all(lost.map(kill));
@@ -217,7 +217,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(survivor);
   });
 
-  test('rotate the secret in three deploys, and keep locks', async () => {
+  test('an embedded cluster keeps its locks while the secret is rotated in three rolling deploys', async () => {
     const [oldFirst, newFirst] = [`${SECRET},${OTHER_SECRET}`, `${OTHER_SECRET},${SECRET}`];
     let pods: Pod[] = await createCluster();
     const expectFirstHeld = await hold('first', oldFirst);
@@ -229,7 +229,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectSecondHeld();
   });
 
-  test('keep a lock through a deploy from 0.3.0 and its rollback, with new disks and with kept disks', async () => {
+  test('an embedded cluster keeps a lock through an upgrade from 0.3.0 and a rollback, both with new disks and with kept disks', async () => {
     const release = new Release('8708b40');
     onTestFinished(() => release.remove());
     const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
@@ -265,7 +265,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('move a copy of the only voter’s directory aside, even if the copy has served and was restarted', async () => {
+  test("an instance that runs on a copy of the only voter's directory moves it aside and joins the original, even if the copy's log is longer", async () => {
     const first = await start();
     expect(await init()).toMatchObject({ code: 0 });
     await expectGrant(first);
@@ -287,7 +287,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(copy);
   });
 
-  test('keep their cluster ID after they stopped one by one, and refuse a plain init', async () => {
+  test('embedded instances that left one by one remember their cluster after a restart, and refuse lockd init without --replaces', async () => {
     const [first, second, last] = await createCluster();
     const { clusterId } = await statusOf(first);
     for (const pod of [first, second]) await close(pod);
@@ -301,10 +301,10 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(pods[0]!);
   });
 
-  test('stall a rollout that has a wrong secret, and keep serving', async () => {
+  test('a new instance with a wrong secret stays pending, which stalls the rollout, while the existing cluster keeps serving', async () => {
     const pods = await createCluster();
     const wrong = await start({ secret: OTHER_SECRET });
-    // Longer than an instance needs to conclude that no cluster exists.
+    // Wait longer than an instance needs to conclude that no cluster exists.
     await pause(5000);
     expect(await statusOf(wrong)).toMatchObject({ state: 'pending', reason: expect.stringContaining('secret') });
     expect((await statusOf(pods[0])).node?.members).toHaveLength(3);

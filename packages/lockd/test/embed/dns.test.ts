@@ -27,7 +27,7 @@ afterEach(async () => {
 
 // macOS has only one loopback address.
 describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () => {
-  test('dns:NAME is resolved again when the node has moved, and the session continues', async () => {
+  test('a client resolves a dns:NAME endpoint again when the node has moved, and keeps its session', async () => {
     server.records.set('locks.test', ['127.0.0.4', '127.0.0.2']);
     const client = await connect({ endpoints: [`dns:locks.test:${port}`], secret });
     cleanups.push(() => client.close());
@@ -39,7 +39,7 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
     expect(lock.held).toBe(true);
   });
 
-  test('the CLI takes dns:NAME as --endpoints and as --peers, and reports an unknown name', async () => {
+  test('the CLI accepts dns:NAME for --endpoints and --peers, and reports a name that does not resolve', async () => {
     server.records.set('locks.test', ['127.0.0.2']);
     const environment = { NODE_OPTIONS: server.nodeOptions, LOCKD_SECRET: secret };
     const runs = [
@@ -52,7 +52,7 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
     expect(runs[2]?.stderr).toMatch(/cannot resolve the endpoints: .*ENOTFOUND unknown.test/);
   });
 
-  test('a host name works while the server at its first address accepts connections and hangs', async () => {
+  test('a client connects to the second address of a host name if the server at the first accepts the connection and hangs', async () => {
     const hanging = createServer((socket) => cleanups.push(() => socket.destroy())).listen(port, '127.0.0.3');
     cleanups.push(() => hanging.close());
     await once(hanging, 'listening');

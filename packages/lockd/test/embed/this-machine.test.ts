@@ -59,7 +59,7 @@ async function hostsAmong(workers: readonly Worker[]): Promise<Worker[]> {
 }
 
 describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
-  test('a schedule resumes an interrupted tick after a restart of the only process', async () => {
+  test("with peers: 'this-machine', schedule() repeats an interrupted run after a restart of the only process", async () => {
     const ticks: Date[] = [];
     const first = await embed();
     first.schedule(
@@ -74,7 +74,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(ticks.slice(0, 3).map((tick) => tick.getTime() === ticks[0]?.getTime())).toEqual([true, true, false]);
   });
 
-  test('one of several processes hosts the node, and the others keep their locks when it exits or is killed', async () => {
+  test("with peers: 'this-machine', one process runs the node, and the others keep their locks when it exits or is killed", async () => {
     let workers = await Promise.all(Array.from({ length: 3 }, startWorker));
     const tokens = await Promise.all(workers.map((worker, index) => worker.call<number>('acquire', `lock ${index}`)));
     const names = new Map(workers.map((worker, index) => [worker, `lock ${index}`]));
@@ -101,14 +101,14 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     }
   });
 
-  test('the first calls in a new directory can use the latest cluster level', async () => {
+  test('the first calls after embed() in a new directory can already use features of the latest cluster version', async () => {
     const client = await embed();
     const job = client.cronJob('job', { key: 'today', skipIfRunning: true }, () => 'ran');
     const results = await Promise.all([job, client.keyed.acquire('name', { lease: '1m' })]);
     expect(results).toMatchObject([{ value: 'ran' }, { name: 'name' }]);
   });
 
-  test('clients of one directory share a node, which has no peer port and stops when the last client closes', async () => {
+  test("'this-machine' clients with one data directory share a node, which has no peer port and stops when the last client closes", async () => {
     const [first, second] = await Promise.all([embed(), embed({ dataDir: `${options.dataDir}/../data` })]);
     expect(await first.cluster.settled()).toBe('ready');
     const status = await second.cluster.status();
@@ -125,7 +125,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     await expect(first.cluster.settled()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
     expect((await second.status()).term).toBe(status.node?.term);
 
-    // A hot reload does not wait for the old client.
+    // As in a hot reload, create a new client without waiting for the old one to close.
     void second.close();
     const third = await embed();
     expect(await third.once('job', { key: 'k' }, () => {})).toEqual({ ran: false });
@@ -134,7 +134,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     await expect(fetch(`http://127.0.0.1:${options.port}/livez`)).rejects.toThrow('fetch failed');
   });
 
-  test('the CLI reads the auth token from the directory, and other clients are refused', async () => {
+  test('with --peers this-machine, the CLI reads the auth token from the data directory, and clients without it are refused', async () => {
     await (await embed()).acquire('invoice');
     const local = ['--peers', 'this-machine', '--port', String(options.port), '--data-dir'];
     expect(await lockd('ls', ...local, options.dataDir)).toMatchObject({
@@ -145,7 +145,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect((await lockd('ls', '--endpoints', `127.0.0.1:${options.port}`)).stderr).toContain('LOCKD_UNAUTHORIZED');
   });
 
-  test('leave() has no effect, validates its options, and may be called after close()', async () => {
+  test("with peers: 'this-machine', leave() has no effect, validates its options, and may be called after close()", async () => {
     const client = await embed();
     await client.cluster.leave({ handover: '1h' });
     expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
@@ -155,20 +155,20 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     await client.cluster.leave('SIGTERM' as never);
   });
 
-  test('close() is idempotent, and status() then reports that the client is closed', async () => {
+  test('close() of an embedded client is idempotent, and cluster.status() then reports that the client is closed', async () => {
     const client = await embed();
     await Promise.all([client.close(), client.close()]);
     expect(await client.cluster.status()).toMatchObject({ reason: 'the client is closed', isHost: false });
   });
 
-  test('close() inside a body keeps the node until the lock is released', async () => {
+  test('close() inside a withLock() callback keeps the embedded node running until the lock is released', async () => {
     const client = await embed({ releaseTimeout: '10s' });
     await client.withLock('name', () => client.close());
     await client.close();
     expect(await (await embed()).tryAcquire('name')).toMatchObject({ ok: true });
   });
 
-  test('unref() also applies to the connection after a takeover', async () => {
+  test('unref() still lets the process exit after it has taken the embedded node over from another process', async () => {
     const host = await embed();
     const worker = await startWorker();
     await worker.call('unref');
@@ -178,7 +178,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(await until('the process to exit', () => worker.child.exitCode ?? undefined)).toBe(0);
   });
 
-  test("with onDisconnect: 'release', close() keeps the node for a body that ignores its signal", async () => {
+  test("with onDisconnect: 'release', close() keeps the embedded node running for a withLock() callback that ignores its abort signal", async () => {
     const host = await embed({ onDisconnect: 'release', sessionTtl: '10m' });
     const worker = await startWorker();
     const endBody = await new Promise<() => void>((resolve) => {
@@ -191,7 +191,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(await worker.call('isFree', 'name')).toBe(true);
   });
 
-  test('rejects if another program, or an application with another directory, has the port', async () => {
+  test('embed() rejects if its port is used by another program, or by an application with another data directory', async () => {
     const server = createServer((_request, response) => response.end()).listen(options.port, '127.0.0.1');
     await once(server, 'listening');
     const inUse = { code: 'listen', message: expect.stringContaining('Choose another `port`') };
@@ -201,14 +201,14 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     await expect(embed({ dataDir: `${options.dataDir}2` })).rejects.toMatchObject(inUse);
   });
 
-  test('rejects if the directory cannot be created, or a session option is invalid', async () => {
+  test('embed() rejects if the data directory cannot be created, or a session option is invalid', async () => {
     writeFileSync(`${options.dataDir}.file`, '');
     await expect(embed({ dataDir: `${options.dataDir}.file/a` })).rejects.toMatchObject({ code: 'data-directory' });
     await expect(embed({ sessionTtl: 1 })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await expect(fetch(`http://127.0.0.1:${options.port}/livez`)).rejects.toThrow('fetch failed');
   });
 
-  test('a process that died while it started the node does not block the others', async () => {
+  test('a process that died while it was starting the embedded node does not keep other processes from starting it', async () => {
     const worker = await startWorker();
     worker.child.kill('SIGKILL');
     await once(worker.child, 'exit');
@@ -216,7 +216,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(await (await embed()).cluster.settled()).toBe('ready');
   });
 
-  test('a frozen host process is not replaced, and a deleted directory is reported instead of bootstrapped again', async () => {
+  test("with peers: 'this-machine', a frozen process keeps the node, and a deleted data directory is reported instead of recreated", async () => {
     const host = await startWorker();
     const client = await embed();
     await client.cluster.settled();
@@ -224,7 +224,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     const frozen = { state: 'pending', isHost: false, reason: expect.stringContaining('is frozen') };
     await until('the host to freeze', async () => (await client.cluster.status()).state !== 'ready');
     expect(await client.cluster.status()).toMatchObject(frozen);
-    // Another process can still start.
+    // embed() in another process still resolves, and reports the frozen host too.
     expect(await (await startWorker()).call('status')).toMatchObject(frozen);
     rmSync(options.dataDir, { recursive: true });
     host.child.kill('SIGKILL');
@@ -235,7 +235,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     });
   });
 
-  test('reports a damaged directory, with a remedy that needs no other node', async () => {
+  test("with peers: 'this-machine', cluster.status() reports a damaged data directory, with advice that needs no other node", async () => {
     const client = await embed();
     await client.withLock('name', () => {});
     rmSync(join(options.dataDir, 'raft'), { recursive: true });
@@ -243,7 +243,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(reason).toMatch(/was removed or replaced.*Stop all processes of the application/);
   });
 
-  test('under an orchestrator, requires an explicit directory and still warns', async () => {
+  test("under Kubernetes, embed() with peers: 'this-machine' requires an explicit dataDir, and then still warns about replicas", async () => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', 'set');
     await expect(embed({ dataDir: undefined })).rejects.toMatchObject({
       code: 'configuration',
@@ -262,15 +262,18 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     ['WEBSITE_INSTANCE_ID', 'Azure App Service'],
     ['CONTAINER_APP_REPLICA_NAME', 'Azure Container Apps'],
     ['CLOUD_RUN_JOB', 'Cloud Run'],
-  ])('with %s set, warns once about replicas on %s, and does not throw', (variable, platform) => {
-    vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
-    vi.stubEnv(variable, 'set');
-    refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings);
-    warnOfContainer();
-    expect(warnings).toEqual([expect.stringContaining(`runs on ${platform}, and with peers: 'this-machine'`)]);
-  });
+  ])(
+    "with %s set, peers: 'this-machine' warns once that replicas on %s do not share locks, and does not throw",
+    (variable, platform) => {
+      vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
+      vi.stubEnv(variable, 'set');
+      refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings);
+      warnOfContainer();
+      expect(warnings).toEqual([expect.stringContaining(`runs on ${platform}, and with peers: 'this-machine'`)]);
+    },
+  );
 
-  test('warns if a second application uses the default port', () => {
+  test("with peers: 'this-machine', embed() warns if a second application uses the default port", () => {
     const directory = join(options.dataDir, '..');
     vi.spyOn(process, 'cwd').mockReturnValue(join(directory, 'src'));
     const startAs = (name: string, port?: number): void => {

@@ -22,7 +22,7 @@ beforeEach(() => {
 });
 
 describe('lockd under the simulated restrictions of Windows', () => {
-  test("'this-machine' starts, writes a snapshot, and keeps its locks when the host is killed", async () => {
+  test("on simulated Windows, peers: 'this-machine' starts, writes a snapshot, and keeps its locks when the node's process is killed", async () => {
     for (const [name, value] of Object.entries(environment)) if (name !== 'NODE_OPTIONS') vi.stubEnv(name, value);
     const options = { peers: 'this-machine', port: await neighbouringPorts(1) };
     const host = await startWorker(options, NODE_OPTIONS);
@@ -47,7 +47,7 @@ describe('lockd under the simulated restrictions of Windows', () => {
     await other.call('close');
   });
 
-  test('lockd/testing grants a lock', async () => {
+  test('on simulated Windows, a cluster from lockd/testing grants a lock', async () => {
     const program = `
       const { testCluster } = await import(${JSON.stringify(new URL('testing.js', PACKAGE).href)});
       const cluster = await testCluster();
@@ -57,7 +57,7 @@ describe('lockd under the simulated restrictions of Windows', () => {
     expect((await run).stdout).toBe('win32\n');
   });
 
-  test('lockd run fails with a message that it does not work on Windows', async () => {
+  test('on simulated Windows, lockd run fails with a message that it is not supported', async () => {
     const run = new LockdProcess(['run', 'name', '--', 'true'], environment);
     expect([await run.ended(), run.stderr]).toEqual([64, expect.stringContaining('does not work on Windows')]);
   });

@@ -27,7 +27,10 @@ const hasIpv6 = Object.values(networkInterfaces()).some((list) => list?.some(({ 
 let server: KubeApiServer;
 let namespaceCount = 0;
 
-/** A namespace, for which the test acts as controllers and kubelet. Each pod has its own loopback address. */
+/**
+ * A Kubernetes namespace in which the test plays the controllers and the kubelet. Each pod has its own loopback
+ * address.
+ */
 class Namespace {
   readonly name = `test-${++namespaceCount}`;
   readonly pods = `/api/v1/namespaces/${this.name}/pods`;
@@ -88,7 +91,7 @@ class Namespace {
     return this.embed(await this.startPod(name));
   }
 
-  /** With a grace period the pod stays listed, because no kubelet confirms its end. */
+  /** Deletes a pod. With a grace period it stays listed, because no kubelet confirms that it has stopped. */
   async delete(name: string, gracePeriodSeconds: number): Promise<void> {
     await server.request('DELETE', `${this.pods}/${name}`, { gracePeriodSeconds });
   }
@@ -127,7 +130,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       return () => server.stop();
     }, 150_000);
 
-    it('lists pods across several pages, and only those that match the selector and have not ended', async () => {
+    it('the Kubernetes client lists pods across several pages, and only those that match the selector and have not ended', async () => {
       const namespace = await Namespace.create();
       const { environment } = await namespace.startPod('own');
       const spec = { containers: [{ name: 'app', image: 'app' }] };
@@ -145,7 +148,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     it.each<[string, (namespace: Namespace) => Promise<unknown>]>([
       ['is force-deleted', (namespace) => namespace.delete('a', 0)],
       ['loses its label', ({ pods }) => server.request('PATCH', `${pods}/a`, { metadata: { labels: { app: null } } })],
-    ])('detects that its pod %s', async (_, change) => {
+    ])("an instance's watch on a real Kubernetes API server detects that its pod %s", async (_, change) => {
       const namespace = await Namespace.create();
       const { environment } = await namespace.startPod('a');
       const api = new ApiClient(readServiceAccount(environment, environment['TEST_SERVICE_ACCOUNT']));
@@ -159,7 +162,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       await ended;
     });
 
-    it('rejects with the remedy for a missing permission, token or label, and for another pod’s directory', async () => {
+    it("in a pod, embed() rejects with advice for a missing permission, token or label, and for another pod's data directory", async () => {
       const forbidden = await Namespace.create(['get']);
       await expect(forbidden.run('a')).rejects.toThrow(`--serviceaccount=${forbidden.name}:default`);
 
@@ -176,7 +179,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       await expect(namespace.embed(second)).rejects.toThrow('was written by another pod, first');
     });
 
-    it('creates a cluster, hands a vote over on deletion, and creates the next one after all pods are gone', async () => {
+    it("pods create a cluster automatically, hand a deleted pod's vote over, and create a new cluster after all pods are lost", async () => {
       const namespace = await Namespace.create();
       await namespace.createPod('never-started');
       const podA = await namespace.createPod('a');
@@ -211,7 +214,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect(await next.call<number>('cycle', 'order')).toBeGreaterThan(token);
     });
 
-    it('replaces a cluster only when the pods of its lost quorum are no longer listed', async () => {
+    it("pods replace a cluster that has lost its quorum only when Kubernetes no longer lists the dead voters' pods", async () => {
       const namespace = await Namespace.create();
       const [a, ...lost] = (await Promise.all(['a', 'b', 'c'].map((name) => namespace.run(name)))) as [Worker];
       const { clusterId } = await statusWhen(a, hasThreeVoters);
@@ -229,7 +232,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect(await a.call<number>('cycle', 'order')).toBeGreaterThan(token);
     });
 
-    it('lets lockd init --force override a blocking pod, and restarts an instance while the API is down', async () => {
+    it('lockd init --force creates a cluster despite an unresponsive pod, and an instance restarts while the Kubernetes API is down', async () => {
       const namespace = await Namespace.create();
       await namespace.startPod('crashing');
       const pod = await namespace.startPod('a');
@@ -247,7 +250,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     });
 
     it.each([{}, { app: 'shop' }])(
-      'keeps the cluster of 0.3.0 instances in pods with the labels %o, and its clients after the loss of all pods',
+      'a new pod joins the cluster of a 0.3.0 pod with the labels %o, and clients follow a new cluster after all pods are lost',
       async (labels) => {
         const release = new Release('8708b40');
         onTestFinished(() => release.remove());
@@ -278,7 +281,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       },
     );
 
-    it.skipIf(!hasIpv6)('creates a cluster in a pod with an IPv6 address, and reaches it with the CLI', async () => {
+    it.skipIf(!hasIpv6)('a pod with an IPv6 address creates a cluster, and the CLI can reach it', async () => {
       const namespace = await Namespace.create();
       const pod = await namespace.markStarted({ ...(await namespace.createPod('a')), ip: '::1' });
       const a = await namespace.embed(pod);
@@ -287,7 +290,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect((await namespace.lockd(pod, 'ls', '--peers', PEERS)).stdout).toContain('order');
     });
 
-    it('removes the vote of a pod that loses its label, and restores it when the label returns', async () => {
+    it('a pod that loses its label gives up its vote, and gets it back when the label returns', async () => {
       const namespace = await Namespace.create();
       const [a] = (await Promise.all(['a', 'b', 'c'].map((name) => namespace.run(name)))) as [Worker];
       await statusWhen(a, hasThreeVoters);
@@ -299,7 +302,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       await statusWhen(a, hasThreeVoters);
     });
 
-    it('rejects a volume on which an instance with other peers has been a member', async () => {
+    it("with peers: 'kubernetes:…', embed() rejects a volume whose member data is older than the pod", async () => {
       const namespace = await Namespace.create();
       const pod = await namespace.startPod('later');
       const member = join(pod.dataDir, 'member', 'member.json');

@@ -10,11 +10,11 @@ import { World } from './world.ts';
 
 const CREATION: Plan = { lost: undefined, family: familyOf(SELF), missingVoters: [] };
 const REPLACEMENT: Plan = { lost: OLD, family: OLD.family, missingVoters: ['b', 'c'].map(voterIn) };
-/** 7/6 of the session TTL in the examples. */
+/** The wait before a new cluster is created: 7/6 of the 6 s session TTL in examples.ts. */
 const PAUSE_MS = 7000;
 
 describe('an attempt to create or replace a cluster', () => {
-  it('creates the cluster after 7/6 of the largest session TTL, in the family of the selector', async () => {
+  it('a pod creates the cluster automatically after waiting 7/6 of the longest session TTL of any pod', async () => {
     const world = await new World(report('a'), report('b', {}, { sessionTtlMs: 12_000 })).start(CREATION).pass(15_000);
     expect(world.outcome).toBe('done');
     expect(world.bootstrap).toMatchObject({
@@ -23,7 +23,7 @@ describe('an attempt to create or replace a cluster', () => {
     });
   });
 
-  it('quarantines the survivors, waits as long as their logs require, and records the missing voters', async () => {
+  it('to replace a lost cluster, a pod stops the surviving nodes, waits for their locks to expire, and records the missing voters', async () => {
     const world = await new World(voter('a', 5000), report('d')).start(REPLACEMENT).pass(61_000);
     expect(world.requests.find(({ op }) => op === 'quarantine')?.atMs).toBe(0);
     const missingVoters = ['b', 'c'].map((name) => ({ client: clientOf(name), clusterId: OLD.id }));
@@ -34,12 +34,12 @@ describe('an attempt to create or replace a cluster', () => {
     });
   });
 
-  it('stops no node while the cluster may still elect a leader', async () => {
+  it('an automatic cluster replacement stops no node while the old cluster may still elect a leader', async () => {
     const world = await new World(voter('a', 29_000), voter('b', 29_000)).start(REPLACEMENT).pass(1000);
     expect([world.outcome, world.clientsOf('reserve')]).toEqual(['the cluster has changed', []]);
   });
 
-  it('aborts if an unresponsive pod appears in the final pod list', async () => {
+  it('automatic cluster creation aborts if an unresponsive pod appears in the final pod list', async () => {
     const world = await new World(report('a')).start(CREATION).pass(PAUSE_MS - 250);
     let count = 0;
     world.onList = () => ++count === 3 && world.pods.set('silent', pod('silent'));
@@ -47,7 +47,7 @@ describe('an attempt to create or replace a cluster', () => {
     expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining('silent does not respond'), undefined]);
   });
 
-  it('reserves a pod that starts during the pause, and does not restart the pause', async () => {
+  it('automatic cluster creation includes a pod that starts while it waits for old locks to expire, without restarting the wait', async () => {
     const world = await new World(report('a')).start(CREATION).pass(3000);
     world.pods.set('b', pod('b'));
     await world.pass(PAUSE_MS - 2500);
@@ -57,7 +57,7 @@ describe('an attempt to create or replace a cluster', () => {
     expect([world.bootstrap?.atMs, world.clientsOf('reserve')]).toEqual([PAUSE_MS + 1000, ['a', 'b'].map(clientOf)]);
   });
 
-  it('extends the pause for the longer TTL of a new pod', async () => {
+  it('automatic cluster creation waits longer for old locks to expire if a new pod reports a longer session TTL', async () => {
     const world = await new World(report('a')).start(CREATION).pass(3000);
     world.add(report('b', {}, { sessionTtlMs: 12_000 }));
     expect((await world.pass(12_000)).bootstrap?.atMs).toBe(14_000);
@@ -68,14 +68,17 @@ describe('an attempt to create or replace a cluster', () => {
     ['a pod appears with a cluster', (world) => world.add(voter('x', 60_000)), 'has appeared with cluster old'],
     ['a pod with another label has a cluster', (world) => world.add(voter('x', 0), { labels: {} }), 'x does not match'],
     ['a missing voter responds', (world) => world.reports.set(clientOf('c'), voter('c', 0)), 'c:7101 does not match'],
-  ])('aborts if %s during the pause', async (_, happen, outcome) => {
-    const world = await new World(voter('a', 5000)).start(REPLACEMENT).pass(3000);
-    happen(world);
-    await world.pass(57_000);
-    expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining(outcome), undefined]);
-  });
+  ])(
+    'an automatic cluster replacement aborts if %s while it waits for old locks to expire',
+    async (_, happen, outcome) => {
+      const world = await new World(voter('a', 5000)).start(REPLACEMENT).pass(3000);
+      happen(world);
+      await world.pass(57_000);
+      expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining(outcome), undefined]);
+    },
+  );
 
-  it('is blocked by an unresponsive voter whose pod has lost its label, but not by another pod at its address', async () => {
+  it('an automatic cluster replacement is blocked by an unresponsive voter whose pod lost its label, but not by another pod at its address', async () => {
     const outcomeWith = async (other: Pod): Promise<string | undefined> => {
       const world = new World(voter('a', 5000));
       world.pods.set(other.name, other);
@@ -85,7 +88,7 @@ describe('an attempt to create or replace a cluster', () => {
     expect(await outcomeWith(pod('database', { labels: {}, ip: 'b' }))).toBe('done');
   });
 
-  it('waits for the API to return if it is down at the end of the pause', async () => {
+  it('automatic cluster creation waits for the Kubernetes API to return if it is down at the final check', async () => {
     const world = await new World(report('a')).start(CREATION).pass(3000);
     world.onList = () => {
       if (world.clock.nowMs() < 12_000) throw new Error('the API is down');
@@ -185,19 +188,22 @@ describe('lockd init in pods', () => {
     [{ force: true }, PAUSE_MS, family],
     [{ pauseMs: 0 }, 0, family],
     [{ force: true, replaces: 'forgotten' }, 60_000, 'forgotten'],
-  ])('with %o pauses for %i ms, and continues the family of the selector', async (request, atMs, replaces) => {
-    const world = new World(report('a'));
-    await Promise.all([init(world, request), world.pass(atMs)]);
-    expect(world.bootstrap).toMatchObject({ atMs, args: { family, replaces } });
-  });
+  ])(
+    'in pods, lockd init with %o waits %i ms, and creates a cluster that the clients of earlier clusters follow',
+    async (request, atMs, replaces) => {
+      const world = new World(report('a'));
+      await Promise.all([init(world, request), world.pass(atMs)]);
+      expect(world.bootstrap).toMatchObject({ atMs, args: { family, replaces } });
+    },
+  );
 
-  it('--replaces pauses for a session TTL that no surviving log has', async () => {
+  it('in pods, lockd init --replaces waits for the session TTL that a pod reports, even if no surviving log has such a session', async () => {
     const world = new World(voter('a', 5000), report('d', {}, { sessionTtlMs: 120_000 }));
     await Promise.all([init(world, { force: true, replaces: OLD.id }), world.pass(140_000)]);
     expect(world.bootstrap).toMatchObject({ atMs: 140_000, args: { family: OLD.family } });
   });
 
-  it('explains that an instance is already creating the cluster', async () => {
+  it('lockd init fails with an explanation if a pod is already creating the cluster automatically', async () => {
     const world = new World(report('a', {}, { isInitializing: true }));
     world.reserved.add(clientOf('a'));
     const message = expect.stringContaining('a:7101 is already creating a cluster');
@@ -205,7 +211,7 @@ describe('lockd init in pods', () => {
   });
 });
 
-it('the pod watch survives API failures and a missing pod, and ends when the pod is being deleted', async () => {
+it('an instance keeps watching its pod through API failures and a missing pod, and stops when the pod is being deleted', async () => {
   const world = new World();
   const states = [pod('a'), undefined, pod('a', { uid: 'other' }), pod('a'), pod('a', { isTerminating: true })];
   let failures = 3;
@@ -221,7 +227,7 @@ it('the pod watch survives API failures and a missing pod, and ends when the pod
   expect(reasons).toEqual([undefined, gone, gone, undefined, 'its pod is being deleted']);
 });
 
-it('the pod watch reports a failure until a later watch has stayed open', async () => {
+it('an instance reports a failed watch of its pod until a later watch has stayed open', async () => {
   const world = new World();
   const problems: (string | undefined)[] = [];
   const watch: PodApi['watch'] = async (_, onPod) => {

@@ -5,7 +5,7 @@ import { isPodOfMissingVoter, judge, objectionOfOutsider, rankOf } from '../../.
 import { addressesIn, failureDomainOf, type Pod } from '../../../src/embed/kubernetes/pod.ts';
 import { clientOf, OLD, pod, report, SELF, voter, voterIn } from './examples.ts';
 
-/** Pod a runs the instance. An address without a report refuses the connection. */
+/** Decides whether pod `a` may create a cluster. Pods that have no report in `reports` refuse the connection. */
 function verdictOn(others: readonly Pod[], reports: readonly Report[]) {
   const unreachable = others
     .map(({ name }) => ({ client: clientOf(name), reason: 'connection refused', isRefused: true }))
@@ -16,21 +16,21 @@ function verdictOn(others: readonly Pod[], reports: readonly Report[]) {
 describe('the conditions for a new cluster', () => {
   it.each<[string, Pod, Report | undefined, string]>([
     ['refuses the connection', pod('b'), undefined, 'does not respond at b:7101 (connection refused)'],
-    ['is terminating and silent', pod('b', { isTerminating: true }), undefined, 'is terminating'],
+    ['is terminating and does not respond', pod('b', { isTerminating: true }), undefined, 'is terminating'],
     ['has lost its address', pod('b', { ip: undefined }), undefined, 'has no address'],
     ['has an address that another pod reuses', pod('b'), report('b', {}, { uid: 'x' }), 'another pod has that address'],
     ['shares its address with this pod', pod('b', { ip: 'a' }), undefined, 'another pod has that address'],
     ['uses another selector', pod('b'), report('b', {}, { selector: 'tier=web' }), 'another selector (tier=web)'],
-    ['reports no pod, like version 0.3', pod('b'), report('b', { pod: undefined }), 'does not use'],
+    ['does not identify its pod, like version 0.3', pod('b'), report('b', { pod: undefined }), 'does not use'],
     ['has no grace period', pod('b', { gracePeriodSeconds: 0 }), report('b'), 'terminationGracePeriodSeconds: 0'],
-  ])('are blocked by a started pod that %s', (_, other, answer, reason) => {
+  ])('automatic cluster creation is blocked by a started pod that %s', (_, other, answer, reason) => {
     expect(verdictOn([other], [report('a'), ...(answer === undefined ? [] : [answer])])).toMatchObject({
       type: 'blocked',
       obstacles: [{ name: 'b', reason: expect.stringContaining(reason) }],
     });
   });
 
-  it('need no response from a pod that has never started or has ended', () => {
+  it('automatic cluster creation needs no response from a pod that has never started or has ended', () => {
     const others = [pod('b', { hasStarted: false }), pod('c', { hasEnded: true }), pod('d', { isTerminating: true })];
     expect(verdictOn(others, [report('a'), report('d')])).toEqual({
       type: 'clear',
@@ -39,12 +39,12 @@ describe('the conditions for a new cluster', () => {
     });
   });
 
-  it("are blocked if the list lacks the instance's own pod", () => {
+  it("automatic cluster creation is blocked if the pod list lacks the instance's own pod", () => {
     const observation = { pods: [pod('b')], reports: [report('b')], unreachable: [] };
     expect(judge(observation, SELF, clientOf)).toMatchObject({ type: 'blocked', obstacles: [{ name: 'a' }] });
   });
 
-  it('fail if a listed pod has a leader, whatever its version', () => {
+  it('no cluster is created automatically if any listed pod has a leader, whichever lockd version that pod runs', () => {
     for (const more of [{}, { pod: undefined }]) {
       const led = voter('b', 0, { leader: clientOf('c'), ...more });
       expect(verdictOn([pod('b')], [report('a'), led])).toEqual({ type: 'has-leader' });
@@ -58,11 +58,11 @@ describe('the conditions for a new cluster', () => {
     ["a voter's pod has lost its data", [voter('a', 5000), voter('b', 5000, { name: null })], 0],
     ['no log is left', [voter('a', 5000, { name: null, members: [] }), report('b')], 0],
     ['no instance knows the voters', [voter('a', 5000, { members: [] }), report('b')], 25_000],
-  ])('include the right wait for an election if %s', (_, reports, waitMs) => {
+  ])('an automatic cluster replacement leaves the correct time for a leader election if %s', (_, reports, waitMs) => {
     expect(verdictOn([pod('b')], reports)).toMatchObject({ type: 'clear', waitMs, plan: { lost: OLD } });
   });
 
-  it('select the latest cluster of a family for replacement, and list its missing voters', () => {
+  it("an automatic replacement targets the newest of several successive clusters, and lists that cluster's missing voters", () => {
     const later = { ...OLD, id: 'later', firstIndex: 300, replaces: OLD.id };
     expect(verdictOn([pod('b')], [voter('a', 5000), voter('b', 5000, { cluster: later })])).toMatchObject({
       type: 'clear',
@@ -70,7 +70,7 @@ describe('the conditions for a new cluster', () => {
     });
   });
 
-  it('are blocked if the pods belong to unrelated clusters', () => {
+  it('an automatic cluster replacement is blocked if the pods belong to unrelated clusters', () => {
     const cluster = { ...OLD, id: 'other', family: 'other', firstIndex: 1 };
     expect(verdictOn([pod('b')], [voter('a', 60_000), voter('b', 60_000, { cluster })])).toMatchObject({
       obstacles: [{ name: 'b', reason: expect.stringContaining('unrelated') }],
@@ -79,24 +79,35 @@ describe('the conditions for a new cluster', () => {
 
   it.each<[string, Report, boolean]>([
     ['knows a cluster', voter('x', 60_000), true],
-    ['knows a cluster and reports no pod', voter('x', 0, { pod: undefined }), true],
-    ['is empty', report('x'), false],
+    ['knows a cluster and does not identify its pod', voter('x', 0, { pod: undefined }), true],
+    ['has no data', report('x'), false],
     ['is empty and reports no pod', report('x', { pod: undefined }), false],
     ['is idle with an earlier selector', report('x', {}, { selector: 'a=b' }), false],
     ['is in another namespace', report('x', { cluster: OLD }, { namespace: 'preview' }), false],
-    ['creates a cluster for an earlier selector', report('x', {}, { selector: 'a=b', isInitializing: true }), true],
-    ['creates a cluster for a later selector', report('x', {}, { selector: 'b=c', isInitializing: true }), false],
-  ])('determine whether to block on an instance outside the selector that %s', (_, outsider, isBlocked) => {
-    expect(objectionOfOutsider(outsider, SELF) !== undefined).toBe(isBlocked);
-  });
+    [
+      'is creating a cluster for a selector that sorts first',
+      report('x', {}, { selector: 'a=b', isInitializing: true }),
+      true,
+    ],
+    [
+      'is creating a cluster for a selector that sorts later',
+      report('x', {}, { selector: 'b=c', isInitializing: true }),
+      false,
+    ],
+  ])(
+    'automatic cluster creation decides correctly whether to stop for a pod outside the selector that %s',
+    (_, outsider, isBlocked) => {
+      expect(objectionOfOutsider(outsider, SELF) !== undefined).toBe(isBlocked);
+    },
+  );
 });
 
-it('the family is a stable hash of the namespace and the selector', () => {
+it('the ID that links the successive clusters of a Kubernetes application is a stable hash of its namespace and selector', () => {
   expect(familyOf(SELF)).toBe('kubernetes-292215f8379dd96fb8d66912');
   expect(familyOf({ ...SELF, namespace: 'preview' })).not.toBe(familyOf(SELF));
 });
 
-it('running pods that are not terminating are ranked by age', () => {
+it('the oldest running pod is first in line to create a cluster, and terminating or pending pods are excluded', () => {
   const pods = [
     pod('young', { createdMs: 2 }),
     pod('old', { createdMs: 1 }),

@@ -14,7 +14,7 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
       'app.kubernetes.io/name in (a,b),track notin (canary,x)',
     ],
     ['kubernetes:lockd,!job-name,env!=test', '!job-name,env!=test,lockd'],
-  ])('parses %s as %s', (given, selector) => {
+  ])('the peers value %s is normalized to the label selector %s', (given, selector) => {
     expect(parse(given)).toEqual({ type: 'kubernetes', selector });
     expect(parse(`kubernetes:${selector}`)).toEqual({ type: 'kubernetes', selector });
   });
@@ -39,11 +39,11 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
     ['kubernetes:statefulset.kubernetes.io/pod-name=shop-0', 'differs between revisions'],
     ['k8s:app=shop', "write 'kubernetes:SELECTOR'"],
     [['kubernetes:app=shop'], 'cannot be part of a list'],
-  ])('rejects %s', (given, message) => {
+  ])('the invalid Kubernetes peers value %s is rejected with an explanation', (given, message) => {
     expect(() => parse(given)).toThrow(message);
   });
 
-  it('does not apply to a host that is named kubernetes', () => {
+  it('the peers value kubernetes:8000 is parsed as a host and a port, not as a label selector', () => {
     expect(parse('kubernetes:8000,other')).toMatchObject({ addresses: [{ host: 'kubernetes', port: 8000 }, {}] });
   });
 });

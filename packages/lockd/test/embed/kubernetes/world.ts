@@ -7,16 +7,16 @@ import type { FrameSocket } from '../../../src/support/frame-socket.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { clientOf, OLD, pod, SELF } from './examples.ts';
 
-/** A namespace with scripted instances. The code under test runs in pod a. */
+/** A fake Kubernetes namespace with scripted instances. The code under test runs in pod `a`. */
 export class World {
   readonly clock = new FakeClock();
   readonly pods = new Map<string, Pod>();
   readonly reports = new Map<string, Report>();
   readonly sockets = new Map<string, EventEmitter>();
   readonly requests: { op: string; client: string; args: Record<string, unknown>; atMs: number }[] = [];
-  /** Client URLs that drop connections. Others without a report refuse them. */
+  /** Client URLs at which a connection attempt hangs. Other URLs without a report refuse the connection. */
   readonly silent = new Set<string>();
-  /** Client URLs that another connection has reserved. */
+  /** Client URLs of instances that another `lockd init` has reserved. */
   readonly reserved = new Set<string>();
   /** Fields of the answers to `quarantine`, by client URL. */
   readonly summaries = new Map<string, Partial<LogSummary>>();
@@ -24,7 +24,7 @@ export class World {
   readonly closed = new Set<string>();
   /** Called before an instance answers. A result replaces the answer. */
   onRequest = (_op: string, _client: string): object | undefined => undefined;
-  /** Called before the API answers. */
+  /** Called before the fake API answers a pod list request. */
   onList = (_selector: string | undefined): void => {};
   outcome: string | undefined;
 
@@ -58,7 +58,7 @@ export class World {
     this.sockets.get(clientOf(name))?.emit('close');
   }
 
-  /** Starts one attempt. */
+  /** Starts one attempt to create a cluster automatically, and stores its result in `outcome`. */
   start(plan: Plan): this {
     const ignore = (): void => {};
     const api = { list: this.list, watch: async () => {} };

@@ -7,7 +7,7 @@ import { silentLogger } from '../../../src/support/log.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { OLD } from '../kubernetes/examples.ts';
 
-test('an instance stays reserved until the bootstrap of an interrupted command has ended', async () => {
+test('an instance refuses a second lockd init until the bootstrap of an interrupted first one has finished', async () => {
   let finish = (): void => {};
   const bootstrap = (): Promise<void> => new Promise((resolve) => (finish = resolve));
   const handler = new InitHandler({

@@ -19,8 +19,8 @@ function start(...given: ConstructorParameters<typeof Application>): Application
 }
 
 describe('an application with an embedded node (built package)', { timeout: 240_000 }, () => {
-  test('loses only its own lock if it blocks the leader’s process for longer than its session TTL', async () => {
-    // The leader must not change, so the election timeout outlasts a stall of the machine.
+  test('an application that blocks its event loop for longer than its session TTL loses that lock, but its embedded leader keeps serving', async () => {
+    // The leader must not change, so use an election timeout that is longer than any stall of a busy test machine.
     const { members, remove } = await configurations(3, { electionTimeoutMs: 3500 });
     cleanups.push(remove);
     const [own, ...others] = members as [(typeof members)[0], ...typeof members];
@@ -60,27 +60,30 @@ describe('an application with an embedded node (built package)', { timeout: 240_
     ]);
     expect(cycles).toBeGreaterThan(2);
     expect(await node.status()).toMatchObject({ leader: own.name, term });
-    // The cluster's state agrees with the application's for both locks.
+    // The cluster agrees with the application: `brief` is free, and `patient` is still held.
     await client.withLock('brief', () => undefined);
     expect(await client.tryAcquire('patient')).toMatchObject({ ok: false });
   });
 
   test.each([
     ['that has closed its client and stopped its node', 'stop', 0],
-    ['that has closed its client and forgotten its node', 'end', 0],
+    ['that has closed its client without stopping its node', 'end', 0],
     ['that exits in the middle of writes', 'exit', 7],
-  ])('%s exits immediately, and its log is intact', async (_, command, code) => {
-    const { members, remove } = await configurations(1);
-    cleanups.push(remove);
-    const [member] = members as [(typeof members)[0]];
-    const application = start(member);
-    await application.next();
-    application.tell(command);
-    expect(await application.exitCode).toBe(code);
+  ])(
+    "an application with an embedded node %s terminates at once, and leaves the node's log intact",
+    async (_, command, code) => {
+      const { members, remove } = await configurations(1);
+      cleanups.push(remove);
+      const [member] = members as [(typeof members)[0]];
+      const application = start(member);
+      await application.next();
+      application.tell(command);
+      expect(await application.exitCode).toBe(code);
 
-    const { createNode } = await builtPackage();
-    const node = await createNode(member);
-    cleanups.push(() => node.stop());
-    await until('the node to lead again', async () => (await node.status()).role === 'leader');
-  });
+      const { createNode } = await builtPackage();
+      const node = await createNode(member);
+      cleanups.push(() => node.stop());
+      await until('the node to lead again', async () => (await node.status()).role === 'leader');
+    },
+  );
 });

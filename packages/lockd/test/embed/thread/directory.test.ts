@@ -42,7 +42,7 @@ const refusal = {
 
 describe('the data directory of a node (built package)', { timeout: 240_000 }, () => {
   test.each(['own', 'caller'] as const)(
-    'is refused to a second node in the process (thread: %s), and then still to other processes',
+    'createNode() rejects a data directory that a node in the same process uses (thread: %s), and it stays locked for other processes',
     async (thread) => {
       const { createNode } = await builtPackage();
       const rival = await nodeAndRival(thread);
@@ -55,7 +55,7 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     },
   );
 
-  test('is refused to a node that another thread of the application starts', async () => {
+  test('createNode() in another worker thread rejects a data directory that a node in the same process uses', async () => {
     const rival = await nodeAndRival();
     const program = `
       const { parentPort, workerData } = require('node:worker_threads');
@@ -70,7 +70,7 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     expect(await exitCodeElsewhere(rival)).toEqual([73, true]);
   });
 
-  test('is claimed by one of two concurrently started nodes, and is free after that one stops', async () => {
+  test('only one of two concurrent createNode() calls gets a data directory, which is free again after that node stops', async () => {
     const { createNode } = await builtPackage();
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
@@ -83,7 +83,7 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     await next.stop();
   });
 
-  test("stays claimed by the next node when the previous node's shutdown timer fires", async () => {
+  test("a stopped node's shutdown timer does not release the data directory while the next node uses it", async () => {
     const { createNode } = await builtPackage();
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
@@ -95,12 +95,12 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     const next = await createNode(member);
     cleanups.push(() => next.stop());
     vi.advanceTimersByTime(60_000);
-    // On systems that do not list open files, only this set keeps a second node out.
+    // On systems that cannot list a process's open files, only this set keeps a second node from using the directory.
     const claimed = Reflect.get(globalThis, Symbol.for('lockd.claimed-directories')) as ReadonlySet<string>;
     expect(claimed.size).toBe(1);
   });
 
-  test('is inaccessible to other users', async () => {
+  test('createNode() makes its data directory inaccessible to other users', async () => {
     const { dataDir } = await nodeAndRival();
     for (const directory of [dataDir, join(dataDir, 'raft'), join(dataDir, 'raft', 'log')])
       expect(rightsOf(directory)).toBe('700');
@@ -109,7 +109,7 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
   test.each([
     ['is new', undefined, 700],
     ['already exists with mode 755', 0o755, 755],
-  ])('contains only private files after lockd start if it %s', async (_, made, own) => {
+  ])('lockd start creates only owner-accessible files in a data directory that %s', async (_, made, own) => {
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
     const [{ dataDir, name }] = members as [NodeConfiguration];
@@ -134,7 +134,7 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
   });
 });
 
-test('distinguishes a world-accessible log from one inside a private directory', async () => {
+test('a Raft log counts as accessible to all users only if both its folder and the data directory are', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-rights-'));
   cleanups.push(() => rmSync(dataDir, { recursive: true }));
   mkdirSync(join(dataDir, 'raft'));
