@@ -11,7 +11,7 @@ import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
-/** What the leader knows about a member. */
+/** The default state of a healthy member, as the leader sees it. */
 const HEALTHY = {
   state: 'replicate',
   matchIndex: 5000,
@@ -74,7 +74,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
   return { clock, status, driver, addresses, roster, autopilot, tick, view };
 }
 
-/** The request of an empty instance. */
+/** Returns the join or leave request of an instance that has no data. */
 function request(name: string, more: Partial<MembershipRequest> = {}): MembershipRequest {
   const addresses = { peer: `${name}:7100`, client: `wss://${name}:7101` };
   return { name: nodeId(name), ...addresses, level: 3, directory: undefined, lastIndex: 0, ...more };
@@ -90,7 +90,7 @@ describe("the leader's view of the members", () => {
     [{ isDiskFull: true }, false],
     [{ state: 'probe' }, false],
     [{ matchIndex: 4999 }, false],
-  ])('the autopilot promotes a learner with the state %j to voter: %s', (peer, isPromoted) => {
+  ])('the autopilot promotes only a healthy, caught-up learner (state %j, promoted: %s)', (peer, isPromoted) => {
     const { tick } = leaderOf('A b c', { c: peer });
     expect(tick(500)).toEqual(isPromoted ? ['add-voter b, add-voter c'] : []);
   });
@@ -104,7 +104,7 @@ describe("the leader's view of the members", () => {
   });
 
   test.each([{ isDiskFull: true }, { isDiskStalled: true }, { condition: () => 'quarantined' }])(
-    'the autopilot counts the leader itself as unhealthy if its driver has %o',
+    'the autopilot counts the leader itself as unhealthy if its own node reports %o',
     (trouble) => {
       const { driver, view } = leaderOf('A b');
       expect(view('A')?.isHealthy).toBe(true);
@@ -120,14 +120,14 @@ describe("the leader's view of the members", () => {
     [true, []],
     [false, ['remove d']],
   ])(
-    'if a silent learner loads a snapshot and its connection is open (%s), the autopilot proposes %j',
+    'the autopilot keeps an unresponsive learner that is loading a snapshot only while it is connected (connected: %s, changes: %j)',
     (isConnected, changes) => {
       const { tick } = leaderOf('A B C d', { d: { state: 'snapshot', silentMs: 30_000, isConnected } });
       expect(tick(50)).toEqual(changes);
     },
   );
 
-  test('the autopilot replaces a silent voter with the oldest learner, in one joint change', () => {
+  test('the autopilot replaces an unresponsive voter with the oldest learner, in one joint consensus change', () => {
     const { tick, autopilot, status } = leaderOf('A B C d e', {
       C: { silentMs: 5000 },
       d: { sinceMs: 2 },
@@ -146,7 +146,7 @@ describe("the leader's view of the members", () => {
     expect(tick(100)).toEqual([`add-voter d, add-learner ${full}`]);
   });
 
-  test('a leader that is elected again forgets how long disks were full and what members had to catch up to', () => {
+  test('a re-elected leader resets its full-disk timers, and requires members to catch up to its new commit index', () => {
     const { tick, status, view } = leaderOf('A B C', { C: { isDiskFull: true } });
     status.isReady = false;
     tick(5000);
@@ -180,7 +180,7 @@ describe('join and leave requests', () => {
     ['x', { lastIndex: 5001, directory: 'unknown' }, 'waiting', 'waiting'],
     ['x', { lastIndex: 5001, directory: 'removed' }, 'removed', 'removed'],
   ])(
-    'the leader does not add %s with %j, answers its join with "%s", and its leave with "%s"',
+    'for instance %s with the state %j, the leader adds no member, and answers a join with "%s" and a leave with "%s"',
     (name, more, joined, left) => {
       const { roster, tick } = leaderOf('A B C d', { d: { isRegistered: false } });
       expect([roster.join(request(name, more)), tick(50), roster.leave(request(name, more))]).toEqual([
@@ -218,7 +218,7 @@ describe('join and leave requests', () => {
     expect(addresses.onDiscovered.mock.calls).toEqual([[new Map([['x', 'again:7100']])]]);
   });
 
-  test('a repeated join request keeps the last free place, until the instance leaves or stops repeating it', () => {
+  test("an instance that repeats its join request keeps the cluster's last free slot, until it leaves or stops asking", () => {
     const { roster, clock } = leaderOf('A B C d e f');
     const join = (...names: string[]) => names.map((name) => roster.join(request(name)));
     expect(join('x', 'y', 'x')).toEqual(['waiting', 'full', 'waiting']);
@@ -230,7 +230,7 @@ describe('join and leave requests', () => {
     expect(join('x')).toEqual(['waiting']);
   });
 
-  test('a repeated leave request keeps its start time, and a join request or 2 s of silence cancels it', () => {
+  test("the leader times a member's leave from its first request, and cancels it on a join request or after 2 s without a repeat", () => {
     const { roster, clock, view } = leaderOf('A B C');
     for (const ms of [1500, 1999]) {
       for (const name of ['B', 'C']) roster.leave(request(name));
@@ -248,7 +248,7 @@ describe('join and leave requests', () => {
     expect(tick()).toEqual(['remove d']);
   });
 
-  test.each(['repeats its join as reached', 'stops reporting that'])(
+  test.each(['repeats its join request after the port was reached', 'stops reporting the problem'])(
     'a learner whose peer port was not reached is promoted only after it %s',
     (how) => {
       const { roster, tick } = leaderOf('A b c');
@@ -263,7 +263,10 @@ describe('join and leave requests', () => {
 describe('the members of a standalone cluster', () => {
   const EMPTY = { name: 'C', identity: { instanceId: 'new' }, software: { hasAutopilot: true }, client: 'ws://c' };
 
-  /** Returns the roster of leader A. Only B's `--initial-cluster` lists C, which is disconnected and answers with `hello`. */
+  /**
+   * Returns the `ListedMembers` of leader A. Member C is disconnected, appears only in B's `--initial-cluster`, and
+   * answers an inquiry with `hello`.
+   */
   function setUp(hello: object | undefined, recorded?: object, peer: Peer = {}) {
     const { clock, driver, autopilot } = leaderOf('A B C', { C: peer });
     const inquire = vi.fn<(peer: string, answer: (hello: unknown) => void) => void>((_, answer) => answer(hello));
@@ -291,7 +294,7 @@ describe('the members of a standalone cluster', () => {
     expect(setUp(hello, undefined, peer).empty()).toEqual([]);
   });
 
-  test('--autopilot asks a disconnected member once a second, and trusts its answer for 1.5 s', () => {
+  test('with --autopilot, the leader asks a disconnected member once a second whether its disk is empty, and trusts the answer for 1.5 s', () => {
     const { clock, inquire, empty } = setUp(EMPTY);
     expect(empty()).toEqual(['C']);
     inquire.mockImplementation(() => {});
@@ -310,9 +313,12 @@ describe('the members of a standalone cluster', () => {
     ['that the node advertises', { peer: 'c:7100' }, { peer: 'old:7100' }, { peer: 'c:7100', isGiven: false }],
     ['that it dialed, if none is advertised', {}, undefined, { peer: 'proxy:7100', client: 'ws://c' }],
     ['that an operator gave', { peer: 'c:7100' }, { peer: 'given:7100', isGiven: true }, { peer: 'given:7100' }],
-  ])('--autopilot adds an empty node with the address %s', (_, more, recorded, address) => {
-    const { roster, empty } = setUp({ ...EMPTY, ...more }, recorded);
-    empty();
-    expect(roster.addressOf(nodeId('C'))).toMatchObject(address);
-  });
+  ])(
+    'with --autopilot, the leader re-adds a node that has lost its data with the address %s',
+    (_, more, recorded, address) => {
+      const { roster, empty } = setUp({ ...EMPTY, ...more }, recorded);
+      empty();
+      expect(roster.addressOf(nodeId('C'))).toMatchObject(address);
+    },
+  );
 });

@@ -10,9 +10,9 @@ const AT_ONCE: InitRequest = { ...REPLACE, pauseMs: 0 };
 const SUCCESSOR = { id: 'new', family: OLD.family, firstIndex: 300, replaces: OLD.id };
 const UNRELATED = { id: 'other', family: 'other', firstIndex: 1, replaces: null };
 
-/** An instance outside Kubernetes that has no data. */
+/** Returns the status report of an instance outside Kubernetes that has no data. */
 const empty = (name: string, more: Partial<Report> = {}): Report => report(name, { pod: undefined, ...more });
-/** A voter of the lost cluster, outside Kubernetes. */
+/** Returns the status report of a voter of the lost cluster, outside Kubernetes. */
 const survivor = (name: string, more: Partial<Report> = {}): Report => voter(name, 5000, { pod: undefined, ...more });
 
 /** Starts `lockd init`, which discovers every pod of `world`. `outcome` becomes its result or its error. */
@@ -32,7 +32,7 @@ async function init(world: World, request: InitRequest, ms = 0, more: Partial<In
   return run;
 }
 
-/** Runs `lockd init` for `ms` of fake time, and calls `happen` after the first second of its pause. */
+/** Runs `lockd init` for `ms` of fake time, and calls `happen` one second into its wait for old locks to expire. */
 async function duringPause(world: World, request: InitRequest, happen: () => void, ms = 60_000) {
   const run = await init(world, request, 1000);
   happen();
@@ -58,7 +58,7 @@ describe('the choice of the first voter', () => {
     ['free disk space to an instance that stays', { isLeaving: true }, { isDiskFull: true }],
     ['an instance that stays to an older version', { level: 4 }, { isLeaving: true }],
     ['the oldest version among equal logs', { level: 3 }, { level: 4 }],
-  ])('lockd init --replaces prefers %s', async (_, better, worse) => {
+  ])('when it chooses the instance to recover from, lockd init --replaces prefers %s', async (_, better, worse) => {
     for (const best of ['a', 'b', 'c']) {
       const world = new World();
       for (const name of ['a', 'b', 'c']) {
@@ -87,15 +87,18 @@ describe('values that depend on all instances', () => {
   );
 
   test.each<[string, Report, string]>([
-    ['belongs to it', survivor('b'), OLD.family],
-    ['has only seen it', empty('b', { lastFound: OLD }), OLD.family],
+    ['belongs to the lost cluster', survivor('b'), OLD.family],
+    ['has only seen the lost cluster', empty('b', { lastFound: OLD }), OLD.family],
     ['runs in a pod', report('b'), 'kubernetes-'],
     ['has only seen another cluster', empty('b', { lastFound: UNRELATED }), OLD.id],
-  ])('the successor of a lost cluster gets the right family if one of three instances %s', async (_, one, family) => {
-    const world = new World(empty('a'), one, empty('c'));
-    await init(world, AT_ONCE);
-    expect(world.bootstrap?.args).toMatchObject({ replaces: OLD.id, family: expect.stringMatching(`^${family}`) });
-  });
+  ])(
+    'a replacement cluster gets the correct lineage ID, which old clients follow, if one of three instances %s',
+    async (_, one, family) => {
+      const world = new World(empty('a'), one, empty('c'));
+      await init(world, AT_ONCE);
+      expect(world.bootstrap?.args).toMatchObject({ replaces: OLD.id, family: expect.stringMatching(`^${family}`) });
+    },
+  );
 
   test('lockd init --replaces warns of the longest session TTL and keyed lease in any surviving log', async () => {
     const world = new World(survivor('a'), survivor('b'), survivor('c'));
@@ -122,7 +125,7 @@ describe('values that depend on all instances', () => {
     ['belongs to an unrelated cluster', survivor('b', { cluster: UNRELATED }), 'initialized'],
     ['belongs to a successor without a leader', survivor('b', { cluster: SUCCESSOR }), 'initialized'],
     ['remembers a successor', survivor('b', { cluster: SUCCESSOR, isRemembered: true }), 'initialized'],
-  ])('lockd init --replaces reserves no instance and fails if one of three %s', async (_, one, code) => {
+  ])('lockd init --replaces fails before it changes anything if one of three instances %s', async (_, one, code) => {
     const world = new World(survivor('a'), one, survivor('c'));
     expect((await init(world, REPLACE)).outcome).toMatchObject(failure(code, 'b:7101 belongs to cluster'));
     expect(world.clientsOf('reserve')).toEqual([]);
@@ -135,7 +138,7 @@ describe('values that depend on all instances', () => {
 });
 
 describe('changes during the pause', () => {
-  test('lockd init --replaces stops a voter that returns during the pause, and recovers from its newer log', async () => {
+  test("lockd init --replaces stops a voter that returns while it waits for old locks to expire, and recovers from that voter's newer log", async () => {
     const world = new World(survivor('a'));
     const { lines } = await duringPause(world, REPLACE, () => world.add(survivor('b', { index: 201 })));
     expect(quarantines(world)).toEqual(['a', 'b']);
@@ -143,7 +146,7 @@ describe('changes during the pause', () => {
     expect(lines).toEqual([...new Set(lines)]);
   });
 
-  test('lockd init --replaces extends the pause if a voter returns during it with a longer TTL in its log', async () => {
+  test('lockd init --replaces waits longer for old locks to expire if a voter returns with a longer session TTL in its log', async () => {
     const world = new World(survivor('a'));
     world.summaries.set(clientOf('b'), { pauseMs: 70_000, coveredTtlMs: 60_000 });
     const { lines } = await duringPause(world, REPLACE, () => world.add(survivor('b')), 70_000);
@@ -151,7 +154,7 @@ describe('changes during the pause', () => {
     expect(lines.join()).toMatch(/Waiting 60 s.*TTL above 60 s.*Waiting 10 s/);
   });
 
-  test('lockd init extends the pause if a pod with a longer session TTL starts during it', async () => {
+  test('lockd init waits longer for old locks to expire if a pod with a longer session TTL starts meanwhile', async () => {
     const world = new World(report('a'));
     await duringPause(world, {}, () => world.add(report('b', {}, { sessionTtlMs: 12_000 })), 14_000);
     expect([world.bootstrap?.atMs, quarantines(world)]).toEqual([14_000, []]);
@@ -165,13 +168,13 @@ describe('changes during the pause', () => {
     expect(lines).toContainEqual(expect.stringContaining('--pause 140s'));
   });
 
-  test('lockd init --replaces starts the new log above the log of an instance that stops during the pause', async () => {
+  test('lockd init --replaces starts the new log above the last index of an instance that has stopped in the meantime', async () => {
     const world = new World(survivor('a'), survivor('b', { index: 900 }));
     await duringPause(world, REPLACE, () => world.remove('b'));
     expect(world.bootstrap).toMatchObject({ client: clientOf('a'), args: { above: 900 } });
   });
 
-  test('lockd init --replaces stops an instance again if its reservation was lost during the pause', async () => {
+  test("lockd init --replaces stops an instance's node again if their connection was lost while it waited for old locks to expire", async () => {
     const world = new World(survivor('a'), survivor('b'));
     await duringPause(world, REPLACE, () => world.sockets.get(clientOf('b'))?.emit('close'));
     expect(quarantines(world)).toEqual(['a', 'b', 'b']);
@@ -180,9 +183,14 @@ describe('changes during the pause', () => {
   test.each<[string, InitRequest, Report, object]>([
     ['a cluster', { pauseMs: 2000 }, survivor('b'), { code: 'initialized' }],
     ['a leader of the old cluster', AT_ONCE, survivor('b', { leader: clientOf('x') }), { code: 'has-leader' }],
-    ['the successor', AT_ONCE, survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }), { already: true }],
+    [
+      'the replacement cluster',
+      AT_ONCE,
+      survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }),
+      { already: true },
+    ],
   ])(
-    'lockd init creates no cluster if an instance arrives during the pause with %s',
+    'lockd init creates no cluster if, while it waits for old locks to expire, an instance appears that knows %s',
     async (_, request, late, outcome) => {
       const world = new World(empty('a'));
       const run = await duringPause(world, { ...request, pauseMs: 2000 }, () => world.add(late), 2000);
@@ -199,7 +207,7 @@ describe('changes during the pause', () => {
     expect(run.outcome).toMatchObject({ code: 'unreachable', message: expect.not.stringMatching(/[cd]:7101/) });
   });
 
-  test('lockd init renews its reservations during the pause, and releases them at the end', async () => {
+  test('lockd init renews its exclusive claim on each instance while it waits, and releases the claims at the end', async () => {
     const world = new World(empty('a'), empty('b'));
     await init(world, { pauseMs: 10_000 }, 9000);
     const renewals = world.requests.filter(({ op, client }) => op === 'reserve' && client === clientOf('b'));
@@ -215,20 +223,23 @@ describe('repeated and concurrent commands', () => {
     [{ ...REPLACE, replaces: 'mistyped' }, { code: 'initialized' }],
     [{ ...REPLACE, replaces: SUCCESSOR.id }, { code: 'has-leader' }],
     [{ force: true }, { code: 'initialized' }],
-  ])('after a replacement, lockd init with %j changes nothing and ends with %j', async (request, outcome) => {
-    const world = new World(empty('a'), survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }));
-    expect((await init(world, request)).outcome).toMatchObject(outcome);
-    expect(world.clientsOf('reserve')).toEqual([]);
-  });
+  ])(
+    'after a cluster has been replaced, another lockd init with %j changes nothing, and ends with %j',
+    async (request, outcome) => {
+      const world = new World(empty('a'), survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }));
+      expect((await init(world, request)).outcome).toMatchObject(outcome);
+      expect(world.clientsOf('reserve')).toEqual([]);
+    },
+  );
 
-  test('lockd init fails if an instance joins a cluster between its first report and its reservation', async () => {
+  test('lockd init fails if an instance joins a cluster just after its first status check', async () => {
     const world = new World(empty('a'), empty('b'));
     world.onRequest = (op, client) =>
       op === 'reserve' && client === clientOf('b') ? { ok: true, ...survivor('b') } : undefined;
     expect([(await init(world, {})).outcome, world.bootstrap]).toMatchObject([{ code: 'initialized' }, undefined]);
   });
 
-  test('lockd init reserves instances in the order of their IDs, so that one of two concurrent commands gets all', async () => {
+  test('lockd init claims instances in the order of their IDs, so that one of two concurrent commands gets them all', async () => {
     const world = new World(empty('b'), empty('c'), empty('a'));
     await init(world, {});
     expect(world.clientsOf('reserve')).toEqual(['a', 'b', 'c'].map(clientOf));
@@ -236,7 +247,7 @@ describe('repeated and concurrent commands', () => {
 });
 
 describe('results and errors', () => {
-  test('a plain lockd init resolves with the new cluster and its leader, without a pause', async () => {
+  test('lockd init without options creates the cluster without waiting, and returns its ID and leader', async () => {
     const world = new World(empty('a'));
     expect(await init(world, {})).toEqual({
       outcome: { clusterId: OLD.id, leader: 'a:7101', already: false },
@@ -252,11 +263,14 @@ describe('results and errors', () => {
   test.each([
     [1, 'until lockd release --force: x'],
     [3, '2 more locks had no expiry'],
-  ])('if %i locks had no expiry and one is named, lockd init --replaces ends with "%s"', async (count, last) => {
-    const world = new World(survivor('a'));
-    world.summaries.set(clientOf('a'), { withoutExpiry: ['x'], withoutExpiryCount: count });
-    expect((await init(world, AT_ONCE)).lines.at(-1)).toContain(last);
-  });
+  ])(
+    'if %i locks had no expiry and the instance lists only one of them, the output of lockd init --replaces ends with "%s"',
+    async (count, last) => {
+      const world = new World(survivor('a'));
+      world.summaries.set(clientOf('a'), { withoutExpiry: ['x'], withoutExpiryCount: count });
+      expect((await init(world, AT_ONCE)).lines.at(-1)).toContain(last);
+    },
+  );
 
   test('lockd init fails after 30 s, and does not bootstrap again, if the new cluster gets no leader', async () => {
     const world = new World(empty('a'), empty('b'));
@@ -288,7 +302,7 @@ describe('results and errors', () => {
     ['quarantine', { ok: false, reason: 'has-leader' }, 'has-leader'],
     ['bootstrap', { ok: false, reason: 'initialized' }, 'initialized'],
     ['bootstrap', { ok: false, reason: 'not-reserved' }, 'failed'],
-  ])('if an instance answers %s with %j, lockd init fails with the code %s', async (failing, answer, code) => {
+  ])('if an instance answers the %s step with %j, lockd init fails with the code %s', async (failing, answer, code) => {
     const world = new World(survivor('a'));
     world.onRequest = (op) => (op === failing ? answer : undefined);
     expect((await init(world, AT_ONCE)).outcome).toMatchObject(failure(code, 'a:7101'));

@@ -64,7 +64,11 @@ describe('an attempt to create or replace a cluster', () => {
   });
 
   it.each<[string, (world: World) => void, string]>([
-    ['its own reservation ends', (world) => world.sockets.get(clientOf('a'))?.emit('close'), 'reservation has ended'],
+    [
+      'it loses its exclusive claim on its own instance',
+      (world) => world.sockets.get(clientOf('a'))?.emit('close'),
+      'reservation has ended',
+    ],
     ['a pod appears with a cluster', (world) => world.add(voter('x', 60_000)), 'has appeared with cluster old'],
     ['a pod with another label has a cluster', (world) => world.add(voter('x', 0), { labels: {} }), 'x does not match'],
     ['a missing voter responds', (world) => world.reports.set(clientOf('c'), voter('c', 0)), 'c:7101 does not match'],
@@ -104,26 +108,37 @@ describe('changes while pods create or replace a cluster', () => {
 
   it.each<[string, (world: World) => unknown, string]>([
     ['an empty pod joins the old cluster', (world) => change(world, 'd', { cluster: OLD }), 'd:7101 has appeared'],
-    ['a survivor joins a successor', (world) => change(world, 'a', { cluster: SUCCESSOR }), 'with cluster new'],
+    [
+      'a surviving voter joins a newer cluster',
+      (world) => change(world, 'a', { cluster: SUCCESSOR }),
+      'with cluster new',
+    ],
     ['a pod finds a leader', (world) => change(world, 'd', { leader: clientOf('x') }), 'has a leader'],
-    ['its own reservation ends', (world) => world.sockets.get(clientOf('a'))?.emit('close'), 'reservation has ended'],
-  ])('an automatic replacement aborts and releases all pods if %s during the pause', async (_, happen, outcome) => {
-    const world = await new World(report('d'), voter('a', 5000), report('e')).start(REPLACEMENT).pass(3000);
-    happen(world);
-    await world.pass(57_000);
-    expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining(outcome), undefined]);
-    expect([...world.closed]).toEqual(expect.arrayContaining(['d', 'e'].map(clientOf)));
-  });
+    [
+      'it loses its exclusive claim on its own instance',
+      (world) => world.sockets.get(clientOf('a'))?.emit('close'),
+      'reservation has ended',
+    ],
+  ])(
+    'an automatic cluster replacement aborts and disconnects from all pods if %s while it waits for old locks to expire',
+    async (_, happen, outcome) => {
+      const world = await new World(report('d'), voter('a', 5000), report('e')).start(REPLACEMENT).pass(3000);
+      happen(world);
+      await world.pass(57_000);
+      expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining(outcome), undefined]);
+      expect([...world.closed]).toEqual(expect.arrayContaining(['d', 'e'].map(clientOf)));
+    },
+  );
 
-  it('an automatic creation stops no node if a pod knows a cluster that the plan did not include', async () => {
+  it('automatic cluster creation aborts without stopping a node if a pod turns out to belong to an existing cluster', async () => {
     const world = await new World(report('a'), voter('b', 60_000)).start(CREATION).pass(250);
     expect([world.outcome, world.clientsOf('reserve')]).toEqual(['the cluster has changed', []]);
   });
 
   it.each<[string, (world: World) => unknown]>([
     ['a pod starts', (world) => world.add(report('c'))],
-    ['the reservation of one pod ends', (world) => world.sockets.get(clientOf('b'))?.emit('close')],
-  ])('an automatic creation lists the pods again if %s just before its last list', async (_, happen) => {
+    ['the connection to one pod closes', (world) => world.sockets.get(clientOf('b'))?.emit('close')],
+  ])('automatic cluster creation lists the pods again if %s just before its final list', async (_, happen) => {
     const world = await new World(report('a'), report('b')).start(CREATION).pass(PAUSE_MS - 250);
     let lists = 0;
     world.onList = (selector) => selector !== undefined && ++lists === 2 && happen(world);
@@ -132,20 +147,20 @@ describe('changes while pods create or replace a cluster', () => {
     expect(world.clientsOf('quarantine')).toEqual([...world.reports.keys()]);
   });
 
-  it('an automatic creation gives up if every pod list has a new pod', async () => {
+  it('automatic cluster creation gives up if every pod list contains a new pod', async () => {
     const world = new World(report('a'));
     world.onList = () => world.add(report(`p${world.pods.size}`));
     expect((await world.start(CREATION).pass(250)).outcome).toBe('the pods keep changing');
   });
 
-  it('an automatic creation waits up to 30 s after the pause for a new pod to respond', async () => {
+  it('automatic cluster creation waits up to 30 s more for a new pod to respond after the old locks have expired', async () => {
     const world = await new World(report('a')).start(CREATION).pass(3000);
     world.pods.set('b', pod('b'));
     expect((await world.pass(PAUSE_MS + 26_750)).outcome).toBeUndefined();
     expect((await world.pass(250)).outcome).toContain('b does not respond');
   });
 
-  it('an automatic replacement uses the log with the latest term, and the longest pause of any log', async () => {
+  it('an automatic cluster replacement recovers from the log with the latest term, and waits as long as any log requires', async () => {
     const world = new World(voter('a', 30_000), voter('b', 30_000, { index: 150 }), voter('c', 30_000));
     world.summaries.set(clientOf('b'), { term: 2 }).set(clientOf('c'), { pauseMs: 70_000 });
     await world.start({ ...REPLACEMENT, missingVoters: [] }).pass(70_000);
@@ -153,14 +168,14 @@ describe('changes while pods create or replace a cluster', () => {
     expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 70_000, args });
   });
 
-  it('an automatic replacement ignores an ended pod and an empty instance outside the selector', async () => {
+  it('an automatic cluster replacement ignores an ended pod, and an instance without data outside the selector', async () => {
     const world = new World(voter('a', 5000));
     world.add(voter('x', 0), { labels: {}, hasEnded: true });
     world.add(report('b'), { labels: {} });
     expect((await world.start(REPLACEMENT).pass(60_000)).outcome).toBe('done');
   });
 
-  it('an automatic replacement records at most 12 missing voters, those of the lost cluster first', async () => {
+  it('an automatic cluster replacement records at most 12 missing voters, those of the lost cluster first', async () => {
     const earlier = Array.from({ length: 12 }, (_, at) => ({ client: clientOf(`p${at}`), clusterId: 'earlier' }));
     const lost = { ...OLD, origin: { kind: 'replaced' as const, atMs: 0, recoveredIndex: 0, missingVoters: earlier } };
     const world = await new World(voter('a', 5000)).start({ ...REPLACEMENT, lost }).pass(60_000);

@@ -81,8 +81,8 @@ describe('the conditions for a new cluster', () => {
     ['knows a cluster', voter('x', 60_000), true],
     ['knows a cluster and does not identify its pod', voter('x', 0, { pod: undefined }), true],
     ['has no data', report('x'), false],
-    ['is empty and reports no pod', report('x', { pod: undefined }), false],
-    ['is idle with an earlier selector', report('x', {}, { selector: 'a=b' }), false],
+    ['has no data and does not identify its pod', report('x', { pod: undefined }), false],
+    ['is idle and has a selector that sorts first', report('x', {}, { selector: 'a=b' }), false],
     ['is in another namespace', report('x', { cluster: OLD }, { namespace: 'preview' }), false],
     [
       'is creating a cluster for a selector that sorts first',
@@ -117,7 +117,7 @@ it('the oldest running pod is first in line to create a cluster, and terminating
   expect(pods.map(({ uid }) => rankOf(pods, uid))).toEqual([1, 0, undefined, undefined]);
 });
 
-it('the failure domain comes from the pod’s node and zone label', () => {
+it("an instance in Kubernetes takes its failure domain from its pod's node and zone label", () => {
   expect(failureDomainOf(pod('a'))).toBe('node');
   expect(failureDomainOf(pod('a', { labels: { 'topology.kubernetes.io/zone': 'north' } }))).toBe('north/node');
 });
@@ -126,17 +126,17 @@ it.each<[string, Pod, Report]>([
   ['an ended pod', pod('b', { hasEnded: true }), voter('b', 0)],
   ['an unlisted pod', pod('b', { hasStarted: false }), voter('x', 0)],
   ['an unlisted address that reports no pod', pod('b', { hasStarted: false }), voter('x', 0, { pod: undefined })],
-])('the check of the listed pods ignores a leader that is reported by %s', (_, other, led) => {
+])('automatic cluster creation ignores a leader that is reported by %s', (_, other, led) => {
   expect(verdictOn([other], [report('a'), { ...led, leader: clientOf('c') }])).toMatchObject({ type: 'clear' });
 });
 
-it('an instance of version 0.3 and a silent pod each block a new cluster with their own reason', () => {
+it('a 0.3 instance and an unresponsive pod each block automatic cluster creation, with separate reasons', () => {
   expect(verdictOn([pod('b'), pod('c')], [report('a'), report('b', { pod: undefined })])).toMatchObject({
     obstacles: [{ reason: expect.stringContaining('does not use') }, { reason: expect.stringContaining('refused') }],
   });
 });
 
-it('an automatic replacement takes the voters from the most advanced instance that knows the members', () => {
+it('an automatic cluster replacement takes the list of voters from the instance with the highest log index that knows it', () => {
   const members: Report['members'] = [
     ...['a', 'b', 'x'].map((name) => ({ ...voterIn(name), role: 'voter' as const })),
     { name: 'without an address', client: null, role: 'voter' },
@@ -155,7 +155,7 @@ it('an automatic replacement takes the voters from the most advanced instance th
     });
 });
 
-it('an automatic replacement waits 30 s for an election if a quorum has its logs, even if one voter has none', () => {
+it('an automatic cluster replacement waits 30 s for an election if a quorum still has its logs, even if one voter has none', () => {
   const reports = [voter('a', 5000), voter('b', 5000), voter('c', 5000, { name: null })];
   expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 25_000 });
 });
@@ -167,7 +167,7 @@ it.each([
   ['shop-0', 'other', 'shop-0-0f', false],
   ['shop-1', 'b', 'shop-0-0f', false],
 ])(
-  'the pod %s at address %s is recognized as that of the missing voter %s at address b: %s',
+  "a pod counts as a missing voter's only if name and address match (pod %s at %s, voter %s at b, match: %s)",
   (name, ip, member, isSame) => {
     const plan = {
       lost: OLD,
@@ -178,7 +178,7 @@ it.each([
   },
 );
 
-it('pods of equal age get the same rank in any order of the pod list', () => {
+it('pods of equal age take turns to create a cluster in the same order, however the pod list is sorted', () => {
   for (const names of ['abc', 'cba', 'bca']) {
     const pods = names.split('').map((name) => pod(name));
     expect(['a', 'b', 'c'].map((name) => rankOf(pods, `uid-${name}`))).toEqual([0, 1, 2]);

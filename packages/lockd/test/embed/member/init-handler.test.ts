@@ -58,7 +58,7 @@ function setUp(report: Partial<Report> = {}) {
 
 const REPLACEMENT = { replaces: OLD.id, family: OLD.family };
 
-test('a reservation by lockd init ends if it is not renewed in time, but not if another connection closes', () => {
+test('the exclusive claim of lockd init on an instance expires unless it is renewed, and survives the close of another connection', () => {
   const { clock, handler, own, other } = setUp();
   handler.reserve(own);
   clock.advance(RESERVATION_MS - 1);
@@ -70,7 +70,7 @@ test('a reservation by lockd init ends if it is not renewed in time, but not if 
   expect(handler.isReserved).toBe(false);
 });
 
-test('an instance refuses to quarantine or bootstrap for a connection without a current reservation', async () => {
+test('an instance refuses to stop its node or create a cluster for a lockd init that has not claimed it', async () => {
   const { member, handler, own, other } = setUp();
   const refusals = [{ reason: 'not-reserved' }, { reason: 'not-reserved' }];
   const request = (from: Connection) =>
@@ -82,14 +82,14 @@ test('an instance refuses to quarantine or bootstrap for a connection without a 
   expect([member.quarantine.mock.calls, member.bootstrap.mock.calls]).toEqual([[], []]);
 });
 
-test('an instance that has a leader refuses a quarantine, and keeps its node running', async () => {
+test('an instance that has a leader refuses the stop request of lockd init --replaces, and keeps its node running', async () => {
   const { member, handler, own } = setUp({ leader: 'wss://b:7101' });
   handler.reserve(own);
   expect(await handler.quarantine(REPLACEMENT, own)).toMatchObject({ ok: false, reason: 'has-leader' });
   expect(member.quarantine).not.toHaveBeenCalled();
 });
 
-test("a quarantine stops the node, and returns the log's last term and index and the pause of the latest request", async () => {
+test('for lockd init --replaces, an instance stops its node, and returns its last term and index and the time to wait for old locks', async () => {
   const { member, handler, own } = setUp();
   handler.reserve(own);
   const log = { ok: true, index: 200, term: 7, longestTtlMs: 0 };
@@ -101,13 +101,13 @@ test("a quarantine stops the node, and returns the log's last term and index and
 
 test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
   ['refuses', 'a plain bootstrap', {}, {}],
-  ['refuses', 'a plain bootstrap after leaving it', { isRemembered: true }, {}],
-  ['refuses', 'to create a successor without a family', { isRemembered: true }, { replaces: OLD.id }],
-  ['refuses', 'to create a successor without a predecessor', {}, { family: OLD.family }],
-  ['refuses', 'to create a successor in another family', {}, { replaces: 'x', family: 'x' }],
-  ['agrees', 'to create a successor in its family', {}, REPLACEMENT],
-  ['agrees', 'to create any successor after leaving it', { isRemembered: true }, { replaces: 'x', family: 'x' }],
-])('an instance that knows a cluster %s %s', async (verb, _, report, args) => {
+  ['refuses', 'a plain bootstrap even after leaving that cluster', { isRemembered: true }, {}],
+  ['refuses', 'to create a replacement without a lineage ID', { isRemembered: true }, { replaces: OLD.id }],
+  ['refuses', 'to create a replacement that names no replaced cluster', {}, { family: OLD.family }],
+  ['refuses', 'to replace an unrelated cluster', {}, { replaces: 'x', family: 'x' }],
+  ['agrees', 'to replace that cluster', {}, REPLACEMENT],
+  ['agrees', 'to replace any cluster after leaving its own', { isRemembered: true }, { replaces: 'x', family: 'x' }],
+])('asked by lockd init, an instance that already knows a cluster %s %s', async (verb, _, report, args) => {
   const { member, handler, own } = setUp(report);
   handler.reserve(own);
   const answer = await handler.bootstrap({ ...args, above: 900 }, own);
