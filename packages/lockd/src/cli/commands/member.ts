@@ -62,7 +62,7 @@ export async function addMember(name: string, settings: Settings): Promise<numbe
   );
 }
 
-/** `lockd member promote NAME [--wait [SECONDS]]` */
+/** `lockd member promote NAME [--wait] [--timeout SECONDS]` */
 export async function promoteMember(name: string, settings: Settings): Promise<number> {
   // Only `true` counts. A number in LOCKD_WAIT or the config file is meant for `lockd run --wait`.
   const answer = await promote(name, settings, settings.text('wait') === 'true');
