@@ -76,7 +76,14 @@ export async function* verified(
  * replaced. Rejects with a {@link BackupFileError} if `path` is a directory, device or pipe. Errors from `parts` and
  * from the file system are passed on.
  */
-export async function writeBackup(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
+export function writeBackup(path: string, parts: AsyncIterable<Uint8Array>): Promise<void>;
+/** Writes the backup file for a snapshot's header and content. */
+export function writeBackup(path: string, header: BackupHeader, chunks: AsyncIterable<Uint8Array>): Promise<void>;
+export async function writeBackup(
+  path: string,
+  ...content: [AsyncIterable<Uint8Array>] | [BackupHeader, AsyncIterable<Uint8Array>]
+): Promise<void> {
+  const parts = content.length === 1 ? content[0] : backupOf(...content);
   const target = await fileAt(path);
   // Use a unique temporary name, because two commands may write to the same path at once.
   const partial = `${target}.${randomUUID()}.partial`;

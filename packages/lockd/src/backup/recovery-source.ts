@@ -20,8 +20,8 @@ export interface RecoverySource {
   readonly table: LockTable;
   /** Client addresses of the members, by name. */
   readonly clientAddresses: ReadonlyMap<string, string>;
-  /** Peer addresses of the members, by name. */
-  readonly peerAddresses: ReadonlyMap<string, string>;
+  /** Peer addresses of the members, by name. Every source that lockd reads has them. */
+  readonly peerAddresses?: ReadonlyMap<string, string>;
 }
 
 /** Thrown if a backup or data directory cannot be used for a recovery. The message is meant for the operator. */

@@ -51,7 +51,7 @@ export interface OpenTestCluster {
   readonly hostOf: (client: LockClient) => string;
   readonly nowMs: () => number;
   /** Reads the lock history through the leader. Resolves to undefined if there is no leader. */
-  readonly history: (query: HistoryQuery) => Promise<LockHistory | undefined>;
+  readonly history?: (query: HistoryQuery) => Promise<LockHistory | undefined>;
 }
 
 const NODES: readonly string[] = ['n1', 'n2', 'n3'];
@@ -138,7 +138,7 @@ export class TestCluster {
   }
 
   /** Starts a cluster at this level, or the latest. `lockd/testing` exports only the type of this class, not this method. */
-  static async open(clusterLevel?: number): Promise<OpenTestCluster> {
+  static async open(clusterLevel?: number): Promise<Required<OpenTestCluster>> {
     const cluster = new TestCluster(1, clusterLevel, true);
     await cluster.restartNodes();
     return {

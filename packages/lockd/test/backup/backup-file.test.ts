@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ContentHash } from '@lockd/raft/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type BackupHeader, backupOf, openBackup, writeBackup } from '../../src/backup/backup-file.ts';
+import { type BackupHeader, openBackup, writeBackup } from '../../src/backup/backup-file.ts';
 
 const CONTENT = Buffer.from('what a node knows '.repeat(1000));
 
@@ -35,7 +35,7 @@ function headerOf(content: Uint8Array): BackupHeader {
 }
 
 const write = (path: string, header: BackupHeader, chunks: AsyncIterable<Uint8Array>): Promise<void> =>
-  writeBackup(path, backupOf(header, chunks));
+  writeBackup(path, header, chunks);
 
 async function* inPieces(content: Uint8Array): AsyncGenerator<Uint8Array, void, void> {
   for (let from = 0; from < content.length; from += 1000) yield content.subarray(from, from + 1000);

@@ -17,12 +17,12 @@ interface Sample extends Pick<Grant, 'mode'> {
 /** Compares the lock history of the cluster with what the programs have requested and held. */
 export class HistoryCheck {
   readonly #observer: Observer;
-  readonly #opened: OpenTestCluster;
+  readonly #opened: Required<OpenTestCluster>;
   readonly #originMs: number;
   readonly #samples: Sample[] = [];
 
   /** The times of requests count from `originMs`. */
-  constructor(observer: Observer, opened: OpenTestCluster, originMs: number) {
+  constructor(observer: Observer, opened: Required<OpenTestCluster>, originMs: number) {
     this.#observer = observer;
     this.#opened = opened;
     this.#originMs = originMs;

@@ -38,7 +38,7 @@ class ProgramRun implements Stage {
   readonly witness: Observer;
   readonly latches = new LatchBook();
   readonly level: number;
-  readonly #opened: OpenTestCluster;
+  readonly #opened: Required<OpenTestCluster>;
   readonly #trace: (line: string) => void;
   readonly #outside = new AsyncResource('ProgramRun');
   readonly #actors: Actor[] = [];
@@ -50,7 +50,7 @@ class ProgramRun implements Stage {
   #auditor: LockClient | undefined;
   #isAuditDue = false;
 
-  constructor(opened: OpenTestCluster, { trace, level = LATEST_LEVEL }: RunSettings) {
+  constructor(opened: Required<OpenTestCluster>, { trace, level = LATEST_LEVEL }: RunSettings) {
     this.level = level;
     this.#opened = opened;
     this.#originMs = opened.nowMs();

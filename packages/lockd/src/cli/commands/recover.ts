@@ -125,7 +125,7 @@ async function oldAddresses(source: RecoverySource, { members }: Target, setting
   const given = settings.text('endpoints') === undefined ? [] : await endpointsOf(settings);
   return {
     clients: new Set([...source.clientAddresses.values(), ...given]),
-    peers: [...source.peerAddresses, ...members],
+    peers: [...(source.peerAddresses ?? []), ...members],
   };
 }
 

@@ -1,9 +1,11 @@
 /**
  * Commands of keyed locks. They belong to no session, and may arrive more than once and in any order: each is answered from the state of its key.
  */
+
 import type { ErrorCode, ErrorDetail } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
 import { KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
+import { TABLE_LIMITS } from '../state/limits.ts';
 import { LockRequest, limitOf, partsOf, RequestExtra } from '../state/lock-request.ts';
 import { NameRecord } from '../state/name-record.ts';
 import type { Force, KeyedAnswer } from '../state/sink.ts';
@@ -73,7 +75,7 @@ export function keyedAcquire(state: TableState, command: CommandOf<'keyedAcquire
 /** Grants or queues the request of a new keyed lock, or returns why it is refused. */
 export function begin(state: TableState, wanted: Wanted, createLock: () => KeyedLock): LockRequest | Refusal {
   const { names, mode, limit, waitMs, leaseMs } = wanted;
-  const { maxWaitersPerName, maxNames, maxKeyedLocks } = state.limits;
+  const { maxWaitersPerName, maxNames, maxKeyedLocks = TABLE_LIMITS.maxKeyedLocks } = state.limits;
   if (!isValid(wanted)) return INVALID;
   let isFree = true;
   let missing = 0;

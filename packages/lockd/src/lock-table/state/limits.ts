@@ -14,7 +14,7 @@ export interface TableLimits {
   /** Maximum number of job completion records and latches. */
   readonly maxCompletions: number;
   /** Maximum number of keyed locks that are held or waited for. */
-  readonly maxKeyedLocks: number;
+  readonly maxKeyedLocks?: number;
   /** Maximum number of remembered nonces of ended sessions, and of remembered keys of ended keyed locks. */
   readonly maxEndedNonces: number;
   /** Maximum number of unacknowledged operations per session. Their responses are stored for retries. */
@@ -29,7 +29,7 @@ export interface TableLimits {
  */
 export const MAX_OVERTAKING_STEPS = 200_000;
 
-export const TABLE_LIMITS: TableLimits = {
+export const TABLE_LIMITS: Required<TableLimits> = {
   maxSessions: 1_000_000,
   maxNames: 4_000_000,
   maxRequestsPerSession: LIMITS.maxRequestsPerSession,
