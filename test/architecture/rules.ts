@@ -110,8 +110,6 @@ const areas: readonly Area[] = [
   },
   // The SDK's tests import the server by relative path. The server depends on the SDK, so the SDK cannot depend on it.
   { path: 'packages/client/test/support/', workspace: 'any', external: 'any', boundary: 'packages/' },
-  // This test imports the fault-injection proxies by relative path, because their package depends on lockd.
-  { path: 'packages/lockd/test/redis/migration.slow.test.ts', workspace: 'any', external: 'any', boundary: '' },
   { path: 'packages/', workspace: 'any', external: 'any' },
   { path: 'bench/', workspace: 'any', external: 'any' },
   { path: 'jepsen-style-tests/', workspace: 'any', external: 'any' },

@@ -4,9 +4,7 @@ import { Release, until } from '@lockd/testkit';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { Network } from '../../../../jepsen-style-tests/src/cluster/network.ts';
-import { Random } from '../../../../jepsen-style-tests/src/random.ts';
-import { LACKS_REDIS, LockdProcesses, type RedisServer, startRedis } from './servers.ts';
+import { LACKS_REDIS, LockdProcesses, Proxies, type RedisServer, startRedis } from './servers.ts';
 
 const RELEASE = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const EXTEND =
@@ -50,10 +48,9 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
    * one store.
    */
   async function connectHolder(prefix: string) {
-    const network = new Network(new Random(1));
-    const proxyOf = (store: Store, port: number) => network.listen('holder', store, { host: '127.0.0.1', port });
+    const network = { lockd: new Proxies(), Redis: new Proxies() };
     const proxies = new Map<string, number>();
-    for (const port of lockd.clientPorts) proxies.set(`${port}`, await proxyOf('lockd', port));
+    for (const port of lockd.clientPorts) proxies.set(`${port}`, await network.lockd.listen(port));
     const sockets = webSocketTransport();
     const transport: Transport = {
       ...sockets,
@@ -66,22 +63,16 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
     // The first client's session outlasts the fault, so its commands arrive late. The second client's session expires.
     const client = await lockd.connect(prefix, { transport, sessionTtl: '60s' });
     const shortLived = await lockd.connect(prefix, { transport, sessionTtl: '3s' });
-    const also = server.connect(await proxyOf('Redis', server.port));
+    const also = server.connect(await network.Redis.listen(server.port));
     await also.ping();
     onTestFinished(async () => {
       await Promise.all([client.close(), shortLived.close()]);
       also.disconnect();
-      await network.close();
+      for (const each of Object.values(network)) each.close();
     });
     const setFault = (store: Store, fault: Fault, isOn: boolean): void => {
-      const mode = isOn ? 'silence' : 'open';
       if (fault === 'stalls') (store === 'lockd' ? lockd : server).signal(isOn ? 'SIGSTOP' : 'SIGCONT');
-      else
-        for (const [from, to] of [
-          ['holder', store],
-          [store, 'holder'],
-        ] as const)
-          network.set(from, to, { mode });
+      else network[store].setSilent(isOn);
     };
     return { shortLived, also, setFault, holder: redisForLocks<Redis>(client, { also, onError: () => {} }) };
   }

@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, createConnection, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
@@ -119,5 +121,47 @@ export class LockdProcesses {
 
   #address(place: number): string {
     return `127.0.0.1:${this.#ports[place]}`;
+  }
+}
+
+/** TCP proxies on loopback. While they are silent they hold all bytes back, like a partition that TCP survives. */
+export class Proxies {
+  readonly #servers: Server[] = [];
+  readonly #sockets: Socket[] = [];
+  /** What happens when the silence ends. Undefined while bytes pass. */
+  #held: (() => void)[] | undefined;
+
+  /** Resolves to a port that leads to `port`. */
+  async listen(port: number): Promise<number> {
+    const server = createServer({ noDelay: true }, (near) => {
+      this.#sockets.push(near.on('error', () => {}));
+      // A connection that is dialed during the silence never reaches the server.
+      if (this.#held !== undefined) return void this.#held.push(() => near.destroy());
+      const far = createConnection({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {});
+      this.#sockets.push(far);
+      this.#forward(near, far);
+      this.#forward(far, near);
+    });
+    this.#servers.push(server);
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return (server.address() as AddressInfo).port;
+  }
+
+  setSilent(isSilent: boolean): void {
+    for (const action of this.#held ?? []) action();
+    this.#held = isSilent ? [] : undefined;
+  }
+
+  close(): void {
+    for (const socket of this.#sockets) socket.destroy();
+    for (const server of this.#servers) server.close();
+  }
+
+  #forward(from: Socket, to: Socket): void {
+    from.on('close', () => to.end());
+    from.on('data', (chunk) => {
+      if (this.#held === undefined) to.write(chunk);
+      else this.#held.push(() => to.writable && to.write(chunk));
+    });
   }
 }
