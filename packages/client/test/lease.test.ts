@@ -61,8 +61,8 @@ describe('the session', () => {
     const { clock } = world;
     const after = clock.after.bind(clock);
     clock.after = (delayMs, callback, keepsAlive) => {
-      const dueMs = Math.ceil((clock.nowMs + delayMs) / 60_000) * 60_000;
-      return after(dueMs - clock.nowMs, callback, keepsAlive);
+      const dueMs = Math.ceil((clock.nowMs() + delayMs) / 60_000) * 60_000;
+      return after(dueMs - clock.nowMs(), callback, keepsAlive);
     };
     await world.advance(3_600_000);
     expect(lock.held).toBe(true);
@@ -92,10 +92,10 @@ describe('the session', () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.delayMs = 400;
-    const sentMs = world.clock.nowMs + 5000;
+    const sentMs = world.clock.nowMs() + 5000;
     await world.advance(5900);
     expect(cluster.sent('renew').length).toBeGreaterThan(0);
-    expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs - sentMs), -2);
+    expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs() - sentMs), -2);
   });
 
   test('a late renewal acknowledgement extends the session from when that renewal was sent, not a newer one', async () => {
@@ -107,7 +107,7 @@ describe('the session', () => {
       held.push(() => connection.push(['renewed', message[1], message[2]]));
       return true;
     };
-    const startMs = world.clock.nowMs;
+    const startMs = world.clock.nowMs();
     // Unrelated traffic keeps the connection alive.
     for (let second = 0; second < 12; second++) {
       void outcome(client.inspect('x'));
@@ -115,7 +115,7 @@ describe('the session', () => {
     }
     held[0]?.();
     await world.settle();
-    expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs - startMs - 5000), -2);
+    expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs() - startMs - 5000), -2);
   });
 
   test('a session is lost if no renewal is acknowledged, and its lock signals abort before the TTL ends', async () => {
@@ -347,7 +347,7 @@ describe('a process that was frozen', () => {
     await drain(world, 1);
     world.clock.freeze(2000);
     // Follow the order of Node's event loop: timers, then sockets, then `setImmediate` callbacks.
-    world.clock.takeTimer(world.clock.nowMs)?.callback();
+    world.clock.takeTimer(world.clock.nowMs())?.callback();
     for (const deliver of world.wire.splice(0)) deliver();
     await world.settle();
     expect(acquiring.value?.held).toBe(true);
@@ -388,10 +388,10 @@ describe('a lock with its own lease', () => {
     const { world, cluster, client } = await connected();
     world.delayMs = 300;
     const acquiring = client.acquire('a', { lease: '5s' });
-    const sentMs = world.clock.nowMs;
+    const sentMs = world.clock.nowMs();
     await world.advance(700);
     const lock = await acquiring;
-    expect(lock.remaining).toBeCloseTo(5000 * 0.98 - 100 - (world.clock.nowMs - sentMs), -1);
+    expect(lock.remaining).toBeCloseTo(5000 * 0.98 - 100 - (world.clock.nowMs() - sentMs), -1);
     expect(cluster.sent('extend')).toEqual([]);
     const { signal } = lock;
     await world.advance(4200);
@@ -405,10 +405,10 @@ describe('a lock with its own lease', () => {
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     await world.advance(3000);
     const extending = lock.extend('10s');
-    const sentMs = world.clock.nowMs;
+    const sentMs = world.clock.nowMs();
     await world.advance(100);
     await extending;
-    expect(lock.remaining).toBeCloseTo(10_000 * 0.98 - 100 - (world.clock.nowMs - sentMs), -1);
+    expect(lock.remaining).toBeCloseTo(10_000 * 0.98 - 100 - (world.clock.nowMs() - sentMs), -1);
     await world.advance(8000);
     expect(lock.held).toBe(true);
     await world.advance(2000);

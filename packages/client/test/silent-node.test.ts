@@ -114,10 +114,10 @@ describe('a node that was switched off', () => {
     const cluster = new ScriptedCluster(world);
     cluster.elect('fake://n2');
     for (const endpoint of ['fake://n1', 'fake://n3']) cluster.stop(endpoint);
-    const started = world.clock.nowMs;
+    const started = world.clock.nowMs();
     let tookMs = Number.POSITIVE_INFINITY;
     void connecting(world, cluster).then(() => {
-      tookMs = world.clock.nowMs - started;
+      tookMs = world.clock.nowMs() - started;
     });
     await world.advance(3000);
     expect(tookMs).toBeLessThanOrEqual(2000);

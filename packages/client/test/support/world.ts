@@ -1,70 +1,5 @@
-import type { Clock, Instant, Random } from '@lockd/client';
-
-interface Timer {
-  readonly dueMs: number;
-  readonly order: number;
-  readonly callback: () => void;
-  readonly keepsAlive: boolean;
-}
-
-/** A clock that advances only when a test moves it. The wall clock can be moved separately. */
-export class VirtualClock implements Clock {
-  #monotonicMs = 1000;
-  #wallMs = 1_700_000_000_000;
-  #order = 0;
-  readonly timers = new Set<Timer>();
-  turns: (() => void)[] = [];
-
-  now(): Instant {
-    return { monotonicMs: this.#monotonicMs, wallMs: this.#wallMs };
-  }
-
-  get nowMs(): number {
-    return this.#monotonicMs;
-  }
-
-  after(delayMs: number, callback: () => void, keepsAlive = false): () => void {
-    const timer = { dueMs: this.#monotonicMs + delayMs, order: this.#order++, callback, keepsAlive };
-    this.timers.add(timer);
-    return () => void this.timers.delete(timer);
-  }
-
-  endOfTurn(callback: () => void): void {
-    this.turns.push(callback);
-  }
-
-  /** Advances both clocks without running timers, like a blocked event loop. */
-  freeze(ms: number): void {
-    this.#monotonicMs += ms;
-    this.#wallMs += ms;
-  }
-
-  /** Advances only the wall clock, like a suspended host. */
-  suspend(ms: number): void {
-    this.#wallMs += ms;
-  }
-
-  /** Time until the next timer is due. */
-  get waitMs(): number {
-    return Math.max(0, Math.min(...[...this.timers].map(({ dueMs }) => dueMs)) - this.#monotonicMs);
-  }
-
-  /** Removes and returns the earliest timer, if it is due by `limitMs`. */
-  takeTimer(limitMs: number): Timer | undefined {
-    let first: Timer | undefined;
-    for (const timer of this.timers) {
-      if (timer.dueMs > limitMs) continue;
-      if (
-        first === undefined ||
-        timer.dueMs < first.dueMs ||
-        (timer.dueMs === first.dueMs && timer.order < first.order)
-      )
-        first = timer;
-    }
-    if (first !== undefined) this.timers.delete(first);
-    return first;
-  }
-}
+import type { Random } from '@lockd/client';
+import { FakeClock } from '../../../lockd/test/support/fake-clock.ts';
 
 /** A seeded, deterministic `Random`. */
 export function fixedRandom(seed = 1): Random {
@@ -90,7 +25,7 @@ export function fixedRandom(seed = 1): Random {
  */
 export class World {
   /** The clock that all clients use. */
-  readonly clock = new VirtualClock();
+  readonly clock = new FakeClock(1000, 1_700_000_000_000);
   /** Nodes have their own clocks, so freezing or suspending the clients' clock does not affect them. */
   readonly clusters: { readonly waitMs: number; advance(ms: number): void }[] = [];
   readonly wire: (() => void)[] = [];
@@ -126,7 +61,7 @@ export class World {
       isOver = waitMs > stepMs;
       this.clock.freeze(stepMs);
       for (const cluster of this.clusters) cluster.advance(stepMs);
-      this.clock.takeTimer(this.clock.nowMs)?.callback();
+      this.clock.takeTimer(this.clock.nowMs())?.callback();
       await this.settle();
     }
   }

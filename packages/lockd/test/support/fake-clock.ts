@@ -1,57 +1,90 @@
+import type { Clock as ClientClock, Instant } from '@lockd/client';
 import type { Clock } from '../../src/support/clock.ts';
 
-/** A clock that advances only when the test calls `advance`. */
-export class FakeClock implements Clock {
-  #nowMs = 0;
-  #timers: { readonly dueMs: number; readonly callback: () => void }[] = [];
-  #endOfTurn: (() => void)[] = [];
+interface Timer {
+  readonly dueMs: number;
+  readonly callback: () => void;
+  readonly keepsAlive: boolean;
+}
+
+/** A clock for a node or a client, which advances only when the test moves it. */
+export class FakeClock implements Clock, ClientClock {
+  /** In the order of their creation. */
+  readonly timers = new Set<Timer>();
+  /** The end-of-turn callbacks. */
+  readonly turns: (() => void)[] = [];
+  #nowMs: number;
+  #wallOffsetMs: number;
+
+  constructor(nowMs = 0, wallMs = 0) {
+    this.#nowMs = nowMs;
+    this.#wallOffsetMs = wallMs - nowMs;
+  }
 
   nowMs(): number {
     return this.#nowMs;
   }
 
   wallMs(): number {
-    return this.#nowMs;
+    return this.#nowMs + this.#wallOffsetMs;
   }
 
-  after(delayMs: number, callback: () => void): () => void {
-    const timer = { dueMs: this.#nowMs + delayMs, callback };
-    this.#timers.push(timer);
-    return () => {
-      this.#timers = this.#timers.filter((other) => other !== timer);
-    };
+  now(): Instant {
+    return { monotonicMs: this.#nowMs, wallMs: this.wallMs() };
+  }
+
+  after(delayMs: number, callback: () => void, keepsAlive = false): () => void {
+    const timer = { dueMs: this.#nowMs + delayMs, callback, keepsAlive };
+    this.timers.add(timer);
+    return () => void this.timers.delete(timer);
   }
 
   endOfTurn(callback: () => void): void {
-    this.#endOfTurn.push(callback);
+    this.turns.push(callback);
   }
 
   /** Runs the callbacks queued with `endOfTurn`, but not those that they queue. */
   endOneTurn(): void {
-    for (const callback of this.#endOfTurn.splice(0)) callback();
+    for (const callback of this.turns.splice(0)) callback();
   }
 
   /** Runs the callbacks queued with `endOfTurn` until none is left. */
   endTurn(): void {
-    while (this.#endOfTurn.length > 0) for (const callback of this.#endOfTurn.splice(0)) callback();
+    while (this.turns.length > 0) for (const callback of this.turns.splice(0)) callback();
   }
 
   /** Time until the next timer is due. */
   get waitMs(): number {
-    return Math.max(0, Math.min(...this.#timers.map(({ dueMs }) => dueMs)) - this.#nowMs);
+    return Math.max(0, Math.min(...[...this.timers].map(({ dueMs }) => dueMs)) - this.#nowMs);
   }
 
   /** Advances time, and runs the due timers in order. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms;
-    for (;;) {
-      const next = this.#timers.filter((timer) => timer.dueMs <= endMs).sort((a, b) => a.dueMs - b.dueMs)[0];
-      if (next === undefined) break;
-      this.#timers = this.#timers.filter((timer) => timer !== next);
+    for (let next = this.takeTimer(endMs); next !== undefined; next = this.takeTimer(endMs)) {
       this.#nowMs = Math.max(this.#nowMs, next.dueMs);
       next.callback();
       this.endTurn();
     }
     this.#nowMs = endMs;
+  }
+
+  /** Advances time without running timers, like a blocked event loop. */
+  freeze(ms: number): void {
+    this.#nowMs += ms;
+  }
+
+  /** Advances only the wall clock, like a suspended host. */
+  suspend(ms: number): void {
+    this.#wallOffsetMs += ms;
+  }
+
+  /** Removes and returns the earliest timer, if it is due by `limitMs`. */
+  takeTimer(limitMs: number): Timer | undefined {
+    let first: Timer | undefined;
+    for (const timer of this.timers)
+      if (timer.dueMs <= limitMs && (first === undefined || timer.dueMs < first.dueMs)) first = timer;
+    if (first !== undefined) this.timers.delete(first);
+    return first;
   }
 }
