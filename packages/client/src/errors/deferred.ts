@@ -24,32 +24,17 @@ export function countAsHandled(promise: Promise<unknown>): void {
 
 function ignore(): void {}
 
-type Resolve<Value> = (value: Value) => void;
-type Reject = (reason: unknown) => void;
-
-// All promises share one executor function, `capture`, which avoids a closure for each. These variables are safe to
-// share, because the executor runs synchronously inside `new Promise`.
-let capturedResolve: Resolve<never> | undefined;
-let capturedReject: Reject | undefined;
-
-function capture(resolve: Resolve<never>, reject: Reject): void {
-  capturedResolve = resolve;
-  capturedReject = reject;
-}
-
 /** A promise together with its `resolve` and `reject` functions. */
 export class Deferred<Value> {
   readonly promise: Promise<Value>;
-  readonly resolve: Resolve<Value>;
-  readonly reject: Reject;
+  resolve!: (value: Value) => void;
+  reject!: (reason: unknown) => void;
 
   constructor() {
-    this.promise = new Promise<Value>(capture as (resolve: Resolve<Value>, reject: Reject) => void);
-    this.resolve = capturedResolve as Resolve<Value>;
-    this.reject = capturedReject as Reject;
-    // Otherwise these variables would keep the promise and its value alive.
-    capturedResolve = undefined;
-    capturedReject = undefined;
+    this.promise = new Promise<Value>((resolve, reject) => {
+      this.resolve = resolve;
+      this.reject = reject;
+    });
   }
 
   /** Rejects the promise. An error that was marked with `markExpected` does not cause an unhandled rejection. */
