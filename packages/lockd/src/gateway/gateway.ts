@@ -512,6 +512,7 @@ export class Gateway {
     let wasSlow = false;
     for (let position = from; position < messages.length; position++) {
       if (
+        position > from &&
         (wasSlow || position % MESSAGES_PER_CLOCK_CHECK === 0) &&
         clock.nowMs() - startMs > GATEWAY_LIMITS.maxFrameMs
       ) {

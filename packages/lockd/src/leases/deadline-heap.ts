@@ -18,6 +18,12 @@ export class DeadlineHeap<Entry extends Timed> {
   #unchecked: Entry[] = [];
   /** Estimated number of cancelled deadlines that are still in the heap. */
   #endedCount = 0;
+  readonly #changes: { count: number };
+
+  /** Each change of the heap raises `changes.count`, so that the owner of several heaps can cache what it derives from them. */
+  constructor(changes: { count: number } = { count: 0 }) {
+    this.#changes = changes;
+  }
 
   get size(): number {
     return this.#entries.length + this.#unchecked.length;
@@ -28,11 +34,13 @@ export class DeadlineHeap<Entry extends Timed> {
   }
 
   add(entry: Entry): void {
+    this.#changes.count++;
     this.#entries.push(entry);
     siftUp(this.#entries);
   }
 
   takeFirst(): Entry | undefined {
+    this.#changes.count++;
     const entries = this.#earlier;
     const first = entries[0];
     const last = entries.pop();
@@ -45,6 +53,7 @@ export class DeadlineHeap<Entry extends Timed> {
 
   /** Records that one of the entries has ended early. */
   noteEnded(): void {
+    this.#changes.count++;
     this.#endedCount++;
   }
 
@@ -59,11 +68,13 @@ export class DeadlineHeap<Entry extends Timed> {
       this.#unchecked = this.#entries;
       this.#entries = [];
     }
+    this.#changes.count++;
     // Removing entries from the end of the array keeps the heap property.
     for (const entry of this.#unchecked.splice(-CHECKED_AT_ONCE)) if (isKept(entry)) this.add(entry);
   }
 
   clear(): void {
+    this.#changes.count++;
     this.#entries = [];
     this.#unchecked = [];
     this.#endedCount = 0;

@@ -38,6 +38,13 @@ const AGING = ['lease', 'max-hold', 'reserve', 'steal'] as const;
 /** Maximum number of deadlines that one call starts, and that it checks. This many take a few milliseconds. */
 const DEADLINES_AT_ONCE = 5000;
 
+interface HeapSummary {
+  readonly changeCount: number;
+  readonly firstDueMs: number | undefined;
+  /** Whether any deadline is of a kind in `AGING`. */
+  readonly hasAging: boolean;
+}
+
 /**
  * The leader's deadlines, on its monotonic clock. Time is an argument, in whole milliseconds, and no method waits. If a
  * client relies on a deadline, it is one sixth later than its nominal length (see `withGrace`). This holds for
@@ -66,18 +73,21 @@ export class LeaseManager {
   /** Deadlines, other than those of sessions, that a new leader has not started yet. */
   #unvisited: Iterator<void> | undefined;
   #visitedAtMs = 0;
+  readonly #heapChanges = { count: 0 };
+  /** What `nextDeadlineMs` needs from the heaps. It is valid while `changeCount` equals `#heapChanges.count`. */
+  #heapSummary: HeapSummary = { changeCount: 0, firstDueMs: undefined, hasAging: false };
   /**
    * One heap for each kind of deadline. Nearly all waits end before their timeout, and removing their deadlines must
    * not scan those of every session or `once` record.
    */
   readonly #heaps: Readonly<Record<Deadline['kind'], DeadlineHeap<Deadline>>> = {
-    session: new DeadlineHeap(),
-    wait: new DeadlineHeap(),
-    steal: new DeadlineHeap(),
-    lease: new DeadlineHeap(),
-    'max-hold': new DeadlineHeap(),
-    reserve: new DeadlineHeap(),
-    once: new DeadlineHeap(),
+    session: new DeadlineHeap(this.#heapChanges),
+    wait: new DeadlineHeap(this.#heapChanges),
+    steal: new DeadlineHeap(this.#heapChanges),
+    lease: new DeadlineHeap(this.#heapChanges),
+    'max-hold': new DeadlineHeap(this.#heapChanges),
+    reserve: new DeadlineHeap(this.#heapChanges),
+    once: new DeadlineHeap(this.#heapChanges),
   };
   readonly #allHeaps: readonly DeadlineHeap<Deadline>[] = Object.values(this.#heaps);
   readonly #renewals = new RenewalQueue();
@@ -363,12 +373,11 @@ export class LeaseManager {
   nextDeadlineMs(): number | undefined {
     if (this.#term === undefined || this.#isTransferring) return undefined;
     if (this.#wantsWork || this.#unarmed !== undefined || this.#unvisited !== undefined) return 0;
-    this.#cleanUp();
-    const first = this.#next.first;
-    if (first === undefined) return undefined;
-    let { dueMs } = first;
+    if (this.#heapSummary.changeCount !== this.#heapChanges.count) this.#heapSummary = this.#cleanUpAndSummarize();
+    let dueMs = this.#heapSummary.firstDueMs;
+    if (dueMs === undefined) return undefined;
     if (this.#table?.hasCompletions === true) dueMs = Math.min(dueMs, this.#minuteEndsMs);
-    return this.#wantsSteps ? Math.min(dueMs, this.#stepEndsMs) : dueMs;
+    return this.#wantsSteps(this.#heapSummary.hasAging) ? Math.min(dueMs, this.#stepEndsMs) : dueMs;
   }
 
   /**
@@ -388,7 +397,7 @@ export class LeaseManager {
       this.#minuteEndsMs = nowMs + MINUTE_MS;
       proposals.push({ command: [OP.countMinute], deadline: undefined });
     }
-    if (this.#wantsSteps && nowMs >= this.#stepEndsMs) {
+    if (this.#wantsSteps(this.#hasAging) && nowMs >= this.#stepEndsMs) {
       this.#stepEndsMs = nowMs + STEP_MS;
       if (this.countsDown) {
         this.#stepProposedAt = table.steps as number;
@@ -435,10 +444,14 @@ export class LeaseManager {
    * Whether to propose `count-step`, which records elapsed time in the log: a deadline may be running that the next
    * leader must continue, and the previous `count-step` is applied.
    */
-  get #wantsSteps(): boolean {
+  #wantsSteps(hasAging: boolean): boolean {
     const steps = this.#table?.steps;
     if (steps === undefined || steps === this.#stepProposedAt) return false;
-    return this.#table?.hasInnerMinHold === true || AGING.some((kind) => this.#heaps[kind].size > 0);
+    return this.#table?.hasInnerMinHold === true || hasAging;
+  }
+
+  get #hasAging(): boolean {
+    return AGING.some((kind) => this.#heaps[kind].size > 0);
   }
 
   /**
@@ -500,8 +513,11 @@ export class LeaseManager {
   /**
    * Removes cancelled deadlines. Most waits end long before their timeout, and their entries would otherwise pile up.
    */
-  #cleanUp(): void {
+  #cleanUpAndSummarize(): HeapSummary {
+    // Read the count first: a cleanup raises it, so an unfinished cleanup continues in the next call.
+    const changeCount = this.#heapChanges.count;
     for (const heap of this.#allHeaps) heap.cleanUp(this.#isCurrent);
+    return { changeCount, firstDueMs: this.#next.first?.dueMs, hasAging: this.#hasAging };
   }
 
   readonly #isCurrent = (entry: Deadline): boolean =>

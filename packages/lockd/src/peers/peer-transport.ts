@@ -309,6 +309,7 @@ export class PeerTransport implements Transport, AppSender {
     const { link } = outbox;
     if (link.state !== 'open') return;
     let bufferedBytes = link.bufferedBytes;
+    const wasBufferEmpty = bufferedBytes === 0;
     if (bufferedBytes > PEER_LIMITS.maxBufferedBytes) {
       const message = 'closed the link to a peer whose send buffer is full';
       this.#log.logOnce(link.peer as string, 'warn', message, { bufferedBytes });
@@ -344,7 +345,7 @@ export class PeerTransport implements Transport, AppSender {
     this.#bytesSent.add(frame.length);
     // Request a write callback only if messages may have to wait for it. It costs an extra tick, and nearly all frames
     // are small and sent at once.
-    const needsOnSent = frame.length > SMALL_FRAME_BYTES || link.bufferedBytes > 0 || outbox.bulk.length > 0;
+    const needsOnSent = frame.length > SMALL_FRAME_BYTES || !wasBufferEmpty || outbox.bulk.length > 0;
     link.sendFrame(frame, needsOnSent);
   }
 

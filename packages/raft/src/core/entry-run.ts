@@ -73,11 +73,11 @@ export class EntryRun {
 
   /** Returns the entries `from` to `to`, inclusive, without copying. Both indexes must be within this `EntryRun`. */
   slice(from: LogIndex, to: LogIndex): EntryRun {
+    if (from === this.firstIndex && to === this.lastIndex) return this;
     invariant(
       from >= this.firstIndex && to <= this.lastIndex && from <= to,
       () => `slice ${from}..${to} of ${this.firstIndex}..${this.lastIndex}`,
     );
-    if (from === this.firstIndex && to === this.lastIndex) return this;
     const first = from - this.firstIndex;
     return new EntryRun(
       from,

@@ -304,7 +304,9 @@ export class RaftLog {
   #position(index: LogIndex): number {
     let low = 0;
     let high = this.#runs.length - 1;
+    // Most lookups are for the last run, or for the entry before it, whose term goes into the next append.
     if (high >= 0 && this.#runAt(high).firstIndex <= index) return high;
+    if (high >= 1 && this.#runAt(high - 1).firstIndex <= index) return high - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
       if (this.#runAt(middle).firstIndex <= index) low = middle;

@@ -6,6 +6,10 @@ import { DIGEST_BYTES, equalBytes, NO_DIGEST } from './digest.ts';
 import type { DatabaseOperation } from './disk.ts';
 import { blockKey, firstIndexOfKey } from './log-records.ts';
 
+/** Converts between a digest and two integers. Buffer's own methods would validate their arguments in each log write. */
+const digestBytes = new Uint8Array(DIGEST_BYTES);
+const digestView = new DataView(digestBytes.buffer);
+
 /** Recovery merges consecutive batches of entries up to this size, to save memory. */
 const JOINED_RUN_BYTES = 256 * 1024;
 
@@ -154,8 +158,9 @@ export class BlockList {
   #push(first: number, term: Term, digest: Buffer, byteLength: number): void {
     this.#firsts.push(first);
     this.#terms.push(term);
-    this.#digestsHigh.push(digest.readUInt32BE(0));
-    this.#digestsLow.push(digest.readUInt32BE(4));
+    digestBytes.set(digest);
+    this.#digestsHigh.push(digestView.getUint32(0));
+    this.#digestsLow.push(digestView.getUint32(4));
     this.#sizes.push(byteLength);
     this.#byteLength += byteLength;
   }
@@ -172,10 +177,9 @@ export class BlockList {
   #lastDigest(): Uint8Array {
     const position = this.#firsts.length - 1;
     if (position < this.#dropped) return NO_DIGEST;
-    const digest = Buffer.allocUnsafe(DIGEST_BYTES);
-    digest.writeUInt32BE(this.#digestsHigh[position] as number, 0);
-    digest.writeUInt32BE(this.#digestsLow[position] as number, 4);
-    return digest;
+    digestView.setUint32(0, this.#digestsHigh[position] as number);
+    digestView.setUint32(4, this.#digestsLow[position] as number);
+    return digestBytes.slice();
   }
 }
 

@@ -90,7 +90,11 @@ export class TurnLoop {
     this.#intake = options.intake;
     this.#installation = options.installation;
     this.#stallMonitor = options.stallMonitor;
-    this.#timer = new TickTimer(options.dependencies.clock, () => this.wake());
+    this.#timer = new TickTimer(
+      options.dependencies.clock,
+      () => this.#node?.nextDeadlineMs() ?? 0,
+      () => this.wake(),
+    );
     this.#onIdleTurn = options.onIdleTurn;
     this.#storageFailed = options.storageFailed;
     this.#failFatally = options.failFatally;
@@ -405,16 +409,18 @@ function idleStatus(id: NodeId): RaftStatus {
 
 /**
  * A timer for a node's next deadline. If the deadline moves to a later time, the timer still fires at the earlier one,
- * and is then set again.
+ * and is then set again without calling `onDue`.
  */
 class TickTimer {
   readonly #clock: Clock;
+  readonly #deadlineMs: () => number;
   readonly #onDue: () => void;
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
   #isTickDue = false;
 
-  constructor(clock: Clock, onDue: () => void) {
+  constructor(clock: Clock, deadlineMs: () => number, onDue: () => void) {
     this.#clock = clock;
+    this.#deadlineMs = deadlineMs;
     this.#onDue = onDue;
   }
 
@@ -426,6 +432,12 @@ class TickTimer {
     }
     const cancel = this.#clock.after(Math.max(0, dueMs - nowMs), () => {
       this.#timer = undefined;
+      const firedAtMs = this.#clock.nowMs();
+      const deadlineMs = this.#deadlineMs();
+      if (firedAtMs < deadlineMs) {
+        this.arm(deadlineMs, firedAtMs);
+        return;
+      }
       // Timers run before the event loop reads the sockets. After a stall, the node would start an election although
       // heartbeats are waiting to be read. So defer the Raft tick until after the poll phase.
       this.#isTickDue = true;
