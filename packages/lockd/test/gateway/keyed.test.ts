@@ -1,6 +1,8 @@
 import { type KeyedOptions, usableMs } from '@lockd/client/protocol';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { FIRST_INDEX_MIN } from '../../src/lock-table/commands/levels.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
+import type { Responder } from '../../src/requests/responder.ts';
 import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
 
 const keyOf = (word: string): string => word.padEnd(16, '.');
@@ -47,8 +49,7 @@ class Caller {
   }
 }
 
-function setUp() {
-  const fixture = new GatewayFixture();
+function setUp(fixture = new GatewayFixture()) {
   const pass = (ms: number): void => {
     for (let left = ms; left > 0; left -= 50) fixture.advance(Math.min(left, 50));
   };
@@ -282,5 +283,189 @@ describe('keyed requests', () => {
     expect(leader.acquire('more', 1000)()).toMatchObject({ code: 'LOCKD_OVERLOADED' });
     expect(fixture.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
     expect(leader.release('first')()).toEqual({ released: true });
+  });
+});
+
+describe('repeated keyed requests', () => {
+  test('a keyed wait continues if a repeat with a shorter wait times out, or one with another mode is refused', () => {
+    const { leader, follower, pass } = setUp();
+    leader.acquire('first', 0, 60_000);
+    const long = follower.acquire('k', 4000);
+    const [short, shared] = [leader.acquire('k', 1000), leader.acquire('k', 1000, 6000, { mode: 'shared' })];
+    pass(2000);
+    expect([short(), shared(), long()]).toMatchObject([{ code: 'LOCKD_BUSY' }, { code: 'LOCKD_INVALID' }, undefined]);
+    leader.release('first');
+    expect(long()).toHaveProperty('token');
+  });
+
+  test('two keyed waits with the same key and different leases each get the validMs of their own request', () => {
+    const { leader, follower, pass, info } = setUp();
+    leader.acquire('first', 0, 60_000);
+    pass(100);
+    const long = follower.acquire('k', 4000, 30_000);
+    pass(600);
+    const short = leader.acquire('k', 4000, 1000);
+    pass(600);
+    leader.release('first');
+    expect([long(), short()]).toMatchObject([
+      { validMs: 1200 + usableMs(30_000, true) },
+      { validMs: 600 + usableMs(1000, true) },
+    ]);
+    pass(30_000);
+    expect(info()).toBeDefined();
+  });
+
+  test('a keyed acquire that reuses a key with other names is a separate lock, not a repeat', () => {
+    const { fixture, leader } = setUp();
+    leader.acquire('k', 0, 6000, null, ['a', 'b']);
+    const isRepeat = (...names: string[]): boolean =>
+      fixture.node('n1').gateway.keyed.isRepeat(['keyed-acquire', 1, names, keyOf('k'), 0, 6000]);
+    expect([isRepeat('b', 'a'), isRepeat('a'), isRepeat('a', 'b', 'c'), isRepeat()]).toEqual([
+      true,
+      false,
+      false,
+      false,
+    ]);
+    expect(leader.acquire('k', 0, 6000, null, ['a', 'c'])()).toMatchObject({ code: 'LOCKD_BUSY' });
+  });
+
+  test('a keyed release that its node proposes twice still reports that it released the lock', () => {
+    const { fixture, leader } = setUp();
+    leader.acquire('k');
+    const { gateway } = fixture.node('n1');
+    leader.connection.send(['keyed-release', 9, ['a'], keyOf('k')]);
+    gateway.propose();
+    gateway.keyed.notifyPossibleLoss();
+    fixture.turn();
+    expect(fixture.log).toHaveLength(3);
+    expect(leader.connection.all('result').slice(1)).toEqual([['result', 9, { released: true }]]);
+  });
+
+  test('a keyed acquire that its node proposes again gets the answer of the later log entry', () => {
+    const { fixture, leader } = setUp();
+    const { gateway, table } = fixture.node('n1');
+    leader.connection.send(['keyed-acquire', 9, ['a'], keyOf('k'), 0, 6000]);
+    gateway.propose();
+    gateway.keyed.notifyPossibleLoss();
+    // The key is released between the two entries, so the grant of the first one must not be reported.
+    leader.connection.send(['keyed-release', 10, ['a'], keyOf('k')]);
+    fixture.turn();
+    expect(leader.connection.all('error').map(([, , id, code]) => [id, code])).toEqual([[9, 'LOCKD_NOT_HELD']]);
+    expect(table.inspect('a')).toBeUndefined();
+  });
+
+  test('a keyed wait gets its lock if its node has missed the grant because it installed a snapshot', () => {
+    const { fixture, leader, follower } = setUp();
+    leader.acquire('first');
+    const waiter = follower.acquire('k', 4000);
+    const { keyed } = fixture.node('n2').gateway;
+    vi.spyOn(keyed, 'granted').mockImplementationOnce(() => {});
+    leader.release('first');
+    expect(waiter()).toBeUndefined();
+    keyed.stateReplaced();
+    fixture.turn();
+    expect(waiter()).toHaveProperty('token');
+  });
+});
+
+describe('keyed requests of a client that disconnects', () => {
+  test('a node without a leader drops the keyed acquire of a disconnected client, but still sends its release', () => {
+    const { fixture, leader, follower, pass, info } = setUp();
+    leader.acquire('k');
+    fixture.elect(undefined);
+    follower.release('k');
+    follower.acquire('other', 0, 6000, null, ['b']);
+    follower.connection.break();
+    fixture.elect('n1');
+    pass(100);
+    expect([info('a'), info('b')]).toEqual([undefined, undefined]);
+  });
+
+  test.each([
+    ['a free lock', 'is proposed', { token: expect.any(Number) }],
+    ['a held lock', 'is proposed', { code: 'LOCKD_CONFLICT', outcome: 'unknown' }],
+    ['a held lock', 'waits', { code: 'LOCKD_CONFLICT', outcome: 'unknown' }],
+    ['a free lock', 'has no leader', { code: 'LOCKD_CONFLICT' }],
+  ])('if a client half-closes while its keyed acquire of %s %s, it gets an answer at once', (lock, state, answer) => {
+    const { fixture, leader, follower, info } = setUp();
+    const { keyed } = fixture.node('n2').gateway;
+    if (lock === 'a held lock') leader.acquire('first');
+    if (state === 'has no leader') fixture.elect(undefined);
+    if (state === 'is proposed') fixture.node('n2').stop();
+    const handle = vi.spyOn(keyed, 'handle');
+    const [acquired, released] = [follower.acquire('k', 4000), follower.release('k', ['b'])];
+    keyed.inputEnded(handle.mock.calls[0]?.[0] as Responder);
+    fixture.node('n2').resume();
+    fixture.turn();
+    expect(acquired()).toMatchObject(answer);
+    expect(released()).toEqual(state === 'has no leader' ? undefined : { released: false });
+    leader.release('first');
+    expect(info()?.holders ?? []).toHaveLength('token' in answer ? 1 : 0);
+  });
+});
+
+describe('keyed requests that a node cannot serve', () => {
+  test('a keyed wait fails as retryable, not as busy, if the leader does not end it in time', () => {
+    const { fixture, leader, follower, pass } = setUp();
+    leader.acquire('first');
+    pass(100);
+    const waiter = follower.acquire('k', 1000);
+    fixture.node('n1').stop();
+    pass(3950);
+    expect(waiter()).toBeUndefined();
+    pass(50);
+    expect(waiter()).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'unknown' });
+  });
+
+  test('a keyed acquire that was never sent to a leader fails with the outcome not-applied', () => {
+    const { fixture, follower, pass } = setUp();
+    fixture.elect(undefined);
+    const answer = follower.acquire('k');
+    pass(3000);
+    expect(answer()).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'not-applied' });
+  });
+
+  test('a node limits the keyed waits of all connections together, and still accepts releases', () => {
+    const { fixture, leader, follower } = setUp();
+    leader.acquire('first');
+    vi.spyOn(GATEWAY_LIMITS, 'maxKeyedPerNode', 'get').mockReturnValue(2 as never);
+    const answers = ['1', '2', '3'].map((key) => new Caller(fixture, 'n2').acquire(key, 1000)());
+    expect(answers).toMatchObject([undefined, undefined, { code: 'LOCKD_OVERLOADED' }]);
+    expect(follower.release('first')()).toEqual({ released: true });
+  });
+
+  test('the memory that a node counts for a keyed acquire is freed with its answer', () => {
+    const { fixture, leader } = setUp();
+    const noted = vi.spyOn(fixture.node('n1').gateway.memory, 'noteKeyed');
+    leader.acquire('k');
+    expect(noted.mock.calls.map(([bytes]) => Math.sign(bytes))).toEqual([1, -1]);
+  });
+
+  test.each([
+    [1, 0],
+    [2, FIRST_INDEX_MIN],
+  ])('a keyed acquire fails at once in an old cluster at level %i, and recommends an upgrade', (level, index) => {
+    const { leader } = setUp(Object.assign(new GatewayFixture(undefined, { level }), { beforeFirst: index }));
+    const message = expect.stringContaining('upgrade all nodes');
+    expect(leader.acquire('k')()).toMatchObject({ code: 'LOCKD_UNSUPPORTED', retryable: false, message });
+  });
+
+  test.each<[string, (fixture: GatewayFixture) => unknown, object]>([
+    [
+      'reaches level 3',
+      ({ nodes }) => nodes.forEach(({ table }) => table.raiseLevel(3, table.index, 1)),
+      { validMs: 5780 },
+    ],
+    ['stays at level 1', () => {}, { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('start all nodes') }],
+  ])('a keyed acquire in a new cluster waits up to 3 s, and is answered if the cluster %s', (_, happen, answer) => {
+    const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
+    const { fixture, leader, pass } = setUp(cluster);
+    const acquired = leader.acquire('k');
+    const { keyed } = fixture.node('n1').gateway;
+    pass(2950);
+    expect([acquired(), keyed.underWay]).toEqual([undefined, 1]);
+    happen(fixture);
+    pass(50);
+    expect([acquired(), keyed.underWay]).toMatchObject([answer, 0]);
   });
 });
