@@ -13,7 +13,7 @@ export function processMs(): number {
   return performance.now();
 }
 
-/** Milliseconds since 1970, for file names and people only. */
+/** Milliseconds since 1970 on the wall clock. Use it for names and display, not for measuring durations. */
 export function wallMs(): number {
   return Date.now();
 }

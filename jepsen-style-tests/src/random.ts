@@ -1,6 +1,6 @@
 /**
- * A seeded source of random numbers (mulberry32). Each concern splits its own source from the master seed, so a new
- * fault does not change the workload.
+ * A seeded random number generator (mulberry32). Each part of a test derives its own generator from the run's seed, so
+ * that adding a fault does not change the workload.
  */
 export class Random {
   #state: number;
@@ -9,7 +9,10 @@ export class Random {
     this.#state = seed >>> 0;
   }
 
-  /** A source for one concern. The same seed and name always give the same numbers. */
+  /**
+   * Derives an independent generator for the part of a test called `name`. The same seed and name give the same
+   * numbers.
+   */
   static split(seed: number, name: string): Random {
     let hash = (seed ^ 0x9e3779b9) >>> 0;
     // The high bits of the seed count too. Otherwise seeds above 2^32 would repeat those below.

@@ -1,6 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 
-/** A command line is wrong. The message says what would be right. */
+/** Thrown for an invalid command line. The message explains the correct usage. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
@@ -25,7 +25,10 @@ export function readArguments(args: readonly string[], options: NonNullable<Pars
   }
 }
 
-/** Reads the value of an option, or returns `fallback` if it is missing. Throws UsageError beyond the bounds. */
+/**
+ * Parses the integer value of an option, or returns `fallback` if it is missing. Throws UsageError unless it is from
+ * `low` to `high`.
+ */
 export function wholeNumber(
   name: string,
   text: string | boolean | undefined,

@@ -5,10 +5,10 @@ import { grantsOf } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
- * Checks that a request takes effect once, however often it was sent:
- * - A handle is granted a name once.
- * - An owner releases its grant once.
- * - A request that was refused or cancelled holds nothing. A cancelled one has `settleNs` for its cancel to arrive.
+ * Checks that a lock request takes effect only once, however often it was retried:
+ * - A request is granted a lock at most once.
+ * - A grant is released at most once.
+ * - A request that was refused or cancelled holds nothing. A cancellation has `settleNs` to reach the cluster.
  */
 export function checkAtMostOnce(lines: readonly HistoryLine[], options: { readonly settleNs?: number } = {}): Verdict {
   const settleNs = options.settleNs ?? 60e9;

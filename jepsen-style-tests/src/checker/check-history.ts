@@ -9,7 +9,7 @@ import { checkToldBeforeLost } from './told-before-lost.ts';
 import type { Verdict } from './verdict.ts';
 
 export interface CheckOptions extends LinearizabilityOptions {
-  /** How long a cancel may take to arrive. @default 60 s */
+  /** How long the cancellation of a lock request may take to reach the cluster. @default 60 s */
   readonly settleNs?: number;
 }
 

@@ -63,7 +63,7 @@ function queueNote(line: HistoryLine, at: (instantNs: number) => string): string
   return line.until === undefined ? queued : `${queued}; would have waited until ${at(line.until)}`;
 }
 
-/** Builds a failure, with the operations of its window described in time order. */
+/** Builds the report of one violation. `window` has the operations that show it, which are described in time order. */
 export function failure(key: string, what: string, window: readonly HistoryLine[], originNs: number): Failure {
   const inOrder = [...window].sort((a, b) => a.call - b.call);
   return { key, what, story: inOrder.map((line) => describeLine(line, originNs)), window: inOrder };

@@ -2,8 +2,8 @@ import { groupBy } from '../group-by.ts';
 import type { HistoryLine } from '../history/history-line.ts';
 
 /**
- * The lines that may have ended each owner's grant of one name, by owner. These are releases, answered or not, and
- * `expire` lines.
+ * For one lock, the history lines that may have ended each owner's grant, by owner. These are releases, with or without
+ * a response, and `expire` lines.
  */
 export type Endings = ReadonlyMap<string, readonly HistoryLine[]>;
 
@@ -22,8 +22,8 @@ export function mayEndNs(owner: string, endings: Endings): number {
 }
 
 /**
- * The lines that show how these grants ended. A counterexample needs them, because otherwise the holds appear to
- * continue.
+ * Returns the release or expiry lines of these owners' grants. A violation report needs them, because otherwise the
+ * locks would appear to be still held.
  */
 export function pendingNotifications(owners: readonly string[], endings: Endings): readonly HistoryLine[] {
   return owners.flatMap((owner) => {

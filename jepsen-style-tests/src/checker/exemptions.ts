@@ -1,6 +1,6 @@
 /**
- * A period in which a fault was active, so that time bounds are relaxed. `client` is the only client affected. Without
- * `client`, the fault affected all of them.
+ * A period in which an injected fault was active, so that the checkers relax their time bounds. If `client` is set, the
+ * fault affected only that client. Otherwise it affected all clients.
  */
 export interface Exemption {
   readonly fromNs: number;

@@ -7,11 +7,11 @@ import type { Verdict } from './verdict.ts';
 
 export interface ExpiryBoundOptions {
   readonly ttlNs: number;
-  /** When each leader was first observed. A new leader restarts every deadline at its full length. */
+  /** When each leader was first observed. A new leader restarts every TTL and lease at its full length. */
   readonly leadersSinceNs: readonly number[];
   /** Faults that may delay the service, or the answer to a client. */
   readonly exemptions: readonly Exemption[];
-  /** Extra time that is allowed for one commit, one push and a busy machine. @default 2 s */
+  /** Extra time that is allowed for a commit, the message that delivers the grant, and a busy machine. @default 2 s */
   readonly slackNs?: number;
 }
 
@@ -53,7 +53,8 @@ export function checkExpiryBound(lines: readonly HistoryLine[], options: ExpiryB
       if (expire === undefined || next.queued === undefined || next.disconnected === true) continue;
       const freeNs = latestFreeNs(grant, expire, released.get(grant.owner), next.return, options);
       if (freeNs === undefined || next.queued > freeNs) continue;
-      // A client whose answer was lost may have held the lock in between, until its cancel came or its session ended.
+      // A client whose acquire got no response may have held the lock between the two grants, until its cancellation
+      // arrived or its session ended. In that case the waiter's delay is legitimate.
       const mayHaveHeld = ({ call, until }: HistoryLine): boolean =>
         call < next.return && (until ?? call + UNANSWERED_NS) + options.ttlNs + slackNs > grant.return;
       if (unknown.some(mayHaveHeld)) continue;
@@ -73,7 +74,10 @@ export function checkExpiryBound(lines: readonly HistoryLine[], options: ExpiryB
   return findings.verdict('expiry upper bound', 'ends by a deadline with a live waiter');
 }
 
-/** The latest instant at which the grant and its reservation are over. `undefined` if no deadline ended the grant. */
+/**
+ * The latest instant at which the lock must be free again, including any `minHold` or `lockDelay`. `undefined` if no
+ * deadline applies.
+ */
 function latestFreeNs(
   grant: Grant,
   expire: HistoryLine,
@@ -82,17 +86,18 @@ function latestFreeNs(
   { ttlNs, leadersSinceNs }: ExpiryBoundOptions,
 ): number | undefined {
   const leaderNs = Math.max(0, ...leadersSinceNs.filter((atNs) => atNs <= untilNs));
-  // The grant may come long after the request. Only the answer bounds when it came, so its deadlines count from there.
+  // The lock may be granted long after the request. The response is the only upper bound on the time of the grant, so
+  // deadlines are counted from the response, or from a later leader change.
   const after = (lengthNs: number): number => Math.max(grant.return, leaderNs) + lengthNs;
-  // The SDK also releases a lock that it has lost. That release does not count: the lock comes free at its deadline or
-  // sooner.
+  // The SDK also sends a release for a lock that it has already lost. Such a release is ignored here, because the lock
+  // must still come free by its deadline.
   const isGivenBack = release !== undefined && (release.result !== 'unknown' || expire.told === undefined);
   if (isGivenBack) {
     // The holder released the lock, so only `minHold` can still reserve the name.
     if (grant.minHold === undefined || release.return === null) return undefined;
     return Math.max(release.return, after(grant.minHold));
   }
-  // The first of the grant's own deadlines ends it. A grant without one ends with its session, which renewals prolong.
+  // The grant ends at its own lease or `maxHold`, whichever is first. A grant with neither ends with its session.
   const own = [
     ...(grant.lease === undefined ? [] : [Math.max(after(grant.lease), expire.latest ?? 0)]),
     ...(grant.maxHold === undefined ? [] : [after(grant.maxHold)]),

@@ -5,8 +5,8 @@ import { Findings } from './findings.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
- * Checks that waiters are granted a name in the order of the log. If a request was told that it is queued (`queued`)
- * before another request was sent, the other one must not be granted first. The check exempts
+ * Checks that waiters are granted a lock in FIFO order. If request A was confirmed as queued (`queued`) before request
+ * B was sent, B must not be granted before A. The check exempts
  * - a waiter whose connection was closed while it waited,
  * - a waiter whose wait or connection may have ended by then (`until`, `heard`),
  * - two requests that do not exclude each other,
@@ -39,13 +39,15 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
       }
       for (let i = live.length - 1; i >= 0; i--) {
         const earlier = live[i] as (typeof waiters)[number];
-        // This wait was over before the call, so it was also over before every later call.
+        // The earlier request stopped waiting before `later` was sent. Calls are visited in order, so no remaining
+        // request can overtake it either.
         if (overNs(earlier) < later.call) {
           live.splice(i, 1);
           continue;
         }
         findings.judged++;
-        // Both may hold the name together. If the answer to the earlier one was lost, its phase is not known.
+        // Two shared requests may hold the lock together, with the same token. If the earlier request got no response,
+        // its token is unknown, so the order cannot be checked.
         if (
           modeOf(earlier) === 'shared' &&
           modeOf(later) === 'shared' &&
@@ -70,8 +72,8 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
 }
 
 /**
- * The earliest instant at which this request may have left the queue without a grant. Grants are compared by their
- * tokens.
+ * The earliest instant at which the request may have left the wait queue. For a granted request this is the time of the
+ * response, and the caller determines the order from the fencing tokens.
  */
 function overNs(waiter: HistoryLine): number {
   if (waiter.result === 'ok') return waiter.return ?? Infinity;

@@ -4,7 +4,7 @@ import { type Failure, MAX_FAILURES_KEPT, type Verdict } from './verdict.ts';
 
 /** Collects the violations that one check finds in a history, and produces its verdict. */
 export class Findings {
-  /** How many operations or pairs were checked. */
+  /** How many operations, or pairs of operations, this check has examined. */
   judged = 0;
   readonly #originNs: number;
   readonly #failures: Failure[] = [];
@@ -13,12 +13,12 @@ export class Findings {
     this.#originNs = originOf(lines);
   }
 
-  /** Adds a violation. `window` has the lines that show it. */
+  /** Records a violation on the lock `key`. `window` has the history lines that show the violation. */
   add(key: string, what: string, window: readonly HistoryLine[]): void {
     this.#failures.push(failure(key, what, window, this.#originNs));
   }
 
-  /** `unit` names what was checked, in the plural. */
+  /** Returns the check's result. `unit` is the plural noun for the checked items in the summary, such as "requests". */
   verdict(check: string, unit: string): Verdict {
     const { judged } = this;
     const [first] = this.#failures;

@@ -6,16 +6,17 @@ import { grantsOf, wentBack } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
- * Checks that the service does not give a lock to somebody else before the lease of its holder may be over. Grants are
- * taken in the order of their tokens. A grant that excludes the one before it must not be answered before that one may
- * have ended: before its first release was sent or its `expire` line begins. If the tokens themselves are in the wrong
- * order, `checkTokens` reports it.
+ * Checks that the service does not grant a lock to a new holder while the previous holder's lease is still valid.
+ * Grants are compared in the order of their fencing tokens. The response to a conflicting grant must not arrive before
+ * the previous grant may have ended, which is at its first release request or at the start of its `expire` line. Tokens
+ * that are out of order are reported by `checkTokens` instead.
  */
 export function checkLeaseBounds(lines: readonly HistoryLine[]): Verdict {
   const findings = new Findings(lines);
   for (const [key, ofKey] of groupBy(lines, (line) => line.key)) {
     const endings = endingsOf(ofKey);
-    // By owner: when an upgrade may have ended its shared grant. The upgraded grant has its own token.
+    // For each owner, the earliest time at which an upgrade may have ended its shared grant. The upgrade gets a new
+    // token.
     const upgradedNs = new Map<string, number>();
     for (const line of ofKey) {
       if (line.op === 'upgrade' && line.owner !== null && line.result !== 'fail')

@@ -6,31 +6,31 @@ import { knownBy, shrinkWindow } from './shrink.ts';
 import { type Failure, MAX_FAILURES_KEPT, type Verdict } from './verdict.ts';
 
 /**
- * Checks that the operations of each key have a valid order: each takes effect at one instant between its call and its
- * answer, and a lock table that follows the rules below would give the same answers. Each key is checked by itself,
- * because linearizability is local.
+ * Checks that the operations on each key are linearizable: each takes effect at one instant between its call and its
+ * response, and a lock table that follows the rules below would give the same responses. Each key is checked
+ * separately, because linearizability is a local property.
  *
- * The state of a key is the set of owners that hold it. The rules:
+ * The state of a key is the set of owners (lock requests) that hold it. The rules:
  *
  * - `acquire ok` adds the owner. The key must be free, or held by shared owners only (for a shared lock), or have fewer
- *   than `limit` permits out. An owner names a handle, so it is granted a key only once.
- * - `acquire fail` needs the named holder to hold the key, or somebody if it names nobody. With `because` it says
- *   nothing.
- * - `release ok` removes the owner, who must hold the key. `release fail` needs the owner not to hold it. It does not
- *   matter who asked.
+ *   than `limit` permits in use. An owner is one request, so it is granted a key only once.
+ * - `acquire fail` requires that the named holder holds the key, or any owner if no holder is named. A refusal with
+ *   `because` is not checked.
+ * - `release ok` removes the owner, which must hold the key. `release fail` requires that the owner does not hold it.
+ *   It does not matter which client sent the release.
  * - `release unknown` and `expire` remove the owner at any time after their call, or never.
- * - `acquire ok` with `steal` also removes everybody who holds the key, in the same instant. If the answer to a thief
- *   was lost, `release unknown` lines end what it may have taken.
+ * - `acquire ok` with `steal` also removes all holders of the key, atomically. If the response to a steal was lost,
+ *   `release unknown` lines end the grants that it may have taken.
  * - `upgrade ok` makes the only shared owner exclusive. `downgrade ok` makes the exclusive owner shared.
- * - `upgrade fail` needs another shared owner. It says nothing if that may be an owner whose answer was lost.
- * - `read ok` needs exactly the holders that it names, or nobody for `null`. If it names one holder of a shared lock,
- *   others may hold it too.
+ * - `upgrade fail` requires another shared owner. It is not checked if that owner's response may have been lost.
+ * - `read ok` requires exactly the holders that it names, or none for `null`. If it names one holder of a shared lock,
+ *   others may hold the lock too.
  * - An acquire, upgrade or downgrade that is `unknown` takes effect at any time after its call, or never.
  *
- * The search is the algorithm of Wing and Gong with memoised configurations. It goes forward in time and keeps every
- * configuration that the history so far allows: a state, and the operations that took effect before their answer. So a
- * contradiction is found at the answer that completes it. Configurations stay few, because the search tries an
- * operation early only if that can matter: see `isLazy` and `isEager`.
+ * The search is the algorithm of Wing and Gong with memoized configurations. A configuration is a state plus the
+ * operations that took effect before their response. The search goes forward in time and keeps every configuration that
+ * the history so far allows, so it finds a contradiction at the response that completes it. To keep configurations few,
+ * it tries an operation early only if that can change the result: see `isLazy` and `isEager`.
  */
 export function checkLinearizability(lines: readonly HistoryLine[], options: LinearizabilityOptions = {}): Verdict {
   const check = 'linearizability';
@@ -77,21 +77,24 @@ export function checkLinearizability(lines: readonly HistoryLine[], options: Lin
 
 export interface LinearizabilityOptions {
   /**
-   * How many configurations the search may look at for one key. Beyond that the key is undecided. @default 20,000,000
+   * How many states the linearizability search may visit for one key before it reports the key as undecided. @default
+   * 20,000,000
    */
   readonly maxSteps?: number;
-  /** How many configurations may be open at one instant. @default 200,000 */
+  /** How many candidate states the linearizability search may keep at a time. @default 200,000 */
   readonly maxConfigurations?: number;
 }
 
 const DEFAULT_MAX_STEPS = 20_000_000;
 const DEFAULT_MAX_CONFIGURATIONS = 200_000;
-/** A request without an answer is over after this time: its client has cancelled it, or its session has ended. */
+/**
+ * A request without a response counts as ended after this time: its client has cancelled it, or its session has ended.
+ */
 const LONGEST_UNANSWERED_NS = 60e9;
 
 export type KeyResult =
   | { readonly outcome: 'pass' | 'undecided'; readonly operations: number; readonly steps: number }
-  /** `atNs`: the time of the answer that no order explains. */
+  /** `atNs` is the time of the first response that is impossible in every order of the operations. */
   | { readonly outcome: 'fail'; readonly operations: number; readonly steps: number; readonly atNs: number };
 
 type Operation = {
@@ -99,14 +102,20 @@ type Operation = {
   readonly callNs: number;
   /** When the answer came. Infinity if there was none. */
   readonly returnNs: number;
-  /** The search tries this operation only at its response, because trying it earlier cannot help. */
+  /**
+   * If true, the linearizability search applies this operation only at its response. An earlier position could not make
+   * the history valid.
+   */
   isLazy: boolean;
-  /** The search applies this operation at its call, which excludes no valid order. */
+  /**
+   * If true, the linearizability search applies this operation at its call. A later position could not make the history
+   * valid.
+   */
   isEager: boolean;
 } & (
   | { readonly type: 'grant'; readonly owner: number; readonly steals: boolean }
   | { readonly type: 'end'; readonly owner: number }
-  /** `isSettled`: the owner had been granted the key before this call, so it cannot be granted the key later. */
+  /** An upgrade or downgrade. `isSettled` is true if the owner's acquire had already returned before this call. */
   | { readonly type: 'convert'; readonly owner: number; readonly to: 'exclusive' | 'shared'; isSettled: boolean }
   | { readonly type: 'held-by' | 'not-held-by' | 'shared-with-others'; readonly owner: number }
   | { readonly type: 'held-exactly-by'; readonly owners: readonly number[] }
@@ -116,29 +125,28 @@ type Operation = {
 interface Owner {
   readonly mode: 'exclusive' | 'shared' | 'permit';
   readonly limit: number;
-  /** From this instant on the grant may end without an answered release. */
+  /** The earliest instant at which the grant may end without a confirmed release, for example by expiry. */
   readonly mayEndNs: number;
-  /**
-   * An owner that changes between exclusive and shared has two numbers, one for each mode. This is the other number.
-   */
+  /** An owner that upgrades or downgrades its lock has two ids, one for each mode. This is its id in the other mode. */
   readonly twin: number | undefined;
 }
 
 /**
- * A state of the key, and the operations that took effect before their answer. Both lists are sorted and never changed.
+ * One state of the linearizability search: the holders of the key, and the ids of operations that have taken effect but
+ * have no response yet. Both lists are sorted and immutable.
  */
 interface Configuration {
   readonly holders: readonly number[];
   readonly done: readonly number[];
 }
 
-/** Checks one key. `lines` must be of this key only. */
+/** Checks the history of one key for linearizability. `lines` must not contain other keys. */
 export function checkKey(lines: readonly HistoryLine[], options: LinearizabilityOptions = {}): KeyResult {
   const maxSteps = options.maxSteps ?? DEFAULT_MAX_STEPS;
   const maxConfigurations = options.maxConfigurations ?? DEFAULT_MAX_CONFIGURATIONS;
   const { operations, owners, lastUseNs } = operationsOf(lines);
 
-  /** The number under which the owner holds the key, in either mode. */
+  /** Returns the id under which `owner` is among `holders`. An owner that changes its lock mode has one id per mode. */
   const heldAs = (holders: readonly number[], owner: number): number | undefined => {
     if (holders.includes(owner)) return owner;
     const twin = owners[owner]?.twin;
@@ -173,7 +181,9 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
     }
   };
 
-  /** The holders after this change. `undefined` if the change is not possible. */
+  /**
+   * Returns the lock's holders after applying the operation `change`, or `undefined` if it is impossible in this state.
+   */
   const changed = (holders: readonly number[], change: Operation): readonly number[] | undefined => {
     switch (change.type) {
       case 'grant':
@@ -196,7 +206,8 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
     }
   };
 
-  // At equal instants calls come before answers, so operations that touch are concurrent.
+  // At equal instants, calls are ordered before responses. So an operation that starts exactly when another ends counts
+  // as concurrent with it.
   const byCall = [...operations].sort((a, b) => a.callNs - b.callNs);
   const byReturn = operations
     .filter((operation) => operation.returnNs !== Infinity)
@@ -208,15 +219,15 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
   let steps = 0;
 
   /**
-   * Adds to `done` every read-only operation that this state satisfies. These change nothing, so delaying them cannot
-   * help.
+   * Marks as done every pending read-only operation whose result matches these holders. Such operations change nothing,
+   * so postponing them cannot help the search.
    */
   const settle = (holders: readonly number[], done: readonly number[]): Configuration => {
     let settled: number[] | undefined;
     for (const observer of openObservers) {
       if (!done.includes(observer.id) && holds(holders, observer)) (settled ??= [...done]).push(observer.id);
     }
-    // If the owner no longer holds the key, its unanswered change of mode can no longer do anything.
+    // A pending upgrade or downgrade cannot take effect once its owner has lost the key, so mark it as done.
     for (const change of openUnanswered) {
       if (change.type !== 'convert' || !change.isSettled || done.includes(change.id)) continue;
       if (heldAs(holders, change.owner) === undefined) (settled ??= [...done]).push(change.id);
@@ -230,8 +241,8 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
     return true;
   };
   /**
-   * Whether this configuration is redundant: an unanswered acquire has started and ended in it, and `map` has the same
-   * state with that acquire still pending, which allows at least the same orders.
+   * Whether this search state is redundant. It is if an acquire without a response has been granted and has ended in
+   * it, and `map` has the same state with that acquire still pending, which allows at least the same orders.
    */
   const isDominated = (map: ReadonlyMap<string, Configuration>, { holders, done }: Configuration): boolean => {
     for (const unanswered of openUnanswered) {
@@ -265,7 +276,7 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
       configurations = after;
     }
 
-    // Collects every configuration in which `answered` has taken effect.
+    // Collect every search state in which the operation `answered` has taken effect.
     let reached = new Map<string, Configuration>();
     const seen = new Map<string, Configuration>();
     const queue: Configuration[] = [];
@@ -296,7 +307,8 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
     if (reached.size === 0) return { outcome: 'fail', operations: operations.length, steps, atNs: answered.returnNs };
     openChanges.delete(answered);
     openObservers.delete(answered);
-    // No later answer depends on these operations any more, so configurations that differ only in them are merged.
+    // Forget operations without a response once no later response can depend on them. Search states that differ only in
+    // those operations are merged.
     for (const unanswered of openUnanswered) {
       const isSpent =
         unanswered.type === 'convert'
@@ -353,7 +365,10 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
   const operations: Operation[] = [];
   const unanswered: Operation[] = [];
   const converted = new Set<number>();
-  /** For each owner: when the last answer came that names it. An unanswered acquire matters only until then. */
+  /**
+   * For each owner, the time of the last response that names it. After that time, it no longer matters whether the
+   * owner's unanswered acquire took effect.
+   */
   const observedUntilNs = new Map<number, number>();
   let anonymousUntilNs = -Infinity;
   const unansweredNs = lines.flatMap(({ op, result, call }) =>
@@ -380,7 +395,7 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
       if (line.result !== 'ok') continue;
       const owners = (line.holders ?? (line.holder === null ? [] : [line.holder])).map(ownerId);
       for (const owner of owners) observe(owner, base.returnNs);
-      // The plain `holder` of a shared lock is one of several. Only `holders` names all of them.
+      // For a shared lock, `holder` may be only one of several holders. Only `holders` lists all of them.
       const isOneOfSeveral = line.holders === undefined && line.holder !== null && modeOf(line) !== 'exclusive';
       operations.push(
         isOneOfSeveral
@@ -393,8 +408,8 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
     if (line.op === 'upgrade' || line.op === 'downgrade') {
       if (line.result === 'fail') {
         if (line.op === 'downgrade') continue;
-        // The refusal does not name the other holders. One may be an owner whose response was lost, and trying all of
-        // those takes too long.
+        // A refused upgrade does not name the other holders. Skip it if one of them may be an acquire whose response
+        // was lost, because trying all of those takes too long.
         if (unansweredNs.some((callNs) => callNs <= base.returnNs && callNs > base.callNs - LONGEST_UNANSWERED_NS))
           continue;
         observe(owner, base.returnNs);
@@ -424,7 +439,7 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
       const steals = line.result === 'ok' && line.steal === true;
       (line.result === 'ok' ? operations : unanswered).push({ ...base, type: 'grant', owner, steals });
     } else if (line.thief !== undefined && thieves.has(line.thief)) {
-      // The steal itself ends this grant.
+      // Ignore this synthetic release: the steal got a response, and its own operation removes the former holder.
     } else if (line.op === 'expire' || line.result === 'unknown') {
       mayEndNs.set(owner, Math.min(mayEndNs.get(owner) ?? Infinity, line.call));
     } else {
@@ -433,7 +448,8 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
     }
   }
   const lastUseNs = new Map<number, number>();
-  // A handle cannot be granted a key twice. Of several unanswered acquires of one handle, the first stands for all.
+  // One lock request cannot be granted twice, so a second grant makes the history invalid. If a request has several
+  // acquires without a response, only the first is kept.
   const granted = new Set<number>();
   operations.forEach((operation, index) => {
     if (operation.type !== 'grant') return;
@@ -474,14 +490,15 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
 }
 
 /**
- * Marks the operations that have a fixed place in the order. If a history has any order, it also has one with these
- * places.
+ * Prunes the linearizability search by marking operations that need to be tried at only one position. If a history has
+ * any valid order, it also has one with these positions.
  *
- * A grant is lazy if nothing shows that it took effect before its answer: until then nobody saw its owner hold the key,
- * and the grant could not have ended. To move it to its answer keeps the order valid, because before that it could only
- * have been in the way of others.
+ * A grant is lazy (applied at its response) if nothing shows that it took effect earlier: until then, no operation
+ * observed its owner as a holder, and the grant could not have ended. Moving it to its response keeps the order valid,
+ * because before that it could only have blocked other requests.
  *
- * A release is eager if nobody can have seen its owner hold the key after the call. The reason is the same.
+ * For the same reason, a release is eager (applied at its call) if no operation can have observed its owner as a holder
+ * after the call.
  */
 function findShortCuts(operations: readonly Operation[], owners: readonly Owner[]): void {
   const firstSeenNs = new Map<number, number>();
@@ -512,7 +529,7 @@ function findShortCuts(operations: readonly Operation[], owners: readonly Owner[
     }
   }
   const anonymousOverlaps = overlaps(anonymous);
-  // A grant that may have been stolen before its answer must also be tried earlier.
+  // A grant that may have been stolen before its response cannot be postponed to that response.
   const theftOverlaps = overlaps(thefts);
   for (const operation of operations) {
     if (operation.type === 'grant' && operation.returnNs !== Infinity) {
@@ -532,7 +549,7 @@ function findShortCuts(operations: readonly Operation[], owners: readonly Owner[
   }
 }
 
-/** Returns a function that tells whether any of `operations` overlaps a time. It takes logarithmic time. */
+/** Returns a function that tests, in logarithmic time, whether any of `operations` overlaps a time range. */
 function overlaps(operations: readonly Operation[]): (fromNs: number, toNs: number) => boolean {
   const byCall = [...operations].sort((a, b) => a.callNs - b.callNs);
   const latestReturnNs: number[] = [];
@@ -552,7 +569,8 @@ function overlaps(operations: readonly Operation[]): (fromNs: number, toNs: numb
 function explain(key: string, lines: readonly HistoryLine[], atNs: number, originNs: number): Failure {
   const window = shrinkWindow(lines, atNs, (part) => checkKey(part, { maxSteps: 2_000_000 }).outcome === 'fail');
   const what = clashOf(window) ?? contradictionOf(window, atNs, originNs);
-  // The contradiction does not need these lines, but they show the reader how the holds in the window ended.
+  // Add the releases and expiries of the owners involved. The violation does not depend on them, but they show the
+  // reader of the report how the grants ended.
   const involved = new Set(
     window.flatMap((line) => (line.op === 'acquire' && line.result !== 'fail' ? [line.owner] : [])),
   );
@@ -561,7 +579,7 @@ function explain(key: string, lines: readonly HistoryLine[], atNs: number, origi
   return failure(key, what, [...told], originNs);
 }
 
-/** Describes the answer that contradicts the rest of the window. */
+/** Describes the response that makes the operations in `window` non-linearizable. */
 function contradictionOf(window: readonly HistoryLine[], atNs: number, originNs: number): string {
   const result = checkKey(knownBy(atNs, window), { maxSteps: 2_000_000 });
   const failedNs = result.outcome === 'fail' ? result.atNs : atNs;
@@ -569,7 +587,9 @@ function contradictionOf(window: readonly HistoryLine[], atNs: number, originNs:
   return `no order of the operations allows this answer: ${answers.join('; or ')}`;
 }
 
-/** Describes the commonest contradiction in one sentence: two grants that held at the same time. */
+/**
+ * Describes the most common violation, two grants of a lock that overlap. `undefined` if `window` shows another kind.
+ */
 function clashOf(window: readonly HistoryLine[]): string | undefined {
   const grants = window.filter((line) => line.op === 'acquire' && line.result === 'ok');
   const [first, second] = [...grants].sort((a, b) => (a.return ?? 0) - (b.return ?? 0));

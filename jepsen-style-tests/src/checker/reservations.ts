@@ -5,10 +5,10 @@ import { grantsOf } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
- * Checks that a name stays reserved: for `minHold` after a grant, however soon it is released, and for `lockDelay`
- * after a grant that its holder did not release. Each grant counts from the earliest instant at which it can have been
- * made: after its request, and after the grant before it can have ended. So a late response does not relax the check. A
- * steal need not respect a reservation.
+ * Checks that a lock is not granted again too early: within `minHold` after a grant, even if it was released sooner, or
+ * within `lockDelay` after a grant that its holder did not release. Each grant counts from the earliest instant at
+ * which it can have been made, which is after its request and after the previous grant can have ended. So a delayed
+ * response causes no false violation. Steals are exempt.
  */
 export function checkReservations(lines: readonly HistoryLine[]): Verdict {
   const findings = new Findings(lines);
@@ -16,7 +16,8 @@ export function checkReservations(lines: readonly HistoryLine[]): Verdict {
     const grants = grantsOf(ofKey).sort((a, b) => a.token - b.token);
     if (!grants.some(({ minHold, lockDelay }) => minHold !== undefined || lockDelay !== undefined)) continue;
     const ends = endsOf(ofKey);
-    // Shared grants and permits can hold the name together, so a reservation does not constrain the next grant.
+    // Skip locks with shared grants or permits: these can overlap, so `minHold` and `lockDelay` do not constrain the
+    // next grant.
     if (grants.some((grant) => modeOf(grant) !== 'exclusive')) continue;
     let grantedNs = -Infinity;
     grants.forEach((grant, at) => {
@@ -28,7 +29,7 @@ export function checkReservations(lines: readonly HistoryLine[]): Verdict {
       findings.judged++;
       const freeNs = freeFrom(grant, grantedNs, ends);
       if (next.return >= freeNs) return;
-      // The next grants are checked without this broken reservation.
+      // Forget the time of this grant, so that one violation is not reported again for the following grants.
       grantedNs = -Infinity;
       const end = ends.get(grant.owner);
       findings.add(
@@ -74,7 +75,8 @@ function endsOf(ofKey: readonly HistoryLine[]): ReadonlyMap<string, End> {
     end.earliestNs = Math.min(end.earliestNs, line.call);
     end.lines.push(line);
     if (line.op !== 'release') continue;
-    // If the holder was notified of the loss first, the release is only the SDK's cleanup, and does not count.
+    // A release sent after the holder was notified of the loss is only the SDK's cleanup, and does not prevent
+    // `lockDelay`.
     const told = expires.get(line.owner)?.told;
     if (line.result === 'ok' || told === undefined || line.call < told) end.isRelease = true;
   }

@@ -1,9 +1,9 @@
 import type { HistoryLine } from '../history/history-line.ts';
 
 /**
- * Finds a small part of a failing history that still fails. The search is greedy: it first looks for the shortest
- * stretch before the failure, then leaves out every owner that the failure does not need. With an owner go all lines
- * that name it, so the other lines keep their meaning.
+ * Shrinks a failing history to a small part that still fails. The search is greedy: it first finds the shortest period
+ * before the failure, then removes every owner (lock request) that the failure does not need. All lines that name an
+ * owner are removed together, so the remaining lines keep their meaning.
  */
 export function shrinkWindow(
   lines: readonly HistoryLine[],
@@ -12,7 +12,8 @@ export function shrinkWindow(
 ): readonly HistoryLine[] {
   const originals = new Map<HistoryLine, HistoryLine>();
   const until = knownBy(atNs, lines, originals);
-  // Few failures need refusals that name no holder. If one does, it is usually the last response.
+  // First try without the refused requests that name no holder, since few failures need them. Then try with only the
+  // refusal at the time of the failure.
   const part = [
     until.filter((line) => !isAboutSomebody(line)),
     until.filter((line) => !isAboutSomebody(line) || line.return === atNs),
@@ -53,7 +54,8 @@ function shrink(
     const kept = new Set(owners);
     const keptExtra = new Set(extra);
     return until.filter((line) => {
-      // Keep every owner that may have caused a refusal. Without one of them, a correct refusal could look wrong.
+      // Keep a refused request only together with all owners that may have caused the refusal. Otherwise a correct
+      // refusal could look wrong.
       if (meant.get(line)?.some((owner) => !kept.has(owner)) === true) return false;
       const named = ownersOf(line);
       return named.length === 0 ? keptExtra.has(line) : named.every((owner) => kept.has(owner));
@@ -73,7 +75,7 @@ function shrink(
   let extra: readonly HistoryLine[] = fails(only(owners, [])) ? [] : nameless.slice(-64);
   if (!fails(only(owners, extra))) extra = nameless;
 
-  // Leaves out whole chunks first, then single owners. So a window of two owners out of thousands takes a few dozen
+  // Remove whole chunks of owners first, then single owners. So finding two owners among thousands takes a few dozen
   // tries.
   for (let chunk = Math.max(1, owners.length >> 1); ; chunk = Math.max(1, chunk >> 1)) {
     for (let at = 0; at < owners.length; ) {
@@ -87,7 +89,7 @@ function shrink(
     const fewer = extra.filter((_, index) => index !== at);
     if (fails(only(owners, fewer))) extra = fewer;
   }
-  // Of the owners that are left, single reads and refusals that the failure does not need go too.
+  // Finally, remove each read and each refused request that the failure does not need.
   let window = only(owners, extra);
   for (const line of [...window]) {
     if (isChange(line)) continue;
@@ -97,7 +99,7 @@ function shrink(
   return window;
 }
 
-/** Whether the line may have changed the lock. Reads and refusals do not. */
+/** Whether the operation may have changed the state of the lock. Reads and refused requests do not. */
 function isChange(line: HistoryLine): boolean {
   return line.op !== 'read' && line.result !== 'fail';
 }

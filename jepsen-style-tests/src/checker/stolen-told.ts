@@ -24,15 +24,14 @@ export function checkStolenTold(
     for (const [at, thief] of grants.entries()) {
       const victim = grants[at - 1];
       const expire = victim === undefined ? undefined : expires.get(victim.owner);
-      // If the holder had lost the lock before the steal, the steal did not affect it.
+      // Skip the steal if the previous holder had already lost the lock before it.
       if (thief.steal !== true || victim === undefined || expire?.told === undefined || expire.told < thief.call)
         continue;
       const putOffNs = delayNs(options.exemptions, thief.call, expire.told, victim.client, options.ttlNs);
       if (putOffNs === undefined) continue;
       const heldForNs = (expire.lastHeld ?? 0) - thief.return;
       const isLate = heldForNs > options.withinNs + putOffNs;
-      // The holder released the lock before it was told, so this does not show whether it would have been told in
-      // time.
+      // The holder released the lock before it was notified of the steal, so the notification delay cannot be checked.
       if (!isLate && (released.get(victim.owner)?.call ?? Infinity) < expire.told) continue;
       findings.judged++;
       if (!isLate) continue;

@@ -6,7 +6,7 @@ import type { Verdict } from './verdict.ts';
 
 type Grant = HistoryLine & { readonly owner: string; readonly token: number; readonly return: number };
 
-/** Answered grants. An upgrade counts as a grant: it has the same owner, is exclusive and has its own token. */
+/** Returns the successful acquires and upgrades. An upgrade counts as a grant because it gets its own fencing token. */
 export function grantsOf(lines: readonly HistoryLine[]): Grant[] {
   return lines.filter(
     (line): line is Grant =>
@@ -18,9 +18,9 @@ export function grantsOf(lines: readonly HistoryLine[]): Grant[] {
 }
 
 /**
- * Whether the grant with the larger token came first. Call times do not always show that, because a waiter calls long
- * before its grant. In that case, the larger one came first if it was answered before the smaller one can have ended,
- * and may have ended before the smaller one was answered.
+ * Whether two grants are out of order: the grant with the larger fencing token was made first. Call times do not always
+ * show the order, because a waiter calls long before its grant. Then `larger` came first if its response arrived before
+ * `smaller` can have ended, and it may have ended before the response to `smaller`.
  */
 export function wentBack(smaller: Grant, larger: Grant, endings: Endings): boolean {
   if (smaller.op !== 'acquire' || larger.op !== 'acquire' || smaller.owner === larger.owner) return false;
@@ -30,12 +30,11 @@ export function wentBack(smaller: Grant, larger: Grant, endings: Endings): boole
 }
 
 /**
- * Checks the tokens of each name:
+ * Checks the fencing tokens of each lock:
  * - A later grant has a larger token.
- * - Shared grants that overlap are one phase and have the same token. After the phase is over, its token never comes
- *   back.
- * - An upgrade ends its owner's part in the phase and has its own token.
- * - A downgrade opens a phase with the token that the grant has.
+ * - Overlapping shared grants form one phase and have the same token. The token is never reused after that phase.
+ * - An upgrade removes its owner from the phase and gets a new token.
+ * - A downgrade starts a phase with the grant's current token.
  * - A read shows a token that the holder was given.
  */
 export function checkTokens(lines: readonly HistoryLine[]): Verdict {
@@ -48,8 +47,8 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       (line) => line.op === 'acquire' && line.result === 'unknown' && modeOf(line) === 'shared',
     );
 
-    // Goes through the grants in the order of their calls. `largest` has the largest token of those answered before the
-    // call.
+    // Visit the grants in the order of their calls. `largest` is the grant with the largest token among those whose
+    // response arrived before the current call.
     const byReturn = [...grants].sort((a, b) => a.return - b.return);
     let answered = 0;
     let largest: Grant | undefined;
@@ -69,7 +68,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
     const byTokenOrder = [...grants].sort((a, b) => a.token - b.token);
     for (const [at, grant] of byTokenOrder.entries()) {
       const next = byTokenOrder[at + 1];
-      // The loop above has reported grants that were requested after the other's answer.
+      // Skip a grant that was requested after the response to `next`: the loop above has already reported that pair.
       if (next === undefined || next.return < grant.call || !wentBack(grant, next, endings)) continue;
       findings.add(
         key,
@@ -81,7 +80,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
     for (const [token, same] of groupBy(grants, (grant) => grant.token)) {
       const inOrder = [...same].sort((a, b) => a.call - b.call);
       const [first] = inOrder as [Grant];
-      // A grant may share its token from its downgrade on.
+      // Only shared grants may have the same token. An exclusive grant counts as shared after its downgrade.
       const alone = inOrder.find((grant) =>
         inOrder.some((other) => other !== grant && !sharesBy(grant, other.return, ofKey)),
       );
@@ -97,7 +96,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       }
       let phaseEndsNs = endNs(first, ofKey);
       for (const grant of inOrder.slice(1)) {
-        // An owner whose answer was lost may have kept the phase open.
+        // A shared acquire whose response was lost may have held the lock in between, which keeps the token in use.
         const mayBeOpen = unanswered.some((line) => line.call < grant.call && line.call > first.call - LONGEST_WAIT_NS);
         if (grant.call > phaseEndsNs && !mayBeOpen) {
           findings.add(
@@ -120,7 +119,8 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       const given = ofOwner.get(read.holder);
       findings.judged++;
       if (given === undefined || unsure.has(read.holder)) continue;
-      // A token cannot show before its grant was requested, nor after the next grant was answered.
+      // A read can return a token only after its grant was requested, and before the owner's next grant (an upgrade)
+      // returned.
       const possible = given.filter(
         (grant, at) => grant.call <= (read.return ?? Infinity) && (given[at + 1]?.return ?? Infinity) >= read.call,
       );
@@ -139,7 +139,7 @@ function conversionsOf(grant: Grant, ofKey: readonly HistoryLine[]): readonly Hi
   return ofKey.filter((line) => (line.op === 'upgrade' || line.op === 'downgrade') && line.owner === grant.owner);
 }
 
-/** Whether this grant may share its token with a grant that was answered at `instantNs`. */
+/** Whether `grant` was in shared mode by `instantNs`, so that another grant made by then may have the same token. */
 function sharesBy(grant: Grant, instantNs: number, ofKey: readonly HistoryLine[]): boolean {
   if (grant.op === 'acquire' && modeOf(grant) === 'shared') return true;
   return conversionsOf(grant, ofKey).some(
@@ -148,14 +148,14 @@ function sharesBy(grant: Grant, instantNs: number, ofKey: readonly HistoryLine[]
 }
 
 /**
- * An older request counts as over. The time is long because sessions do not expire while there is no leader, which may
- * be a minute or two.
+ * A request without a response counts as ended after this time. The time is long because sessions do not expire while
+ * there is no leader, which may last a minute or two.
  */
 const LONGEST_WAIT_NS = 300e9;
 
 const endCache = new WeakMap<readonly HistoryLine[], Map<string, number>>();
 
-/** The instant at which the grant was certainly over. */
+/** The instant by which the grant had certainly ended, through a confirmed release or upgrade. Otherwise Infinity. */
 function endNs(grant: Grant, ofKey: readonly HistoryLine[]): number {
   let ends = endCache.get(ofKey);
   if (ends === undefined) {

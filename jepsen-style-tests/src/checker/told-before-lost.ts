@@ -30,15 +30,16 @@ export function checkToldBeforeLost(lines: readonly HistoryLine[]): Verdict {
       while (at < grants.length && grants[at]?.token === grant.token) at++;
       const next = grants[at];
       if (next === undefined || next.owner === grant.owner || expire === undefined) continue;
-      // The next grant came first, with a token that is too large. `checkTokens` reports that.
+      // The two grants were made in the opposite order of their tokens. `checkTokens` reports that violation.
       if (wentBack(grant, next, endings)) continue;
-      // The owner left this phase by an upgrade and has another token since.
+      // The owner has upgraded its shared lock since this grant. The upgraded grant is checked under its own token.
       if ((newestToken.get(grant.owner) ?? 0) > grant.token) continue;
       const ends = releases.get(grant.owner) ?? [];
-      // A steal or an administrator ended the grant on purpose. The guarantee does not cover that.
+      // A steal or a forced release ended the grant. In that case the holder need not be notified before the next
+      // grant.
       if (ends.some((line) => !isBy(line, grant) && line.result !== 'fail' && line.call <= next.return)) continue;
       findings.judged++;
-      // A holder that asked to release the lock no longer relies on it, whatever became of the request.
+      // A holder that has sent a release no longer relies on the lock, whether or not the release succeeded.
       const goodbyes = ends.filter((line) => isBy(line, grant));
       const window = [grant, next, expire, ...goodbyes];
       if (expire.lastHeld !== undefined && expire.lastHeld > next.return) {
@@ -63,7 +64,7 @@ export function checkToldBeforeLost(lines: readonly HistoryLine[]): Verdict {
   return findings.verdict('told before lost', 'changes of holder');
 }
 
-/** Whether the holder itself released the grant. */
+/** Whether the release was sent by the grant's own client, and not caused by a steal. */
 function isBy({ client, thief }: HistoryLine, grant: HistoryLine): boolean {
   return client === grant.client && thief === undefined;
 }

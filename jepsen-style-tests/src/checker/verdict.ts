@@ -3,11 +3,14 @@ import type { HistoryLine } from '../history/history-line.ts';
 /** The result of one check on one history. */
 export interface Verdict {
   readonly check: string;
-  /** `undecided`: the check exceeded its budget. `nothing`: the history has nothing that this check could check. */
+  /**
+   * `undecided`: the check reached its search limit. `nothing`: the history has no operations to which the check
+   * applies.
+   */
   readonly outcome: 'pass' | 'fail' | 'undecided' | 'nothing';
   /** The result in one sentence. */
   readonly summary: string;
-  /** How many operations or pairs were checked. */
+  /** How many operations, or pairs of operations, the check examined. */
   readonly judged: number;
   readonly failures: readonly Failure[];
 }
@@ -17,7 +20,7 @@ export interface Failure {
   readonly key: string;
   /** What is wrong, in one sentence. */
   readonly what: string;
-  /** The window as text: one sentence per operation, in time order. */
+  /** The operations that show the violation, as text: one sentence per operation, in time order. */
   readonly story: readonly string[];
   readonly window: readonly HistoryLine[];
 }

@@ -34,7 +34,7 @@ function install(): void {
       try {
         cleanup();
       } catch {
-        // The next clean-up must still run.
+        // Ignore the error, so that the remaining cleanups still run.
       }
     }
   });

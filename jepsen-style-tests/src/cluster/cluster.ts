@@ -29,9 +29,9 @@ export interface ClusterOptions {
   readonly dataDirs?: ReadonlyMap<string, string>;
   /** The fake wall clock of a node. `undefined`: the node uses the machine's. */
   readonly clockFor?: (name: string) => FakeClock | undefined;
-  /** A module that Node loads before every node's program, with its environment. Planted bugs use it. */
+  /** A module that is preloaded into every node's process, and its environment variables. Used to inject bugs. */
   readonly preload?: NodeSpec['preload'];
-  /** Gives each node, also the spare one, its own network. Without it all nodes use loopback. */
+  /** Network namespaces for all nodes, including the spare one. Without them, all nodes use loopback. */
   readonly namespaces?: Namespaces | undefined;
 }
 
@@ -54,7 +54,7 @@ export class Cluster {
   readonly events: ClusterEvent[] = [];
   /** The spare node. At first it is not a member and does not run. */
   readonly spare: NodeProcess;
-  /** Set if the nodes are embedded instances. `bin` runs `lockd init`. */
+  /** Set if the nodes are embedded instances. `bin` is the `lockd` program with which `lockd init` is run. */
   readonly embedded: { readonly secret: string; readonly bin: string } | undefined;
   readonly #founders: ReadonlyMap<string, NodeProcess>;
   readonly #pollers = new Map<string, StatusPoller>();
@@ -188,13 +188,16 @@ export class Cluster {
     return node;
   }
 
-  /** The URL that a node advertises to clients. Each client's transport replaces it with the client's own link. */
+  /** The URL that a node advertises to clients. Each client's transport replaces it with the client's own proxy. */
   clientUrl(name: string): string {
     const host = this.#namespaces?.host(name)?.watchAddress ?? '127.0.0.1';
     return `${this.#scheme}://${host}:${this.node(name).spec.clientPort}`;
   }
 
-  /** The peer address of a node that may be recorded in the log. Each node that connects to it gets its own link. */
+  /**
+   * A proxy address for the node's peer port that all nodes can share, so that it can be stored in the Raft log. Faults
+   * can still target each connecting node separately.
+   */
   peerProxy(name: string): string {
     return this.#peerProxies.get(name) as string;
   }
@@ -233,9 +236,7 @@ export class Cluster {
     rmSync(this.node(name).spec.dataDir, { recursive: true, force: true });
   }
 
-  /**
-   * Makes a link to each node for one client. Returns the addresses of the links by the URL that the node advertises.
-   */
+  /** Opens a proxy to each node for one client. Returns the proxy URLs, keyed by the URL that the node advertises. */
   async linksFor(client: string): Promise<Record<string, string>> {
     const links: Record<string, string> = {};
     for (const name of this.everyone) {
@@ -274,7 +275,10 @@ export class Cluster {
     return this.names.filter((name) => name !== leader && this.node(name).state === 'running');
   }
 
-  /** Waits for a leader other than `not.name` in `not.term`. Resolves to `undefined` after `timeoutMs`. */
+  /**
+   * Waits for a leader and resolves to its name, or to `undefined` after `timeoutMs`. The leader and term in `not` are
+   * ignored.
+   */
   async waitForLeader(
     timeoutMs: number,
     not?: { readonly name: string; readonly term: number },
@@ -285,7 +289,10 @@ export class Cluster {
     }, timeoutMs);
   }
 
-  /** Waits until every initial member answers and follows the same leader. Of embedded instances, three must vote. */
+  /**
+   * Waits until every initial member responds and follows the same leader. An embedded cluster must also have three
+   * voters.
+   */
   async waitForHealth(timeoutMs: number): Promise<boolean> {
     const healthy = await waitFor(() => {
       const leader = this.leader()?.name;
@@ -315,7 +322,8 @@ export class Cluster {
 
   async stop(): Promise<void> {
     for (const poller of this.#pollers.values()) poller.close();
-    // The last embedded instances would wait for successors.
+    // Kill embedded instances, because on SIGTERM the last ones would wait for another instance to take over their
+    // votes.
     const end = (node: NodeProcess) => (this.embedded === undefined ? node.terminate(5000) : node.kill());
     await Promise.all([...this.#founders.values(), this.spare].map(end));
     await this.network.close();

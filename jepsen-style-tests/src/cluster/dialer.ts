@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
-/** Whether this system shows which process has which socket. */
+/** Whether /proc is available to find the process that owns a socket. */
 export function canIdentifyDialers(): boolean {
   return existsSync('/proc/net/tcp') && existsSync('/proc/self/fd');
 }
@@ -41,7 +41,7 @@ function hasSocket(pid: number, inode: string): boolean {
       try {
         return readlinkSync(`${directory}/${file}`) === `socket:[${inode}]`;
       } catch {
-        // The file was closed meanwhile.
+        // The process closed this file descriptor after the directory was listed.
         return false;
       }
     });

@@ -7,7 +7,7 @@ import type { Network } from './network.ts';
 import type { NodeSpec } from './node-process.ts';
 
 const HOST = '127.0.0.1';
-/** An instance's peer port is its client port plus this. */
+/** The offset of an instance's peer port from its client port. */
 export const PEER_PORT_OFFSET = 100;
 
 interface InstancesOptions {
@@ -18,7 +18,10 @@ interface InstancesOptions {
   readonly clockFor: ((name: string) => FakeClock | undefined) | undefined;
 }
 
-/** Returns the processes of embedded instances, which reach both ports of one another through links of `network`. */
+/**
+ * Returns the process settings of embedded instances, whose client and peer connections go through the proxies of
+ * `network`.
+ */
 export async function instanceSpecs(network: Network, options: InstancesOptions): Promise<NodeSpec[]> {
   const { directory, secret, ports, clockFor } = options;
   const peers = [...ports.values()].map((port) => `${HOST}:${port}`);
@@ -59,7 +62,10 @@ export async function initInstances(bin: string, secret: string, ports: readonly
   if (code !== 0) throw new Error(`lockd init ended with ${code}: ${stderr}`);
 }
 
-/** Members have generated names, which change with the directory. Names the leader by its process instead. */
+/**
+ * Replaces the leader's member name in `status` with the name of its process. Embedded members have generated names,
+ * which change with the data directory.
+ */
 export function withProcessNames(status: NodeStatus, nameAt: (clientUrl: string) => string | undefined): NodeStatus {
   const client = status.members.find(({ name }) => name === status.leader)?.client;
   return { ...status, leader: nameAt(client ?? '') ?? null };

@@ -13,8 +13,8 @@ export function fakeTimeLibrary(): string | undefined {
 }
 
 /**
- * A fake wall clock for one process. The process reads the offset from a file at every call. Its monotonic clock stays
- * the machine's, so that leases and timers must not notice a jump.
+ * A fake wall clock for one process, using libfaketime. The process reads the offset from a file on every call. Its
+ * monotonic clock is unchanged, so a jump must not affect leases or timers.
  */
 export class FakeClock {
   readonly environment: Readonly<Record<string, string>>;
@@ -35,7 +35,7 @@ export class FakeClock {
 
   jumpTo(offsetMs: number): void {
     this.offsetMs = offsetMs;
-    // The file is renamed into place, so that nobody reads half an offset.
+    // Rename the file into place, so that the process never reads a partly written offset.
     writeFileSync(`${this.#file}.new`, `${offsetMs < 0 ? '-' : '+'}${Math.abs(offsetMs) / 1000}\n`);
     renameSync(`${this.#file}.new`, this.#file);
   }

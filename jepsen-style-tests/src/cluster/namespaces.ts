@@ -3,21 +3,21 @@ import { readFileSync } from 'node:fs';
 import type { Random } from '../random.ts';
 import { atExit } from './child-registry.ts';
 
-/** The addresses of a node that has its own network. */
+/** The addresses of a node that runs in its own network namespace. */
 export interface NodeHost {
   /** The node's address on the link for all traffic except the status pollers. */
   readonly address: string;
   /** The harness's address on the same link as `address`. The node reaches other nodes through it. */
   readonly gateway: string;
-  /** The node's address on the link for status pollers. No fault touches that link. */
+  /** The node's address on the link for status polling, which faults never affect. */
   readonly watchAddress: string;
-  /** The beginning of a command line that runs a program in the node's network. */
+  /** The command prefix that runs a program in the node's network namespace. */
   readonly prefix: readonly string[];
 }
 
 export type PacketDirection = 'to' | 'from';
 
-/** Why nodes cannot have their own networks on this machine. `undefined` if they can. */
+/** Returns why network namespaces cannot be used on this machine, or `undefined` if they can. */
 export function namespaceProblem(): string | undefined {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'network namespaces need root, on Linux';
   if (!runs('ip', '-V') || !runs('tc', '-V')) return 'ip or tc is not installed (Debian: apt-get install iproute2)';
@@ -49,7 +49,7 @@ export class Namespaces {
   readonly #forget: () => void;
 
   /**
-   * `random` chooses addresses that no other run uses. Throws if this machine does not allow it: see
+   * Creates the namespaces, in a subnet that `random` chooses to avoid other runs. Throws if that is not allowed: see
    * `namespaceProblem`.
    */
   constructor(names: readonly string[], random: Random) {
@@ -115,7 +115,7 @@ export class Namespaces {
   /** Packets that have passed so far. */
   passed(name: string, direction: PacketDirection): number {
     const { device } = this.#host(name);
-    // The counter is at our end, which receives what the node sends.
+    // The counter is on the host's end of the veth pair, so packets from the node count as received.
     const counter = direction === 'from' ? 'rx_packets' : 'tx_packets';
     return Number(readFileSync(`/sys/class/net/${device}/statistics/${counter}`, 'utf8'));
   }
@@ -140,8 +140,8 @@ export class Namespaces {
   }
 
   /**
-   * A qdisc drops only outgoing packets. So packets to the node are dropped at our end of the veth pair, and packets
-   * from it at the node's end.
+   * Builds the `tc` command for one direction. A qdisc drops only outgoing packets, so packets to the node are dropped
+   * at the host's end of the veth pair, and packets from it at the node's end.
    */
   #at(name: string, direction: PacketDirection, object: string, verb: string, rest: readonly string[]): string[] {
     const { prefix, device } = this.#host(name);

@@ -14,7 +14,7 @@ export interface LinkState {
   readonly jitterMs: number;
 }
 
-/** What a link has done. It shows whether a fault had any effect. */
+/** Traffic counters of one direction of a proxied link. They show whether a fault had any effect. */
 export interface LinkCounters {
   readonly passedBytes: number;
   /** How many bytes `silence` has held back. */
@@ -24,12 +24,13 @@ export interface LinkCounters {
 }
 
 const OPEN: LinkState = { mode: 'open', delayMs: 0, jitterMs: 0 };
-/** How many bytes one direction of a connection may hold. Beyond that its source is not read. */
+/** How many bytes the proxy buffers for one direction of a connection before it pauses the source socket. */
 const MAX_HELD_BYTES = 1 << 20;
 
 /**
- * All TCP links of a run. Each dialer has its own listener on loopback for each target. The two directions of a
- * connection are two links (dialer to target, and target to dialer), so a one-way fault works whoever dialled.
+ * TCP proxies for all connections of a run, through which network faults are injected. Each connecting process (dialer)
+ * has its own listener for each target. The two directions of a connection are separate links, so a one-way fault works
+ * whichever side connected.
  */
 export class Network {
   readonly #random: Random;
@@ -88,7 +89,8 @@ export class Network {
       const connection = new ProxiedConnection(this, dialer, target, near, address);
       this.#connections.add(connection);
       connection.onEnd = () => this.#connections.delete(connection);
-      // On a silent link even the TCP handshake gets no answer. So the target is not dialled.
+      // During a partition the connection attempt must not reach the target, so connect only if both directions are
+      // open.
       if (up.mode === 'open' && down.mode === 'open') connection.dial();
     });
     this.#servers.add(server);
@@ -108,7 +110,7 @@ export class Network {
     return { ...this.#count(from, to) };
   }
 
-  /** Changes one direction of a link. If it opens after a silence, it passes on what it held back. */
+  /** Changes the state of one direction of a link. If it reopens after `silence`, the buffered bytes are delivered. */
   set(from: string, to: string, change: Partial<LinkState>): void {
     const before = this.state(from, to);
     const state = { ...before, ...change };
@@ -132,16 +134,14 @@ export class Network {
     return this.#each(from, to, (connection) => connection.cutAfter(from, bytes));
   }
 
-  /**
-   * Closes `gone`'s side of the connections with RST. The other side is not told, and keeps its side open until `heal`.
-   */
+  /** Makes the connections half-open: the side of `gone` gets an RST, while `other` notices nothing until `heal`. */
   halfOpen(gone: string, other: string): number {
     return this.#each(gone, other, (connection) => connection.leaveHalfOpen(gone));
   }
 
   /**
-   * Opens these links again, or all, and ends their half-open connections. With `reset` it also ends connections that
-   * were silent, which otherwise pass on what they held back.
+   * Reopens the given links, or all, and resets their half-open connections. With `reset`, connections in `silence`
+   * mode are reset too, instead of delivering their buffered bytes.
    */
   heal(
     options: { readonly reset?: boolean; readonly links?: readonly (readonly [from: string, to: string])[] } = {},
@@ -184,7 +184,7 @@ export class Network {
     this.#count(from, to).resets++;
   }
 
-  /** @internal Delay for bytes that leave now. */
+  /** @internal Returns the delay, including jitter, for bytes that are sent on this link now. */
   delayMs(from: string, to: string): number {
     const { delayMs, jitterMs } = this.state(from, to);
     return delayMs === 0 && jitterMs === 0 ? 0 : delayMs + this.#random.next() * jitterMs;
@@ -207,7 +207,7 @@ export class Network {
   }
 }
 
-/** An accepted connection, and the one to the target that belongs to it. */
+/** One proxied connection: the accepted socket, and the corresponding socket to the target. */
 class ProxiedConnection {
   onEnd = (): void => {};
   isHalfOpen = false;
@@ -267,8 +267,8 @@ class ProxiedConnection {
   }
 
   reopened(from: string): void {
-    // The connection was accepted while the link was silent, so the target was never dialled. The dialer has given up
-    // on it or dials again.
+    // The connection was accepted during a partition and never reached the target. Reset it, so that the dialer
+    // retries.
     if (this.#far === undefined) {
       this.reset();
       return;
@@ -294,12 +294,12 @@ class ProxiedConnection {
 
   #ended(): void {
     if (this.#isOver) return;
-    // One side of a half-open connection is gone on purpose. The connection is over when the other side goes too.
+    // One side of a half-open connection was closed on purpose. Keep the other side open until it closes too.
     if (this.isHalfOpen && !(this.#near.destroyed && (this.#far?.destroyed ?? true))) return;
     this.#isOver = true;
     this.#up?.stop();
     this.#down?.stop();
-    // `end` lets the kernel deliver what was passed on already.
+    // Use `end()` first, so that bytes that were already forwarded are still delivered.
     if (!this.#near.destroyed) this.#near.end();
     if (this.#far !== undefined && !this.#far.destroyed) this.#far.end();
     const near = this.#near;
@@ -385,7 +385,7 @@ class Direction {
     this.#lastDueNs = Math.max(this.#lastDueNs, nowNs + delayMs * 1e6);
     this.#heldBytes += chunk.length;
     if (this.#heldBytes >= MAX_HELD_BYTES) this.#source.pause();
-    // Timers may fire out of order, so each passes on the first chunk, not its own.
+    // Timers may fire out of order, so each one forwards the oldest queued chunk instead of its own.
     this.#delayed.push(chunk);
     after((this.#lastDueNs - nowNs) / 1e6, () => {
       const first = this.#delayed.shift();
@@ -406,7 +406,7 @@ class Direction {
         this.#sink.write(part);
         return;
       }
-      // The part of the frame must arrive before the reset.
+      // Delay the reset, so that the partial frame arrives first.
       this.#isDiscarding = true;
       this.#sink.write(part, () => after(20, this.#cut));
       return;

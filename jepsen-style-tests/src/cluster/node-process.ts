@@ -15,10 +15,10 @@ export interface NodeSpec {
   readonly logFile: string;
   /** The node's fake wall clock, if it has one. */
   readonly clock?: FakeClock | undefined;
-  /** A module that Node loads before the node's program, with its environment. Planted bugs use it. */
+  /** A module that is preloaded into the node's process, and its environment variables. Used to inject bugs. */
   readonly preload?: { readonly module: string; readonly environment: Readonly<Record<string, string>> } | undefined;
   readonly environment?: Readonly<Record<string, string>>;
-  /** The beginning of the command line, for a node that has its own network. */
+  /** The command prefix that runs the node in its own network namespace. */
   readonly prefix?: readonly string[] | undefined;
 }
 
@@ -31,7 +31,10 @@ export class NodeProcess {
   starts = 0;
   /** How often the process exited without being stopped by the harness. */
   unexpectedExits = 0;
-  /** How far the time in the node's newest log line differed from ours, and when that line came. */
+  /**
+   * How far the timestamp of the node's latest log line differed from this process's wall clock, and when that line
+   * arrived.
+   */
   reportedWall: { readonly skewMs: number; readonly atNs: number } | undefined;
   onUnexpectedExit = (_code: number | null, _signal: NodeJS.Signals | null): void => {};
   /** The program that the next start runs. An upgrade sets another version of lockd. */
@@ -138,7 +141,7 @@ export class NodeProcess {
   }
 }
 
-/** Whether the process has stopped: the kernel must show it within a second. True if /proc cannot be read. */
+/** Resolves to whether /proc shows the process as stopped (SIGSTOP) within a second. True if /proc cannot be read. */
 export async function isStopped(pid: number): Promise<boolean> {
   const stopped = await waitFor(
     () => {

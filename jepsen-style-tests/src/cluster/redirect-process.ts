@@ -1,6 +1,7 @@
 /**
- * Loaded first in every thread of an embedded instance. An instance dials the addresses that the others bind, so no option
- * can put a link in between. This replaces the port of each outgoing connection with that of the instance's own link.
+ * Preloaded in every thread of an embedded instance, to route its connections through the test's proxies. Instances
+ * connect to the addresses that the others bind, so no option can insert a proxy. This module therefore replaces the
+ * port of each outgoing connection.
  */
 import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
@@ -14,7 +15,7 @@ Socket.prototype.connect = function (this: Socket, options: unknown, ...rest: un
   return connect.call(this, port === undefined ? options : { ...(options as object), port }, ...rest);
 };
 
-// lockd starts its threads without the preloads of NODE_OPTIONS.
+// lockd starts its worker threads without the preloads in NODE_OPTIONS, so add this module to each worker explicitly.
 threads.Worker = class extends threads.Worker {
   constructor(file: string | URL, options: WorkerOptions = {}) {
     super(file, { ...options, execArgv: [...(options.execArgv ?? []), `--import=${import.meta.url}`] });

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 
-/** The directory for a run cannot be used. The message says what to do. */
+/** Thrown if the output directory for a run cannot be used. The message says what to do. */
 export class RunDirectoryError extends Error {
   override readonly name = 'RunDirectoryError';
 }

@@ -4,7 +4,10 @@ import { within } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
 import { monotonicNs, sleep } from '../clock.ts';
 
-/** A frozen node keeps its connection. After this time without an answer it counts as silent, and is dialed again. */
+/**
+ * A frozen node keeps its connection open. After this time without a response, the poller reports the node as
+ * unresponsive and reconnects.
+ */
 const SILENT_MS = 1000;
 
 /** A status that a node reported, and when. */
@@ -14,8 +17,8 @@ export interface StatusSample {
 }
 
 /**
- * Asks one node for its status again and again. It has its own connection, which no fault touches, so it sees a
- * partition from outside. `last` is `undefined` while the node does not answer.
+ * Polls one node's status over a separate connection that faults do not affect, so it also works during a partition.
+ * `last` is `undefined` while the node does not respond.
  */
 export class StatusPoller {
   last: StatusSample | undefined;
@@ -49,7 +52,7 @@ export class StatusPoller {
     }
   }
 
-  /** Resolves when the connection closes, or the node is silent. */
+  /** Resolves when the connection closes or the node stops responding. */
   async #poll(client: RawClient): Promise<void> {
     for (let id = 1; ; id++) {
       const asked = client.exchange<NodeStatus | 'refused'>([['status', id]], (message, done) => {

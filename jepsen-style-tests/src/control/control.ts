@@ -15,8 +15,8 @@ import { EtcdCluster, etcdVersion } from './etcd-cluster.ts';
 
 const TTL_MS = 2000;
 /**
- * A verdict needs this many holders that were frozen inside their critical section. The run waits up to `OVERTIME_S`
- * longer for them.
+ * The test is conclusive only if this many lock holders were frozen inside their critical section. The run is extended
+ * by up to `OVERTIME_S` to reach the number.
  */
 const FROZEN_MIN = 4;
 const OVERTIME_S = 45;
@@ -29,9 +29,10 @@ export interface ControlResult {
 }
 
 /**
- * A positive control for the harness. It runs the same store, holder freezes and checkers against etcd's locks, for
- * which the result is known. A lock alone does not stop a holder that was frozen between its read and its write. And a
- * holder that relies on the service to report a loss still uses its lock after another client was granted it.
+ * A positive control, which shows that the test harness detects violations. It runs the same data store, holder freezes
+ * and checkers against etcd's locks, where two violations are expected. First, a lock without fencing does not stop a
+ * holder that was frozen between its read and its write. Second, a holder that relies on the service to report a loss
+ * still uses its lock after another client was granted it.
  */
 export async function runEtcdControl(
   options: { readonly seconds: number; readonly seed: number; readonly out: string | undefined },

@@ -36,8 +36,8 @@ export class EtcdClient {
   }
 
   /**
-   * The revision at which the key was created. For one name, a later holder has a larger one. `undefined` if the key is
-   * gone.
+   * Resolves to the revision at which the key was created, or `undefined` if the key is gone. The revision serves as a
+   * fencing token, because a later holder of a lock has a larger one.
    */
   async createRevision(key: string): Promise<number | undefined> {
     const { kvs } = await this.#post('/v3/kv/range', { key }, 3000);
@@ -58,7 +58,7 @@ export class EtcdClient {
         body: JSON.stringify(body),
         signal: controller.signal,
       });
-      // A keep-alive is a stream, but it has only one answer, so its text is one JSON object.
+      // The keep-alive endpoint streams its responses. One request gets one response, so the body is one JSON object.
       const answer = (await response.json()) as Readonly<Record<string, unknown>>;
       if (!response.ok) throw new Error(`etcd: ${JSON.stringify(answer['error'] ?? response.status)}`);
       return answer;

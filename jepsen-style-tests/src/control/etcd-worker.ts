@@ -40,16 +40,16 @@ class EtcdSession {
       if (await this.#client.keepAlive(this.id, this.#ttlMs)) this.#sinceNs = Math.max(this.#sinceNs, sentNs);
       else this.isLost = true;
     } catch {
-      // A missing response does not show whether the lease exists. The next one will.
+      // A failed keep-alive does not show whether the lease still exists. The next keep-alive will.
     }
     if (this.isLost) this.close();
   }
 }
 
 /**
- * Works on the protected sets as the lockd clients do, but with etcd's locks: it reads a set, works, and writes it back
- * with one more element. For the unfenced set it trusts the lock alone. For the fenced set the store checks the
- * revision.
+ * Runs the read-modify-write workload of the lockd clients with etcd's locks: it locks a set in the data store, reads
+ * it, waits, and writes it back with one more element. The unfenced set is protected by the lock alone. For the fenced
+ * set, the store also checks the lock's revision as a fencing token.
  */
 async function main(spec: WorkerSpec): Promise<void> {
   const report = (message: WorkerReport): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
@@ -125,7 +125,7 @@ async function main(spec: WorkerSpec): Promise<void> {
           ...base,
           op: 'release',
           call: releaseNs,
-          // etcd's response to an unlock is the same if the lock was already lost, so it proves nothing about the lock.
+          // etcd confirms an unlock even if the lock was already lost, so the result is recorded as unknown.
           return: null,
           result: 'unknown',
         },

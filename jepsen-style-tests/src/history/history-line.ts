@@ -8,20 +8,24 @@ export interface HistoryLine {
   readonly client: string;
   readonly op: 'acquire' | 'release' | 'read' | 'expire' | 'upgrade' | 'downgrade';
   readonly key: string;
-  /** Names the handle whose grant was asked for, released or ended. `null` for a read. */
+  /** The id of the lock request whose grant is acquired, released or ended. `null` for a read. */
   readonly owner: string | null;
   readonly token: number | null;
   /**
-   * When it was asked for. Each grant has an `expire` line: from its `call` on, the service may end the grant by itself.
+   * When the client sent the request. In the `expire` line that each grant has, it is the earliest instant at which the
+   * service may expire the grant.
    */
   readonly call: number;
   /** When the answer came. `null` if `result` is `unknown`: the operation may take effect any time later, or never. */
   readonly return: number | null;
   readonly result: 'ok' | 'fail' | 'unknown';
-  /** For a refusal: who held the lock. For a read: who holds it, `null` for nobody. */
+  /** For a refused acquire or a read: the holder of the lock, or `null` if there was none or it is unknown. */
   readonly holder: string | null;
 
-  /** Why the lock was refused although nobody held it. */
+  /**
+   * Why an acquire was refused if the cause was not a holder: an earlier waiter, `lockDelay`, a forced release or
+   * `minHold`.
+   */
   readonly because?: 'waiter' | 'delay' | 'break' | 'minHold';
   /** The kind of lock. Default: exclusive. */
   readonly mode?: 'exclusive' | 'shared' | 'permit';
@@ -30,43 +34,42 @@ export interface HistoryLine {
   /** For a read of a shared lock or a semaphore: everybody who holds it. */
   readonly holders?: readonly string[];
 
-  /** Acquire: when the client was told that its request is queued. */
+  /** For an acquire: when the client received confirmation that its request is in the wait queue. */
   readonly queued?: number;
-  /**
-   * Acquire: the earliest instant at which the request may have ended without a grant, by its time limit or by a
-   * cancel.
-   */
+  /** For an acquire: the earliest instant at which the request may have timed out or been cancelled. */
   readonly until?: number;
-  /** Acquire: whether the client's connection was closed during the wait. Others may then have overtaken it. */
+  /**
+   * For an acquire: whether the client's connection closed while it waited. Later waiters may then be granted first.
+   */
   readonly disconnected?: boolean;
   /**
-   * Acquire without a response: the client was connected at least until this time. Afterwards, others may have
-   * overtaken it.
+   * For an acquire without a response: the client was connected at least until this time. Afterwards, later waiters may
+   * be granted first.
    */
   readonly heard?: number;
-  /** Acquire: the length of the grant's own lease, in nanoseconds. */
+  /** For an acquire: the length of the lock's own lease, in nanoseconds. */
   readonly lease?: number;
-  /** Acquire: a label that several names have in common if they were asked for in one step. */
+  /** For an acquire of several locks at once: an id that the lines of all these locks share. */
   readonly group?: string;
-  /** Acquire: whether the request may take the lock from its holder. */
+  /** For an acquire: whether the request may take the lock from its holder. */
   readonly steal?: boolean;
-  /** Acquire: nanoseconds after which the grant ends even if its holder is alive. */
+  /** For an acquire: nanoseconds after which the grant ends even if its holder is alive. */
   readonly maxHold?: number;
-  /** Acquire: nanoseconds after the grant for which the name stays reserved, even if it is released sooner. */
+  /** For an acquire: nanoseconds after the grant in which nobody else gets the lock, even if it is released sooner. */
   readonly minHold?: number;
-  /** Acquire: nanoseconds for which the name stays reserved if the grant ends without a release. */
+  /** For an acquire: nanoseconds in which nobody gets the lock if this grant ends without a release. */
   readonly lockDelay?: number;
 
-  /** A release that a steal caused: the owner that stole the lock. */
+  /** For a release that a steal caused: the id of the request that stole the lock. */
   readonly thief?: string;
 
-  /** Expire: the last time at which the handle's `held` was true. The time was taken before `held` was read. */
+  /** For an `expire` line: the last time at which `lock.held` was true. The clock is read before `held`. */
   readonly lastHeld?: number;
-  /** Expire: when the handle's signal aborted. */
+  /** For an `expire` line: when `lock.signal` aborted, which notifies the holder of the loss. */
   readonly told?: number;
-  /** Expire: the instant until which an extension without an answer may keep the grant. */
+  /** For an `expire` line: until when the grant may last if a lease extension without a response took effect. */
   readonly latest?: number;
-  /** Expire: whether the holder's process was frozen or blocked around that time. */
+  /** For an `expire` line: whether the holder's process was frozen or blocked around the end of the grant. */
   readonly stalled?: boolean;
 }
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { HistoryLine } from './history-line.ts';
 
-/** A history cannot be read. The message names the file, the line and the mistake. */
+/** Thrown if a history file is malformed. The message names the file, the line and the mistake. */
 export class HistoryFormatError extends Error {
   override readonly name = 'HistoryFormatError';
 }
@@ -13,7 +13,10 @@ const RESULTS: ReadonlySet<unknown> = new Set(['ok', 'fail', 'unknown']);
 const REASONS: ReadonlySet<unknown> = new Set([undefined, null, 'waiter', 'delay', 'break', 'minHold']);
 const MODES: ReadonlySet<unknown> = new Set([undefined, null, 'exclusive', 'shared', 'permit']);
 
-/** The histories in a directory, or `path` itself. If a directory has none, reading the result says what is missing. */
+/**
+ * Returns the `.jsonl` files in the directory `path`, or `path` itself if it is not a directory. For a directory
+ * without such files it returns `path/*.jsonl`, so that the later read fails with a helpful message.
+ */
 export function historiesAt(path: string): readonly string[] {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return [path];
   const names = readdirSync(path).filter((name) => name.endsWith('.jsonl'));

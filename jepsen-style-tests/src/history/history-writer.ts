@@ -29,7 +29,7 @@ export class HistoryWriter {
     return this.#lines;
   }
 
-  /** Rejects if the file had an error: a history with gaps must not be checked. */
+  /** Appends one line. Rejects after any write error, because a history with gaps must not be checked. */
   async write(line: HistoryLine): Promise<void> {
     if (this.#error !== undefined) throw this.#error;
     const text = `${JSON.stringify(line)}\n`;

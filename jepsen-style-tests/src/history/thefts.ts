@@ -23,7 +23,7 @@ export function thefts(lines: readonly HistoryLine[]): readonly HistoryLine[] {
         const isLater = line.call > (thief.return ?? Infinity);
         // A steal that got a response cannot have ended a grant with a larger token.
         const isYounger = line.token !== null && thief.token !== null && line.token > thief.token;
-        // This grant ended long before the steal.
+        // This grant was requested so long before the steal that it must have ended by then.
         const isOld = line.call < thief.call - LONGEST_HOLD_NS;
         if (isOver || isLater || isYounger || isOld) continue;
         releases.push({
@@ -44,5 +44,5 @@ export function thefts(lines: readonly HistoryLine[]): readonly HistoryLine[] {
   return releases;
 }
 
-/** No workload that steals waits and holds for longer than this in total. */
+/** An upper bound on the wait time plus the hold time of one request, in workloads that steal locks. */
 const LONGEST_HOLD_NS = 60e9;

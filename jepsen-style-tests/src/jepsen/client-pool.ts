@@ -7,7 +7,10 @@ import type { Collector } from './collector.ts';
 import type { JepsenOptions } from './options.ts';
 import type { Store } from './store.ts';
 
-/** The client processes of a run: some run all mixed workloads, and two run those with protected sets. */
+/**
+ * The client processes of a test run. Most run a mix of all lock workloads. Two more update the sets in the external
+ * data store that the locks protect.
+ */
 export class ClientPool {
   lastFrozenSet: string | undefined;
   readonly #cluster: Cluster;
@@ -41,7 +44,7 @@ export class ClientPool {
     return [...this.#processes];
   }
 
-  /** How much of the default workload this run has, from 0 to 1. */
+  /** The size of this run's workload as a fraction of the default workload. */
   get share(): number {
     const all = PROCESS_WORKLOADS.length - 2;
     const mixed = this.#options.workloads.length - this.#sets.length;
@@ -71,8 +74,8 @@ export class ClientPool {
   }
 
   /**
-   * Waits for a client that is inside the critical section of a protected set. It alternates between the sets, and
-   * starts with the unfenced one, which must show lost updates.
+   * Waits for a client that holds a lock and is between reading and writing a set in the data store. Calls alternate
+   * between the two sets. The set without fencing is first, because the run must show lost updates on it.
    */
   async holderAtWork(timeoutMs: number, signal: AbortSignal): Promise<ClientProcess | undefined> {
     const sets = [...this.#sets].sort().toReversed();

@@ -16,7 +16,7 @@ export class ClientProcess implements Victim {
   readonly clock: FakeClock | undefined;
   isReady = false;
   isPaused = false;
-  /** The protected sets that the client is reading and writing now. */
+  /** The sets in the data store that the client has read under a lock and not yet written back. */
   readonly atWork: Set<string> = new Set();
   onDeath = (_isExpected: boolean, _words: string): void => {};
   onKill = (): Promise<void> => Promise.resolve();

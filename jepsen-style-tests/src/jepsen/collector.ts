@@ -36,7 +36,7 @@ export class Collector {
   readonly added: Map<string, string[]> = new Map();
   readonly rejected: Map<string, number> = new Map();
   readonly errors: Map<string, number> = new Map();
-  /** Answered requests by workload. */
+  /** The number of completed requests of each workload. */
   readonly operations: Map<string, number> = new Map();
   readonly lastOperationNs: Map<string, number> = new Map();
   stalls = 0;
@@ -49,7 +49,7 @@ export class Collector {
   #writing: Promise<void> = Promise.resolve();
   #failed: Error | undefined;
 
-  /** Without `directory` the history is only in memory. */
+  /** Without `directory`, the history is kept only in memory and no files are written. */
   constructor(directory?: string) {
     this.#directory = directory;
   }
@@ -114,11 +114,14 @@ export class Collector {
     }
   }
 
-  /** Records that a client was killed. Its open requests may have taken effect, and its grants end by themselves. */
+  /**
+   * Records that a client process was killed: its pending requests may have taken effect, and its locks will expire.
+   */
   died(client: string): void {
     for (const lines of this.#begun.get(client)?.values() ?? []) {
       for (const line of lines) {
-        // A permit request without a response has no slot, and the checkers work per slot.
+        // Skip a semaphore request without a response: the checkers treat each permit slot as a lock, and this
+        // request's slot is unknown.
         if (line.mode === 'permit') continue;
         this.#write(line);
         if (line.op === 'acquire') this.#write({ ...line, op: 'expire' });
@@ -146,7 +149,7 @@ export class Collector {
     this.#releasing.delete(client);
   }
 
-  /** Adds `release` lines for grants that thieves may have ended. Call it once, after the last client has ended. */
+  /** Adds `release` lines for the grants that steals may have ended. Call it once, after the last client has exited. */
   completeThefts(): void {
     for (const line of thefts(this.lines)) this.#write(line);
   }
@@ -181,8 +184,8 @@ export class Collector {
     const directory = this.#directory;
     if (directory === undefined) return;
     const workload = workloadOf(line.key);
-    // Outside checkers read `history-*` files and know only exclusive locks, so shared locks go to a file with another
-    // name.
+    // External checkers read the `history-*` files and support only exclusive locks, so histories with shared locks get
+    // the prefix `rw-`.
     const name = `${SHARING.has(workload) ? 'rw-' : ''}history-${workload}.jsonl`;
     let writer = this.#writers.get(name);
     if (writer === undefined) {

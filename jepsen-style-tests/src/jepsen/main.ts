@@ -24,7 +24,7 @@ function printVerdict({ check, outcome, summary, failures }: Verdict): void {
   const mark = { pass: 'ok  ', fail: 'FAIL', undecided: '??  ', nothing: '-   ' }[outcome];
   print(`${mark}  ${check}: ${summary}`);
   for (const failure of failures.slice(0, 3)) {
-    // Most summaries already end with the first failure's text.
+    // Print the failure's text only if the summary does not already end with it.
     if (!summary.endsWith(failure.what)) print(`      ${failure.what}`);
     for (const line of failure.story.slice(0, 40)) print(`        ${line}`);
   }
@@ -54,7 +54,7 @@ async function main(args: readonly string[]): Promise<number> {
         try {
           verdicts = checkHistory(await readHistory(file));
         } catch (error) {
-          // The other files are still checked.
+          // Report the unreadable file, and continue with the remaining files.
           process.stderr.write(`could not be read: ${(error as Error).message}\n`);
           isUnsure = true;
           continue;
@@ -110,7 +110,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-// The reader of the output may stop early (`| head`). The run still ends in order, and its exit code counts.
+// Ignore EPIPE if the reader of the output exits early (`| head`), so that the run still cleans up and sets its exit
+// code.
 process.stdout.on('error', () => {});
 
 main(process.argv.slice(2)).then(

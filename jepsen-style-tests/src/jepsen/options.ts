@@ -15,7 +15,7 @@ export interface JepsenOptions {
   readonly ttlMs: number;
   readonly electionTimeoutMs: number;
   readonly clients: number;
-  /** The bug to plant in the nodes. */
+  /** The name of a bug to inject into the nodes, to test that the harness detects it. */
   readonly planted: string | undefined;
 }
 
@@ -49,7 +49,7 @@ export type Command =
     }
   | { readonly type: 'list' | 'list-planted' | 'help' };
 
-/** Embedded instances serve no HTTP clients. */
+/** Returns the workloads that can run. Embedded instances serve no HTTP API, so they get no HTTP workload. */
 export function workloadsOf(isEmbedded: boolean): readonly ProcessWorkload[] {
   return isEmbedded ? WORKLOADS : PROCESS_WORKLOADS;
 }

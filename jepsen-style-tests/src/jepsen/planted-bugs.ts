@@ -2,14 +2,14 @@ import { RESERVED_FOR_TOO_LONG } from '../sim/planted/bugs/leases.ts';
 import { THEFT_NOT_TOLD } from '../sim/planted/bugs/sdk.ts';
 import type { Edit } from '../sim/planted/edit.ts';
 
-/** A bug that is planted in the code of real nodes while they load it. The harness must notice it. */
+/** A bug that is injected into the code of real nodes as they load it, to test that the harness detects it. */
 export interface PlantedInNodes {
   readonly name: string;
   readonly what: string;
   readonly edits: readonly Edit[];
-  /** The check that fails. */
+  /** The name of the history check that must detect the injected bug. */
   readonly check: string;
-  /** The faults that the run needs to show the bug. */
+  /** The faults that a run must inject to expose the bug. */
   readonly faults: readonly string[];
   readonly seconds: number;
 }

@@ -10,13 +10,15 @@ export interface RunFacts {
   readonly expiry: ExpiryBoundOptions;
   /** How long the cancel of a request may take to arrive. @default 60 s */
   readonly settleNs?: number;
-  /** The values of each protected set in the store, at the end. */
+  /** The final contents of each lock-protected set in the external data store. */
   readonly stored: ReadonlyMap<string, readonly string[]>;
-  /** How often a holder was frozen between reading and writing the unfenced set while somebody else wrote. */
+  /**
+   * How often a lock holder was frozen between reading and writing the set without fencing, while another client wrote.
+   */
   readonly frozenUnfencedHolders: number;
   /**
-   * Names that were held or waited for at the end, when every session should have been over. `undefined`: they could
-   * not be read.
+   * Locks that still had holders or waiters at the end, when every session should have ended. `undefined` if they could
+   * not be listed.
    */
   readonly leftovers: readonly string[] | undefined;
   /** Clients that got no response in the recovery phase at the end of the run. */
@@ -25,7 +27,7 @@ export interface RunFacts {
   readonly troubles: readonly string[];
 }
 
-/** How soon a holder must be notified of a steal. This allows for a push message, a busy machine and a reconnect. */
+/** How soon a holder must be notified of a steal. This allows for message delivery, a busy machine and a reconnect. */
 const THEFT_NOTIFIED_WITHIN_NS = 3e9;
 
 /** Returns all verdicts on a run, most important first. */
@@ -53,7 +55,7 @@ export function judgeRun(facts: RunFacts): readonly Verdict[] {
 
 type SetFacts = Pick<RunFacts, 'collector' | 'stored' | 'frozenUnfencedHolders'>;
 
-/** Verdicts on the protected sets that the run used. */
+/** Checks each lock-protected set that the run used for lost updates. */
 export function setVerdicts(facts: SetFacts): readonly Verdict[] {
   const isUsed = (set: string): boolean => facts.collector.added.has(set) || facts.stored.has(set);
   return [...(isUsed('fenced') ? [fencedVerdict(facts)] : []), ...(isUsed('unfenced') ? [unfencedVerdict(facts)] : [])];
@@ -95,8 +97,8 @@ function fencedVerdict(facts: SetFacts): Verdict {
 }
 
 /**
- * Tests the harness itself. A lock alone cannot protect against a holder that was frozen between reading and writing,
- * so this set must lose something.
+ * Tests the harness itself. Without fencing, a lock cannot stop a holder that was frozen between its read and its
+ * write, so the unfenced set must show lost updates.
  */
 function unfencedVerdict(facts: SetFacts): Verdict {
   const check = 'unfenced set shows the anomaly';

@@ -42,7 +42,7 @@ export interface RunResult {
   readonly command: string;
   readonly directory: string;
   readonly verdicts: readonly Verdict[];
-  /** The activity thresholds that the run missed. Empty if it is valid. */
+  /** Descriptions of the minimum amounts of activity that the run did not reach. Empty if the run is conclusive. */
   readonly missing: readonly string[];
   /** Faults that cannot be injected on this machine, with the reason. */
   readonly skipped: readonly { readonly kind: string; readonly why: string }[];
@@ -55,8 +55,7 @@ export interface RunResult {
 }
 
 /**
- * Runs the whole test. `print` receives lines for people. When the promise settles, everything that it started has
- * ended.
+ * Runs the whole test. `print` receives progress messages. When the promise settles, all started processes have ended.
  */
 export async function runJepsen(options: JepsenOptions, print: (line: string) => void): Promise<RunResult> {
   const command = commandOf(options);
@@ -290,7 +289,7 @@ export function commandOf(options: JepsenOptions): string {
  * must be freed in time. Resolves to the exemptions for the frozen client.
  */
 async function leaveHoldersBehind(clients: ClientPool, random: Random, ttlMs: number): Promise<readonly Exemption[]> {
-  // Their last renewals must also be in this time without faults.
+  // Wait first, so that the last session renewals of both clients are unaffected by earlier faults.
   await sleep(AFTERMATH_MS + ttlMs / 2);
   const fromNs = monotonicNs();
   const [dying, frozen] = random.shuffle(clients.alive.filter(({ isReady }) => isReady));
@@ -328,7 +327,7 @@ async function leftoverNames(cluster: Cluster, ttlMs: number): Promise<readonly 
             );
           return found.length === 0;
         },
-        // A change of leader may have restarted the sessions of killed clients.
+        // Allow two TTLs and more, because a leader change restarts the TTL of the killed clients' sessions.
         2 * ttlMs + 10_000,
         200,
       );

@@ -5,7 +5,7 @@ import { registerChild } from '../cluster/child-registry.ts';
 import { readJsonLines } from '../cluster/json-lines.ts';
 import { StoreClient } from '../workload/store-client.ts';
 
-/** The process with the data that the locks protect. */
+/** The process of the external data store, whose data the locks protect. */
 export class Store {
   port = 0;
   readonly #writes: { readonly client: string; readonly set: string }[] = [];
@@ -36,7 +36,7 @@ export class Store {
     ).length;
   }
 
-  /** Whether `client` has read the watched set and not written it since. */
+  /** Whether `client` has read the set `watchedSet` and has not yet written it back. */
   isAtWork(client: string): boolean {
     return this.#last.get(JSON.stringify([this.watchedSet, client])) === 'read';
   }

@@ -3,10 +3,12 @@ import type { Fault, FaultRecord } from '../nemesis/fault.ts';
 import type { ProcessWorkload } from '../workload/messages.ts';
 import type { JepsenOptions } from './options.ts';
 
-/** How many answered operations a run of ten minutes needs. Other runs need a share of it. */
+/** How many operations a ten-minute run must complete to be conclusive. The number scales with the run's length. */
 const OPERATIONS_IN_600_S = 20_000;
 const EACH_FAULT_IN_600_S = 5;
-/** For checks of rare events: the cases that each workload must produce in ten minutes, with four clients. */
+/**
+ * For checks of rare events: how many cases each listed workload must produce in a ten-minute run with four clients.
+ */
 const JUDGED_IN_600_S: readonly {
   readonly check: string;
   readonly workloads: readonly ProcessWorkload[];
@@ -23,8 +25,8 @@ export interface Enough {
 }
 
 /**
- * What a run needs to be checked: answered operations, and how often each chosen fault must have worked. `share`: how
- * much of the default workload was chosen.
+ * Returns the minimum activity for a conclusive run: completed operations, and effective injections of each fault.
+ * `share` is the fraction of the default workload that the run uses.
  */
 export function thresholdsFor(
   seconds: number,
@@ -32,7 +34,7 @@ export function thresholdsFor(
 ): { readonly operations: number; readonly eachFault: number } {
   return {
     operations: Math.ceil((OPERATIONS_IN_600_S * seconds * Math.min(1, share)) / 600),
-    // A short run has no time for all kinds of faults, so it may need none of them.
+    // Rounded down, possibly to 0, because a short run has no time for every kind of fault.
     eachFault: Math.floor((EACH_FAULT_IN_600_S * seconds) / 600),
   };
 }

@@ -50,8 +50,8 @@ const killClient: Fault = {
 };
 
 /**
- * Freezes a client between reading and writing what its lock protects. The client continues when another client has
- * written.
+ * Freezes a lock holder between its read and its write of the protected data. Resumes it after another client has
+ * written the data.
  */
 export async function freezeAtWork(
   {

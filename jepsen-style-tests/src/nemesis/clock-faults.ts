@@ -3,7 +3,7 @@ import { monotonicNs, sleep, wallMs } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, type FaultOutcome, LEADER_WITHIN_MS } from './fault.ts';
 
-/** How far a reported time may be off without a jump. */
+/** How far the wall clock time that a process reports may differ from the expected time. */
 const TOLERANCE_MS = 2000;
 
 const noFakeTime = ({ hasFakeClocks }: FaultContext): string | undefined =>
@@ -20,7 +20,7 @@ function inSeconds(ms: number): string {
   return Number(text) === 0 ? 'the right time' : `${ms < 0 ? '' : '+'}${text} s`;
 }
 
-/** The fault worked if the process itself reported the jump, and then the right time again. */
+/** A clock jump counts as effective if the process reported the shifted time, and the correct time after the reset. */
 function outcomeOf(target: string, jumpMs: number, there: number | undefined, back: number | undefined): FaultOutcome {
   const isNear = (skewMs: number | undefined, wantedMs: number): boolean =>
     skewMs !== undefined && Math.abs(skewMs - wantedMs) < TOLERANCE_MS;
@@ -48,7 +48,7 @@ const clockJump: Fault = {
     const skewSeen = async (offsetMs: number): Promise<number | undefined> => {
       const startNs = monotonicNs();
       clock.jumpTo(offsetMs);
-      // The node reports its time only with a log line. The end of a link makes it write one.
+      // A node's wall clock is visible only in its log timestamps. Cut a peer connection to make it log a line.
       cluster.network.cut(target, random.pick(cluster.names.filter((name) => name !== target)));
       return waitFor(
         () => {

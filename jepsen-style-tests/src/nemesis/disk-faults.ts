@@ -8,7 +8,10 @@ import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';
 
 const SYNC_CALLS = 'fsync,fdatasync';
-/** How long to wait for an effect that must come. It only detects a hang. */
+/**
+ * How long to wait for the expected effect of a disk fault. The limit is generous, because it only guards against a
+ * hang.
+ */
 const EFFECT_WITHIN_MS = 15_000;
 
 let straceWorks: boolean | undefined;
@@ -23,7 +26,7 @@ function straceProblem(): string | undefined {
 }
 
 interface Injection {
-  /** Ends the injection. Resolves to how many calls it changed. */
+  /** Detaches strace. Resolves to the number of system calls that it delayed or made fail. */
   stop(): Promise<number>;
   count(): number;
 }
@@ -37,7 +40,7 @@ async function inject(pid: number, how: string, logFile: string): Promise<Inject
   registerChild(strace);
   const ended = new Promise<void>((resolve) => strace.once('exit', () => resolve()));
   strace.once('error', () => {});
-  // strace is attached when the kernel names a tracer.
+  // strace has attached once /proc shows a nonzero TracerPid for the process.
   await waitFor(
     () => {
       try {
@@ -95,7 +98,9 @@ const diskStall: Fault = {
   },
 };
 
-/** Longer than the fault lasts. The call returns when strace detaches. */
+/**
+ * How long strace delays a hanging fsync. This is longer than the fault lasts: the call returns when strace detaches.
+ */
 const HANG_MS = 120_000;
 
 const diskHang: Fault = {

@@ -3,7 +3,7 @@ import type { FakeClock } from '../cluster/fake-clock.ts';
 import type { Namespaces } from '../cluster/namespaces.ts';
 import type { Random } from '../random.ts';
 
-/** A client process, as faults use it. */
+/** A client process that can be the target of an injected fault. */
 export interface Victim {
   readonly name: string;
   readonly pid: number | undefined;
@@ -35,9 +35,9 @@ export interface FaultContext {
   readonly signal: AbortSignal;
   /** Whether nodes and clients have fake wall clocks. */
   readonly hasFakeClocks: boolean;
-  /** The nodes' own networks, or why there are none. */
+  /** The network namespaces of the nodes, used to drop packets. If they are unavailable, a string with the reason. */
   readonly packets: Namespaces | string;
-  /** A small volume for the data of one node, if there is one. */
+  /** A small tmpfs with the data of one node, which the disk-full fault fills. Undefined if none could be mounted. */
   readonly smallVolume: { readonly node: string; readonly directory: string } | undefined;
 }
 
@@ -52,24 +52,24 @@ export interface FaultOutcome {
 /** How long a cluster with a majority may take to have a leader again. */
 export const LEADER_WITHIN_MS = 15_000;
 
-/** The outcome of a fault that needs a leader when there is none. */
+/** The outcome of a fault that targets the leader, if the cluster has no leader. */
 export const NOBODY_LEADS: FaultOutcome = {
   target: 'leader',
   worked: false,
   evidence: 'there was no leader when it was due',
 };
 
-/** A fault draws every choice from `random`, and heals only what it broke. */
+/** A fault that the test can inject. It must make all random choices with `random`, and undo only its own damage. */
 export interface Fault {
   readonly kind: string;
-  /** Server faults run one after another. Meanwhile one client fault may run at a time. */
+  /** Whether the fault targets nodes or clients. One fault of each kind may be active at the same time. */
   readonly track: 'server' | 'client';
   readonly what: string;
   /** Set if the fault applies to only one kind of cluster. */
   readonly only?: 'standalone' | 'embedded';
   /** Why the fault cannot run on this machine. `undefined` if it can. */
   unavailable?(context: FaultContext): string | undefined;
-  /** Breaks something, checks that it is broken, and heals it. */
+  /** Injects the fault, verifies that it had an effect, and undoes it. */
   run(context: FaultContext, random: Random): Promise<FaultOutcome>;
 }
 

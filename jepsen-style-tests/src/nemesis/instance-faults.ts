@@ -3,7 +3,7 @@ import { monotonicNs, sleep } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';
 
-/** A voter has failed after 5 s of silence. */
+/** How long the cluster may take to replace a failed voter. Detecting the failure alone takes 5 s. */
 const HEALED_WITHIN_MS = 20_000;
 
 const deploy: Fault = {

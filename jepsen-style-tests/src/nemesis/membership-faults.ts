@@ -9,7 +9,7 @@ import { type Fault, type FaultContext, type FaultOutcome, LEADER_WITHIN_MS, NOB
 /** How long one change of members may take, with everything that it waits for. */
 const STEP_WITHIN_MS = 20_000;
 
-/** Ends a membership fault early. Its changes are still reverted. */
+/** Thrown if a step of a membership fault fails. The fault then ends early, and the original members are restored. */
 class StepFailed extends Error {
   override readonly name = 'StepFailed';
 }
@@ -49,8 +49,8 @@ class Membership {
   }
 
   /**
-   * Repeats the request until it is done. It may be refused for a time: while there is no leader, or while a learner
-   * catches up.
+   * Retries the admin request until it succeeds. It may be refused while there is no leader or a learner is catching
+   * up.
    */
   async #ask(op: string, args: Readonly<Record<string, unknown>>): Promise<void> {
     let last = 'no answer';
@@ -116,7 +116,7 @@ async function restore(cluster: Cluster): Promise<void> {
   for (const name of cluster.names) {
     if (cluster.node(name).state === 'dead') await cluster.node(name).start();
     if (!roles.has(name)) {
-      // A removed node is never admitted with its old directory.
+      // A removed node cannot rejoin with its old data directory, so wipe the directory first.
       if (cluster.status(name)?.role === 'removed') {
         await cluster.node(name).terminate();
         cluster.wipe(name);

@@ -57,9 +57,9 @@ export function chooseFaults(names: readonly string[], isEmbedded = false): read
 }
 
 /**
- * The endless schedule of one track. Each round has every fault once, in random order. A fault that `next` reports as
- * ineffective is retried once, because a run has few rounds to spare. Each fault has its own random stream, so it does
- * not depend on earlier faults.
+ * Yields an endless sequence of faults. Each round has every fault once, in random order. If the caller passes `false`
+ * to `next()` because the fault had no effect, the fault is retried once, since a run has only a few rounds. Each fault
+ * has its own random stream, so its choices do not depend on earlier faults.
  */
 export function* scheduleOf(
   faults: readonly Fault[],
@@ -82,7 +82,7 @@ export interface NemesisOptions {
   readonly seed: number;
   readonly onFault: (record: FaultRecord) => void;
   readonly onBegin: (fault: Fault) => void;
-  /** Called when everything that a fault broke is healed, even if the end of the run cut the fault short. */
+  /** Called after a fault has been undone, even if the end of the run cut the fault short. */
   readonly onOver: (span: Pick<FaultRecord, 'track' | 'target' | 'startNs' | 'endNs'>) => void;
   /** Called when a fault threw, or the cluster did not recover. Such a run must not pass. */
   readonly onTrouble: (text: string) => void;
@@ -93,7 +93,7 @@ export interface NemesisOptions {
  */
 const VICTIM_WITHIN_MS = 30_000;
 
-/** Runs both tracks until the context's signal aborts. Then repairs the cluster. */
+/** Injects node faults and client faults concurrently until the context's signal aborts. Then repairs the cluster. */
 export async function runNemesis(options: NemesisOptions): Promise<void> {
   const { context, faults } = options;
   await Promise.all(
@@ -127,7 +127,7 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
     try {
       const outcome = await fault.run(context, random);
       ({ target, worked } = outcome);
-      // The end of the run cut this fault short, so it shows nothing.
+      // Do not record an ineffective fault if the end of the run cut it short.
       if (!signal.aborted || worked) onFault({ ...outcome, kind: fault.kind, track, startNs, endNs: monotonicNs() });
     } catch (error) {
       onFault({

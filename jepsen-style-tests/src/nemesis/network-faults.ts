@@ -45,13 +45,13 @@ async function partition(
     readonly oneWay?: boolean;
   },
 ): Promise<FaultOutcome> {
-  // A one-way link cannot be reset: TCP would tell the other side too.
+  // A one-way partition can only drop data, because a TCP reset would affect both directions.
   const mode = options.oneWay !== true && random.chance(0.4) ? 'reset' : 'silence';
   const measure = meter(cluster, pairs);
   const old = cluster.leader();
   const startNs = monotonicNs();
   for (const [from, to] of pairs) cluster.network.set(from, to, { mode });
-  // Entries that were in flight may still be committed at first. So only the rest of the time counts.
+  // Entries that were in flight may still be committed just after the cut, so wait before sampling the commit indexes.
   await sleep(Math.min(700, options.forMs / 3), signal);
   const before = commits(cluster, options.cutOff);
   const majority = cluster.names.filter((name) => !options.cutOff.includes(name));

@@ -16,11 +16,11 @@ const packetLoss: Fault = {
     const directions = random.pick<readonly PacketDirection[]>([['to', 'from'], ['to', 'from'], ['to'], ['from']]);
     const startNs = monotonicNs();
     for (const direction of directions) packets.drop(target, direction);
-    // By then the packets that were in flight have arrived.
+    // Let the packets that were already in flight arrive before reading the counters.
     await sleep(200, signal);
     const passedBefore = directions.map((direction) => packets.passed(target, direction));
     await sleep(ttlMs + random.between(0, 1000), signal);
-    // The evidence: the queues dropped packets, and none passed.
+    // The fault was effective if the kernel dropped packets and let none through.
     const dropped = directions.map((direction) => packets.dropped(target, direction));
     const leaked = directions.map((direction, at) => packets.passed(target, direction) - (passedBefore[at] ?? 0));
     const next = cluster.leader();

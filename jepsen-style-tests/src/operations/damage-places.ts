@@ -4,7 +4,7 @@ import type { Random } from '../random.ts';
 
 /** One kind of damage to a copy of a data directory. */
 export interface Damage {
-  /** The row of the table that counts this damage. */
+  /** The category under which this damage is counted in the printed results. */
   readonly kind: string;
   readonly where: string;
   spoil(directory: string): Promise<void>;
@@ -16,7 +16,7 @@ const EDGE_BYTES = 8;
 const CUTS_PER_FILE = 8;
 const GARBAGE_LENGTHS = [1, 7, 100, 5000, 40_000];
 
-/** Every damage that is done to copies of the directory `original`: hundreds of them. */
+/** Returns the hundreds of ways in which the test corrupts a copy of the data directory `original`. */
 export async function damagesOf(original: string, random: Random): Promise<readonly Damage[]> {
   const damages: Damage[] = [];
   const files = await filesBelow(original);
@@ -67,7 +67,10 @@ export async function damagesOf(original: string, random: Random): Promise<reado
   return damages;
 }
 
-/** Replaces the database with the one of `from`. The directory keeps its own identity and marker. */
+/**
+ * Returns a damage that replaces the LevelDB database with the one in `from`. The files beside the database, which hold
+ * the node's identity and its last synced write, are kept.
+ */
 export function databaseFrom(from: string, where: string): Damage {
   return {
     kind: 'the database alone rolled back or exchanged',
@@ -112,7 +115,7 @@ function rowOf(path: string): string {
   return path.startsWith('snapshot-') ? 'the snapshot' : `the ${path} file`;
 }
 
-/** Places in a file, ascending and without duplicates. */
+/** Picks up to `count` distinct byte offsets in a file, in ascending order: some at each end, the rest at random. */
 function places(length: number, count: number, random: Random): readonly number[] {
   const found = new Set<number>();
   for (let i = 0; i < Math.min(EDGE_BYTES, count / 4); i++) {

@@ -16,7 +16,7 @@ export type Read =
   | { readonly type: 'refused'; readonly reason: string };
 
 async function readContent(directory: string): Promise<Read> {
-  // Nodes write the newest format that they know.
+  // Open the storage with the newest data format, as a node does.
   const storage = levelStorage(directory, realClock, { latestFormat: Number.POSITIVE_INFINITY });
   try {
     const recovered = await storage.recover();

@@ -15,12 +15,16 @@ import { NodeSet, type StatusRow } from './node-set.ts';
 
 type Outcome = 'whole' | 'refused' | 'forgot';
 
-/** A node makes a snapshot after this many bytes of log. It is small, so that the directories have a snapshot. */
+/**
+ * The nodes take a snapshot after this many bytes of log. The value is small, so that the tested directories contain
+ * one.
+ */
 const SNAPSHOT_MIN_BYTES = 65_536;
 const LOCKS = 400;
 /**
- * How long the test waits before it kills a node. Acknowledged entries reach the marker within 10 ms, and a loss of the
- * last 10 ms need not be noticed (docs/guarantees.md). On a busy machine, the node may stall for seconds before that.
+ * How long the test waits before it kills a node, so that the marker file has recorded the last synced write. That
+ * normally takes 10 ms, and the loss of writes that are not yet recorded may go undetected (docs/guarantees.md). On a
+ * busy machine, the node may stall for seconds.
  */
 const MARKER_LAG_MS = 4000;
 
@@ -52,10 +56,10 @@ class Tally {
 }
 
 /**
- * Tests damaged data directories of a real cluster. It damages copies in hundreds of places, from a node that was
- * stopped cleanly and from one that was killed, and opens each copy as a starting node would. Then real nodes start
- * with directories whose damage only their peers can notice. Resolves to true if no node takes part with less than it
- * had acknowledged.
+ * Tests that nodes detect damaged data directories. It corrupts copies in hundreds of places, from a node that was
+ * stopped cleanly and from one that was killed, and opens each copy as a starting node would. Then it starts real nodes
+ * with directories whose data loss only their peers can detect. Resolves to true if no node serves after losing entries
+ * that it had acknowledged.
  */
 export async function runDamage(
   directory: string,
@@ -121,7 +125,7 @@ interface Copies {
   readonly early: string;
   readonly killed: string;
   readonly stopped: string;
-  /** Of another node. */
+  /** The data directory of a different node of the same cluster. */
   readonly foreign: string;
 }
 
@@ -159,7 +163,7 @@ function raftDirectory({ spec }: NodeProcess): string {
   return join(spec.dataDir, 'raft');
 }
 
-/** Takes locks and keeps them. Each is acknowledged, so each stays in the log. */
+/** Fills the Raft log by acquiring `LOCKS` locks with long names, and waits until all nodes have caught up. */
 async function hold(set: NodeSet, prefix: string): Promise<void> {
   const client = await connect({ endpoints: [...set.endpoints], sessionTtl: '1h' });
   for (let from = 0; from < LOCKS; from += 50) {
@@ -167,7 +171,7 @@ async function hold(set: NodeSet, prefix: string): Promise<void> {
       Array.from({ length: 50 }, (_, at) => client.acquire(`${prefix}:${from + at}:${'x'.repeat(200)}`)),
     );
   }
-  // The session is not closed, because its locks belong to the state.
+  // The client is closed in the background. The test needs only the log entries that it has written.
   client.close().catch(() => {});
   await set.settled(20_000);
 }
@@ -234,8 +238,8 @@ async function judge(opener: Opener, directory: string, expected: Content): Prom
 }
 
 /**
- * Starts a node with directories that are undamaged but do not have what the node had acknowledged. Either its peers
- * notice that, or a leader brings the node up to date before it takes part.
+ * Starts a node with data directories that are intact but lack entries that the node had acknowledged. Either its peers
+ * must detect the loss, or a leader must bring the node up to date before it participates.
  */
 async function judgeByPeers(set: NodeSet, victim: string, other: string, copies: Copies, tally: Tally): Promise<void> {
   const node = set.node(victim);
@@ -245,7 +249,7 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
     await rm(dataDir, { recursive: true, force: true });
     if (copy !== undefined) await cp(copy, dataDir, { recursive: true });
     await node.start();
-    // The node may end itself.
+    // The node may exit when it detects the data loss, which is not a test failure.
     node.expectEnd();
   };
   let row: StatusRow | undefined;
@@ -273,7 +277,7 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
     ({ message }: Error) => ['refused', message] as const,
   );
   tally.count(`with the directory of ${other}, beside its cluster`, outcome, detail);
-  // Starts from the copy twice, so that the second start has the same number as the first.
+  // Start from the same copy twice, so that the node's start counter has the same value both times.
   await startWith(copies.stopped);
   await waitFor(async () => (await set.statusOf(victim))?.role === 'follower', 10_000);
   await startWith(copies.stopped);

@@ -1,11 +1,9 @@
 import { sleep } from '../clock.ts';
 
-/**
- * How long a lock is kept. If it were released in the turn of its grant, the ledger could not notice a second holder.
- */
+/** How long a lock is held. If it were released right after its grant, an overlapping holder could not be detected. */
 const HOLD_MS = 1;
 
-/** Checks all grants of a load: a name never has two holders, and its tokens grow. */
+/** Checks the grants of a load test: a lock never has two holders, and its fencing tokens increase. */
 export class GrantLedger {
   readonly violations: string[] = [];
   grants = 0;

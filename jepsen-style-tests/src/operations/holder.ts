@@ -10,8 +10,8 @@ const RETRY_MS = 200;
 const SESSION_LOCKS = 150_000;
 
 /**
- * Takes many locks and keeps them. It speaks the protocol itself, because a million handles of the SDK would need more
- * memory than the cluster.
+ * Acquires many locks and keeps them. It uses the wire protocol directly, because a million SDK lock objects would need
+ * more memory than the cluster.
  */
 export class Holder {
   readonly #connections: RawClient[] = [];
@@ -75,12 +75,12 @@ export class Holder {
         session = message[REPLY.opened.session];
         fill();
       } else if (message[TYPE] === 'reattach') {
-        // The leader has changed. After the new attachment, requests without an answer are sent again.
+        // The leader has changed. Attach the session again; the unanswered requests are resent after that.
         send([attach()]);
       } else if (message[TYPE] === 'attached') {
         send(Array.from({ length: seq - answered }, (_, at) => acquire(answered + 1 + at)));
       } else if (message[TYPE] === 'granted') {
-        // Answers of a session arrive in the order of its operations. An answer that comes again is ignored.
+        // Responses arrive in the order of the session's requests, so any other number is a duplicate.
         if (message[REPLY.granted.handle] !== answered + 1) return;
         answered++;
         onGrant();

@@ -3,14 +3,17 @@ import { monotonicNs, sleep } from '../clock.ts';
 import { GrantLedger } from './grant-ledger.ts';
 
 const WORKERS = 16;
-/** How often the keeper takes a lock that it keeps. */
+/** The interval at which the load acquires one more lock that it holds until the end of the test. */
 const KEEP_EVERY_MS = 20;
 
-/** A load of workers that take and release locks. A keeper also takes locks that must all still be held at the end. */
+/**
+ * Generates load with workers that acquire and release locks. One more client keeps acquiring locks without releasing
+ * them, and all of those must still be held at the end.
+ */
 export class LockLoad {
   readonly ledger: GrantLedger = new GrantLedger();
   readonly kept: HeldLock[] = [];
-  /** Since the last `lap`: the longest time without an answer to any client, and the longest operation. */
+  /** The longest pause between responses since the last call of `lap()`. The next field has the slowest operation. */
   #longestGapNs = 0;
   #longestOperationNs = 0;
   #lastAnswerNs = monotonicNs();
@@ -18,7 +21,7 @@ export class LockLoad {
   readonly #running: Promise<unknown>;
   #isStopped = false;
 
-  /** The last client belongs to the keeper. */
+  /** The last of `clients` acquires the locks that are held until the end. The workers share the other clients. */
   constructor(clients: readonly LockClient[]) {
     this.#clients = clients;
     const workers = Array.from({ length: WORKERS }, (_, worker) =>
@@ -35,7 +38,7 @@ export class LockLoad {
     return new LockLoad(clients);
   }
 
-  /** Ends a measurement and begins the next one. Returns the ended one, in milliseconds. */
+  /** Returns the longest pause and the slowest operation since the previous call, in milliseconds, and resets both. */
   lap(): { readonly gapMs: number; readonly operationMs: number } {
     const gapNs = Math.max(this.#longestGapNs, monotonicNs() - this.#lastAnswerNs);
     const result = { gapMs: gapNs / 1e6, operationMs: this.#longestOperationNs / 1e6 };
@@ -50,7 +53,10 @@ export class LockLoad {
     await this.#running;
   }
 
-  /** Checks that everything that was acknowledged is still there. Then closes the clients. */
+  /**
+   * Checks that no acknowledged lock was lost and no fencing token decreased, closes the clients, and returns the
+   * problems.
+   */
   async judge(endpoints: readonly string[]): Promise<readonly string[]> {
     const problems = [...this.ledger.violations];
     const reader = await connect({ endpoints: [...endpoints] });

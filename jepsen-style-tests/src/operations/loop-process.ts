@@ -8,19 +8,19 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { every, monotonicNs, processMs } from '../clock.ts';
 
-/** Work on a snapshot that ran without interruption. */
+/** One synchronous slice of the work of writing or restoring a snapshot. */
 export interface Piece {
   readonly what: 'writing' | 'restoring';
-  /** Processor time of the main thread, with the garbage collector's marking between two collections. */
+  /** CPU time of the main thread, including the garbage collector's incremental marking. */
   readonly ownMs: number;
-  /** The part of `ownMs` that was spent in collections. */
+  /** The part of `ownMs` that was spent in garbage collections. */
   readonly collectingMs: number;
   readonly wallMs: number;
 }
 
-/** What happened since the line before. */
+/** A node's measurements for the quarter of a second since its previous report. */
 export interface ProbeLine {
-  /** Instant of the monotonic clock. */
+  /** When the report was written, in nanoseconds of the monotonic clock. */
   readonly atNs: number;
   readonly longestDelayMs: number;
   readonly longestCollectionMs: number;
@@ -35,7 +35,7 @@ type Running = (this: unknown, ...args: never[]) => unknown;
 
 const directory = process.env['LOOP_PROBE_DIR'];
 const RESOLUTION_MS = 2;
-/** The shortest call that counts as a piece of work. A shorter one found nothing to do. */
+/** Calls that take less CPU time than this are not recorded, because they had no snapshot work to do. */
 const PIECE_MIN_MS = 0.05;
 
 /**
@@ -51,7 +51,8 @@ function threadTimes(): () => { readonly usedMs: number; readonly waitedMs: numb
   }
   const text = Buffer.alloc(64);
   return () => {
-    // This call also updates the thread's counter, which the kernel otherwise updates only at scheduler ticks.
+    // `process.cpuUsage()` also refreshes the thread's CPU time in /proc, which the kernel otherwise updates only at
+    // scheduler ticks.
     const { user, system } = process.cpuUsage();
     if (file === undefined) return { usedMs: (user + system) / 1000, waitedMs: 0 };
     const length = readSync(file, text, 0, text.length, 0);

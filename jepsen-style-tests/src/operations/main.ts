@@ -21,8 +21,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const { test, locks, seed, isKept } = options;
   const directory = mkdtempSync(join(tmpdir(), `lockd-${test}-`));
-  // A million locks are much data, so the directory is removed also on Ctrl-C. The killed nodes may still be writing
-  // for a moment.
+  // The data of a million locks is large, so the directory is removed on Ctrl-C too. The removal is retried because the
+  // killed nodes may still be writing for a moment.
   if (isKept) print(`kept: ${directory}`);
   else atExit(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));
   // The ports do not depend on the seed: two runs with the same seed would collide.
@@ -41,7 +41,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-// The reader of the output may stop early (`| head`). The test still ends in order, and its exit code counts.
+// Ignore EPIPE if the reader of the output exits early (`| head`), so that the test still cleans up and sets its exit
+// code.
 process.stdout.on('error', () => {});
 
 main(process.argv.slice(2)).then(

@@ -9,7 +9,7 @@ import { lockd, lockdOrThrow } from './lockd-cli.ts';
 import { NodeSet } from './node-set.ts';
 import { Probe } from './probe.ts';
 
-/** How long a graceful step may interrupt grants. */
+/** The target for the longest pause in grants during a planned membership change or restart. */
 const PAUSE_AIM_MS = 300;
 
 interface StepRow {
@@ -55,7 +55,7 @@ export async function runMembership(
     await sleep(300);
     const lap = load.lap();
     const clientsMs = clients.max / 1e6;
-    // The nodes report four times a second, so the last report needs this time.
+    // Wait for the nodes' next measurement report, which they write four times a second.
     await sleep(300);
     const lines = probe.since(startNs);
     const row: StepRow = {

@@ -48,7 +48,7 @@ export class NodeSet {
     return set;
   }
 
-  /** Adds a node but does not start it. It will join through one node of the cluster. */
+  /** Adds a node to this set without starting it. Once started, it joins the cluster with `--join`. */
   async define(name: string): Promise<NodeProcess> {
     const [peerPort, clientPort] = (await freePorts(2, this.#random)) as [number, number];
     return this.#define(name, peerPort, clientPort, ['--join', this.#founding.split(',')[0] as string]);
@@ -64,7 +64,7 @@ export class NodeSet {
     return [...this.nodes.values()].map((node) => `ws://127.0.0.1:${node.spec.clientPort}`);
   }
 
-  /** The flags that make the command line talk to this cluster. */
+  /** The `--endpoints` flag that points a `lockd` command at this cluster. */
   get flags(): readonly string[] {
     return ['--endpoints', this.endpoints.join(',')];
   }

@@ -13,7 +13,7 @@ const TESTS = ['membership', 'snapshots', 'damage'] as const;
 
 export interface OperationsOptions {
   readonly test: (typeof TESTS)[number];
-  /** Locks that `snapshots` holds. */
+  /** How many locks the `snapshots` test holds. */
   readonly locks: number;
   readonly seed: number;
   readonly isKept: boolean;

@@ -5,7 +5,7 @@ import type { Piece, ProbeLine } from './loop-process.ts';
 
 const PROGRAM = fileURLToPath(new URL('loop-process.js', import.meta.url));
 
-/** Measures every node that is started after the probe was made. */
+/** Collects event loop and snapshot timings from every node process that is started after this object is created. */
 export class Probe {
   readonly #directory: string;
 
@@ -26,7 +26,7 @@ export class Probe {
   }
 
   #linesOf(file: string): readonly ProbeLine[] {
-    // The text after the last line end is still being written.
+    // Drop the text after the last newline, because the node may still be writing that line.
     const lines = readFileSync(join(this.#directory, file), 'utf8').split('\n').slice(0, -1);
     return lines.map((line) => JSON.parse(line) as ProbeLine);
   }

@@ -11,13 +11,13 @@ import type { Piece, ProbeLine } from './loop-process.ts';
 import { NodeSet } from './node-set.ts';
 import { Probe } from './probe.ts';
 
-/** The longest time that one piece of lockd's own work may take. */
+/** The longest time for which one slice of snapshot work may block the event loop, not counting garbage collection. */
 const PIECE_MAX_MS = 10;
 
 /**
- * Tests snapshots with three nodes that hold `count` locks, while other locks come and go. Every node makes a snapshot,
- * an empty learner catches up, and a follower starts again from its snapshot. Resolves to true if nothing is lost, the
- * leader does not change, and no piece of work takes too long.
+ * Tests snapshots with three nodes that hold `count` locks, while other locks are acquired and released. Every node
+ * takes a snapshot, an empty learner catches up, and a follower restarts from its snapshot. Resolves to true if no lock
+ * is lost, the leader does not change, and snapshot work never blocks the event loop for too long.
  */
 export async function runSnapshots(
   directory: string,
@@ -118,7 +118,8 @@ export async function runSnapshots(
       `${follower} killed: ms until it listens again / has caught up`,
       `${Math.round(listening)} / ${Math.round(elapsedMs(startNs))}`,
     ]);
-    // A node serves no client before it listens, so long pauses are allowed while it restores.
+    // A restarting node serves no clients before it listens, so it may block its event loop while it restores a
+    // snapshot.
     judge(follower, 'restoring', set.node(follower).pid, false);
     const end = await set.status();
     if (end.leader !== leader || end.term !== term)
@@ -148,8 +149,8 @@ function elapsedMs(startNs: number): number {
 }
 
 /**
- * The longest delay of any node since `sinceNs`, and the longest garbage collection in the same quarter of a second, in
- * whole milliseconds.
+ * Formats the longest event loop delay of any node since `sinceNs`, and the longest garbage collection in the same
+ * quarter of a second, in whole milliseconds.
  */
 function longestDelay(probe: Probe, sinceNs: number): string {
   let longest: ProbeLine | undefined;

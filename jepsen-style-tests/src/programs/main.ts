@@ -1,4 +1,4 @@
-/** `npm run programs`: the long run of the generator in `sim/service/mixed`. */
+/** The entry point of `npm run programs`, which tests the SDK with random programs from `sim/service/mixed`. */
 import { parseArgs } from 'node:util';
 import { wallMs } from '../clock.ts';
 import { checkSeed, PROGRAMS_PER_SEED } from '../sim/service/mixed/check-seed.ts';

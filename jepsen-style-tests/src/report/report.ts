@@ -44,7 +44,7 @@ const ORDER = { fail: 0, undecided: 1, pass: 2, nothing: 3 } as const;
 /** The report as one HTML page. It needs no other file and no network. */
 export function renderReport(input: ReportInput): string {
   const { options, exitCode, verdicts } = input;
-  // Verdicts count time from the first request, so the page does too.
+  // Failure messages give times relative to the first request, so the page uses the same origin.
   const startNs = input.collector.lines.reduce((first, { call }) => Math.min(first, call), Infinity);
   const originNs = startNs === Infinity ? input.startNs : startNs;
   const data = timelineData({
@@ -117,9 +117,7 @@ function hasWindow({ failures }: Verdict): boolean {
   return failures.some(({ window }) => window.length > 0);
 }
 
-/**
- * The failures of one verdict. Only the first is shown in full, because the others of the same check are mostly alike.
- */
+/** Renders up to five failures of one check. Only the first is expanded, because the others are usually similar. */
 function failuresOf(verdict: Verdict, startNs: number): string {
   const { check, failures } = verdict;
   const [first = '', ...others] = failures.slice(0, 5).map((failure) => failureCard(check, failure, startNs));

@@ -1,11 +1,11 @@
-// What the report passes to its script. Operations are tuples, so that 100,000 of them stay compact. Times are
-// milliseconds since the start of the run.
+// The data format that the HTML report passes to its browser script. Operations are tuples, so that 100,000 of them
+// stay compact. Times are milliseconds since the start of the run.
 
-/** How a hold ended. */
+/** The ways in which a lock grant can end. */
 export const END = { released: 0, lost: 1, abandoned: 2, expired: 3, stolen: 4 } as const;
 export type End = (typeof END)[keyof typeof END];
 
-/** `client` and `key` are indexes into `clients` and `keys`. */
+/** One granted lock request. `client` and `key` are indexes into the `clients` and `keys` of `TimelineData`. */
 export type Hold = readonly [
   client: number,
   key: number,

@@ -10,12 +10,14 @@ const ROW = 54;
 const TOP = 14;
 
 /**
- * Draws the window of one failure to scale. Each handle has a row, and readers have one. Times count from `startNs`.
+ * Draws the operations that show one failure as an SVG timeline, with a row for each lock request and for each client
+ * that reads. Times count from `startNs`.
  */
 export function windowSvg({ window }: Failure, startNs: number): string {
   if (window.length === 0) return '';
   const rows = [...groupBy(window, (line) => line.owner ?? `${line.client} reads`)];
-  // An `expire` far in the future would leave little room for the rest, so it is drawn as an arrow to the edge.
+  // The start of an `expire` line does not count for the time range. It may be far in the future, and would leave
+  // little room for the other operations.
   const instants = window
     .flatMap((line) => (line.op === 'expire' ? [line.lastHeld, line.told] : [line.call, line.return ?? line.call]))
     .filter((at): at is number => at !== undefined);
@@ -101,13 +103,13 @@ function shape(line: HistoryLine, x: (ns: number) => number, y: number): string 
   }
 }
 
-/** Writes a word to the right of an instant, or to its left at the end of the picture. */
+/** Draws a label to the right of the x coordinate `at`, or to its left if it would not fit into the picture. */
 function noteAt(text: string, at: number, y: number): string {
   const isLast = at + 4 + text.length * 7.5 > WIDTH;
   return `<text class="note${isLast ? ' before' : ''}" x="${(isLast ? at - 4 : at + 4).toFixed(1)}" y="${y}">${text}</text>`;
 }
 
-/** Marks the instant from which the request was queued. Later requests must wait for it. */
+/** Marks the instant at which the lock request entered the wait queue. */
 function queuedMark({ queued, return: returned }: HistoryLine, x: (ns: number) => number, y: number): string {
   if (queued === undefined) return '';
   const at = x(queued);

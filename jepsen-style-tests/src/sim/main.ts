@@ -4,7 +4,7 @@ import { bugNamed } from './planted/bugs.ts';
 import { plant } from './planted/plant.ts';
 import { runPlantedTable } from './planted/table.ts';
 
-// The reader of the output may stop early (`| head`).
+// Ignore EPIPE if the reader of the output exits early (`| head`).
 process.stdout.on('error', () => {});
 const args = process.argv.slice(2);
 const options = parseOptions(args, (planted) => bugNamed(planted)?.shownBy.seed ?? wallMs() % 1_000_000_000);
@@ -18,7 +18,7 @@ if (args.includes('--help') || args.includes('-h')) {
     process.stdout.write(`${line}\n`);
   });
 } else if (options.planted === undefined || plant(options.planted)) {
-  // This import comes last: a bug must be planted before the code that it changes is loaded.
+  // Import the simulator last, because a bug must be injected before the code that it changes is loaded.
   const { run } = await import('./run.ts');
   process.exitCode = await run(options);
 }

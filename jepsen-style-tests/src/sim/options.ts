@@ -7,7 +7,7 @@ export interface Options {
   readonly nodes: number | undefined;
   /** The kinds of faults to draw. `undefined`: each seed chooses its own. */
   readonly faults: readonly string[] | undefined;
-  /** The world in which the seeds run. `undefined`: `raft` and `service`, unless another option belongs to only one. */
+  /** Which simulation to run. `undefined`: both `raft` and `service`, unless another option applies to only one. */
   readonly world: WorldName | undefined;
   readonly limits: Limits | undefined;
   readonly show: 'nothing' | 'outline' | 'trace' | 'hashes';
@@ -17,7 +17,7 @@ export interface Options {
   readonly planted: string | undefined;
 }
 
-/** The default for `shrinkSeconds`: if shrinking was asked for, and at the end of a range. */
+/** The default time limit for shrinking a failure: with `--shrink`, and for the first failure in a range of seeds. */
 const SHRINK_SECONDS = { asked: 120, range: 20 };
 
 export const USAGE: string = `npm run sim -- [options]
@@ -46,7 +46,9 @@ Limits of a run, as --shrink prints them (one seed only):
 const NONE = 'none';
 const NAMES = /^[\w.-]+(,[\w.-]+)*$/;
 
-/** The options, or a text that says what is wrong with them. `seedFor` chooses the seed if none is given. */
+/**
+ * Parses the simulator's command line. Returns an error message if it is invalid. `seedFor` supplies the default seed.
+ */
 export function parseOptions(
   args: readonly string[],
   seedFor: (planted: string | undefined) => number,
@@ -114,7 +116,9 @@ export function parseOptions(
   };
 }
 
-/** The worlds in which every seed runs. That is `raft` and `service`, unless one is chosen or an option belongs to only one. */
+/**
+ * Returns the simulations to run for each seed: `raft` and `service`, unless one is chosen or an option implies one.
+ */
 export function worldsOf({ world, limits }: Options, ofPlanted: WorldName | undefined): readonly WorldName[] {
   const one = world ?? ofPlanted ?? (limits === undefined ? undefined : 'raft');
   return one === undefined ? ['raft', 'service'] : [one];
@@ -160,7 +164,7 @@ function parseLimits(
 }
 
 function numberOf(text: string | undefined): number | undefined {
-  // An empty text would be 0.
+  // `Number('')` is 0, but an empty argument must be rejected.
   return text === undefined ? undefined : text.trim() === '' ? Number.NaN : Number(text);
 }
 

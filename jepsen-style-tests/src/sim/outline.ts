@@ -1,17 +1,14 @@
 import type { Print } from './simulation.ts';
 
-/** How many of the last events are shown, whatever they are. */
+/** How many of a run's final events the outline shows without filtering. */
 const TAIL = 15;
-/**
- * How many of the last events are shown if there are client or log events about the failure, which are more
- * informative.
- */
+/** Replaces `TAIL` if there are client or log events about the failure, because those are more informative. */
 const TAIL_OF_STORY = 3;
-/** At most this many important events before the last ones are shown. */
+/** The maximum number of important events, such as faults and leader changes, shown before the final events. */
 const TELLING = 60;
-/** At most this many lines of clients and the log are shown, of those that concern the failure. */
+/** The maximum number of client and log events about the failure that the outline shows. */
 const DETAILS = 12;
-/** How many lines of clients and the log are kept until the failure shows which of them matter. */
+/** How many client and log events are buffered. Which of them matter is known only once the run has failed. */
 const DETAILS_KEPT = 5_000;
 
 /** Events that the outline shows besides faults and role changes: nodes that start and stop, and membership changes. */
@@ -27,10 +24,10 @@ const TELLING_EVENTS: ReadonlySet<string> = new Set([
   'takes a snapshot',
   'works with',
 ]);
-/** Every start has these events, so they are left out. */
+/** Events that occur at every normal node start, which the outline omits. */
 const ORDINARY = /^(is joining|is serving|recovers term 1, log up to 1(,|$))/;
 
-/** The names of locks, sessions and clients in failures and events. */
+/** Matches the names of sessions, locks and clients in failure messages and events. */
 const SUBJECTS = /\b(?:session \d+|[a-z]+:\d+|c\d+)\b/g;
 
 const NODE = /^n\d/;
@@ -40,7 +37,7 @@ interface Shown {
   readonly line: string;
 }
 
-/** Collects what a reader needs to follow a run. That is one page, however long the run was. */
+/** Condenses the trace of a simulated run to about one page: faults, leader changes and the events before a failure. */
 export class Outline {
   #events = 0;
   #dropped = 0;
@@ -69,7 +66,10 @@ export class Outline {
     }
   };
 
-  /** The outline. `failure` is its message: events of clients and the log are shown if they mention the same names. */
+  /**
+   * Returns the lines of the outline. Client and log events are included if they mention a session, lock or client that
+   * the message `failure` names.
+   */
   lines(failure = ''): string[] {
     const subjects = new Set(failure.match(SUBJECTS));
     const aboutIt = this.#details.filter((details) => details.subjects.some((subject) => subjects.has(subject)));

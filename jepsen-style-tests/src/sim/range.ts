@@ -8,13 +8,13 @@ import type { SimulationRequest, SimulationResult, WorldName } from './simulatio
 export interface RangeOutcome {
   readonly from: number;
   readonly to: number;
-  /** How many runs there were: one for each seed and world. */
+  /** The number of runs: one for each seed in each simulation. */
   runs: number;
   events: number;
   simulatedMs: number;
-  /** How often each fault and each rare situation happened, by world and then by name. */
+  /** How often each fault and each rare situation happened, by simulation and then by name. */
   readonly counts: ReadonlyMap<WorldName, Map<string, number>>;
-  /** Hashes of the traces by seed, in the order of the worlds. */
+  /** The trace hashes of each seed, one for each simulation that was run. */
   readonly hashes: Map<number, string[]>;
   /** The smallest failing seed of those that were run. */
   failed: { readonly request: SimulationRequest; readonly result: SimulationResult } | undefined;
@@ -26,13 +26,13 @@ export interface RangeWatcher {
   readonly time: Pick<Time, 'every'>;
   /** Called every `PROGRESS_EVERY_MS` while the range runs. */
   readonly onProgress: (outcome: RangeOutcome) => void;
-  /** Ends the range at once when it aborts. The outcome then has what was done before. */
+  /** Aborting this signal kills the workers. The outcome then covers the seeds that had finished. */
   readonly signal: AbortSignal;
 }
 
 const PROGRESS_EVERY_MS = 30_000;
 
-/** Runs a range of seeds on worker processes. Each gets the next seed when it is done with one. Stops at a failure. */
+/** Runs a range of seeds in worker processes, each of which takes the next seed when it is free. Stops at a failure. */
 export async function runRange(
   options: Pick<Options, 'from' | 'to' | 'nodes' | 'faults' | 'jobs' | 'planted'>,
   worlds: readonly WorldName[],
@@ -102,7 +102,7 @@ export async function runRange(
   return outcome;
 }
 
-/** Describes the unbroken range of seeds, from the first one on, that have passed. */
+/** Describes the seeds that have passed so far, from the first seed up to the first gap or failure. */
 export function cleanSeeds({ from, hashes, failed }: RangeOutcome, worlds: readonly WorldName[]): string {
   let next = from;
   while (next !== failed?.result.seed && worlds.every((_, at) => hashes.get(next)?.[at] !== undefined)) next += 1;

@@ -84,7 +84,9 @@ async function runMany(options: Options, worlds: readonly WorldName[], print: (l
   return reportRange(outcome, worlds, seconds, print);
 }
 
-/** Runs `work` with a signal that aborts on Ctrl-C or SIGTERM. Another one then ends the process as usual. */
+/**
+ * Runs `work` with an `AbortSignal` that aborts on SIGINT or SIGTERM. A second such signal ends the process as usual.
+ */
 async function untilSignal<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
   const interruption = new AbortController();
   const interrupt = (): void => interruption.abort();

@@ -1,12 +1,12 @@
 import type { Failure, Limits, SimulationRequest, SimulationResult } from './simulation.ts';
 
-/** A smaller run that violates the same guarantee. */
+/** The result of shrinking a failure: a smaller simulated run that violates the same guarantee. */
 export interface Shrunk {
   readonly request: SimulationRequest;
   readonly result: SimulationResult;
   /** How many runs were tried. */
   readonly runs: number;
-  /** Whether nothing more can be left out. False if the time was over before. */
+  /** Whether nothing more can be removed from the run. False if shrinking ran out of time first. */
   readonly isMinimal: boolean;
 }
 
@@ -56,19 +56,19 @@ class Search {
 
   found(): Shrunk {
     const { untilMs, ...limits } = this.#limits;
-    // A limit on the fault phase has no effect if the run fails before it.
+    // Drop the time limit for faults if the run failed before reaching it, because it then has no effect.
     const isBounded = this.#result.faultsEndedMs !== undefined && untilMs !== undefined;
     const request = { ...this.#request, limits: isBounded ? { ...limits, untilMs } : limits };
     return { request, result: this.#result, runs: this.#runs, isMinimal: this.#isMinimal };
   }
 
-  /** Repeats all steps, because one removal may make another possible. */
+  /** Repeats all shrinking steps until none succeeds, because one removal may make another possible. */
   async run(): Promise<void> {
     await this.#lastFaults();
     let before: SimulationRequest | undefined;
     while (before !== this.#request && !this.#isOver()) {
       before = this.#request;
-      // The first steps make every later run shorter.
+      // Remove noise, nodes and clients first, because that makes every later attempt faster.
       await this.#lessNoise();
       await this.#fewerNodes();
       await this.#fewerClients();
@@ -82,7 +82,7 @@ class Search {
     return this.#result.strikes.map(({ name }) => name);
   }
 
-  /** A violation usually depends on the last faults. */
+  /** Tries to keep only the last few faults, because a violation usually depends on those. */
   async #lastFaults(): Promise<void> {
     const names = this.#faultNames;
     for (let kept = 0; kept < names.length; kept = 2 * kept + 1)
@@ -97,14 +97,14 @@ class Search {
       while (at < this.#faultNames.length) {
         const names = this.#faultNames;
         const rest = [...names.slice(0, at), ...names.slice(at + size)];
-        // If this part can be removed, the next part moves into its position.
+        // Advance only if these faults are needed. If they were removed, the next ones have moved into their position.
         if (!(await this.#fails({ only: rest }))) at += size;
         if (this.#isOver()) return;
       }
       if (size === 1) break;
       size >>= 1;
     }
-    // This removes the faults that had no effect.
+    // Finally, list only the faults that were really injected, which drops those that had no effect.
     const { only } = this.#limits;
     if (only === undefined || only.length > this.#faultNames.length) await this.#fails({ only: this.#faultNames });
   }
@@ -144,7 +144,7 @@ class Search {
     if (this.#isOver()) return false;
     this.#runs += 1;
     const { faultsEndedMs, simulatedMs } = this.#result;
-    // A run that has not failed by then is not worth more time.
+    // End the faults no later than in the smallest failing run so far, so that attempts never get longer.
     const untilMs = faultsEndedMs ?? simulatedMs + 1;
     const request = { ...this.#request, nodes, limits: { ...this.#limits, untilMs, ...smaller } };
     const result = await this.#simulate(request);

@@ -1,6 +1,6 @@
 /**
- * Limits that omit parts of a run. Everything else draws the same random numbers as in the full run, so a failure can
- * recur.
+ * Limits with which shrinking omits parts of a simulated run. The remaining parts draw the same random numbers as in
+ * the full run, so that the failure can recur.
  */
 export interface Limits {
   /** The names of the only faults that may be injected. `undefined`: all that the seed draws. */
@@ -11,15 +11,18 @@ export interface Limits {
   readonly gapMs?: number | undefined;
   /** The highest number of clients. */
   readonly clients?: number | undefined;
-  /** The sources of background noise to disable (`--calm`). The names are those in `SimulationResult.restless`. */
+  /**
+   * The sources of background noise, such as message loss, to disable (`--calm`). `SimulationResult.restless` has the
+   * names.
+   */
   readonly calm?: readonly string[] | undefined;
 }
 
 /**
- * The world in which a seed runs. `raft` has only Raft, with all faults of disks and members. `service` has whole nodes
- * and many clients with the SDK, also with faults of clocks, processes and links. `embedded` has instances that are
- * deployed, scaled and crashed. `kubernetes` runs such instances against a model of Kubernetes, without an operator.
- * The last two run only on request.
+ * The available simulations (`--world`). `raft` runs only Raft, with all disk and membership faults. `service` runs
+ * whole nodes and SDK clients, and adds faults of clocks, processes and links. `embedded` runs embedded instances that
+ * are deployed, scaled and crashed. `kubernetes` runs such instances against a model of Kubernetes, without a human
+ * operator. The last two run only on request.
  */
 export const WORLDS = ['raft', 'service', 'embedded', 'kubernetes'] as const;
 export type WorldName = (typeof WORLDS)[number];
@@ -27,7 +30,7 @@ export type WorldName = (typeof WORLDS)[number];
 /** Describes a run. The same request gives the same run, event by event. */
 export interface SimulationRequest {
   readonly seed: number;
-  /** The world to run. Default: raft. */
+  /** The simulation to run. Default: raft. */
   readonly world?: WorldName | undefined;
   /** How many initial members there are. Default: drawn from the seed. */
   readonly nodes?: number | undefined;
@@ -36,7 +39,7 @@ export interface SimulationRequest {
   readonly limits?: Limits | undefined;
 }
 
-/** A fault that happened. Its name stays the same if other things are left out of the run. */
+/** A fault that was injected in a run. Its name stays the same when shrinking removes other parts of the run. */
 export interface InjectedFault {
   readonly name: string;
   readonly what: string;
@@ -75,8 +78,11 @@ export interface SimulationResult {
   readonly failure: Failure | undefined;
 }
 
-/** Receives each event as it happens. `who` did it, and `what` is one phrase without details. */
+/**
+ * Receives each trace event as it happens: the whole line, the node or client that acted, and its action without
+ * details.
+ */
 export type Print = (line: string, who: string, what: string) => void;
 
-/** Runs one world once. */
+/** Runs one simulation with one seed. */
 export type Simulate = (request: SimulationRequest, print?: Print) => Promise<SimulationResult>;

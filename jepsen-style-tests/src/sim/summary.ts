@@ -6,7 +6,10 @@ import type { RangeOutcome } from './range.ts';
 import { SERVICE_FAULTS } from './service/nemesis.ts';
 import type { WorldName } from './simulation.ts';
 
-/** Situations that a long range must have seen at least once. Otherwise it has not tested what it is for. */
+/**
+ * Rare situations that must occur at least once in a long range of seeds. Otherwise the range fails for lack of
+ * coverage.
+ */
 const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
   raft: [
     'uncommitted suffix truncated',
@@ -111,12 +114,12 @@ const FAULTS_OF: Readonly<Record<WorldName, readonly string[]>> = {
 /** From this many seeds on, a range fails if a fault or situation never happened. */
 const LONG_RANGE = 2_000;
 /**
- * A long range fails if the liveness of a larger share of its runs could not be checked. Then the faults are too hard,
- * or the code loses members.
+ * A long range of seeds fails if more than this fraction of its runs lost their quorum, so that liveness could not be
+ * checked. That means that the faults are too harsh, or that the code loses members.
  */
 const MAX_NOT_JUDGED_SHARE = 0.05;
 
-/** Prints the result of a range, and returns the exit code. */
+/** Prints the result of a range of seeds, and returns the exit code. */
 export function reportRange(
   outcome: RangeOutcome,
   worlds: readonly WorldName[],
@@ -140,7 +143,9 @@ export function reportRange(
   return 0;
 }
 
-/** Prints how often each thing happened. Returns what would make a long range fail, or `undefined`. */
+/**
+ * Prints how often each fault and rare situation occurred. Returns a description of any coverage gap, or `undefined`.
+ */
 function reportCounts(
   world: WorldName,
   counts: ReadonlyMap<string, number>,

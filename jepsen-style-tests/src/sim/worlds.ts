@@ -1,7 +1,10 @@
 import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from './service/restores/fault.ts';
 import type { Simulate } from './simulation.ts';
 
-/** Runs the world that the request names. The others are not loaded, because loading takes longer than many runs. */
+/**
+ * Runs the simulation that the request names. It is imported on demand, because loading all takes longer than many
+ * runs.
+ */
 export const simulate: Simulate = async (request, print) => {
   if (request.world === 'embedded') {
     const { simulateEmbedded } = await import('./embedded/simulation.ts');

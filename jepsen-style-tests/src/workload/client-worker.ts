@@ -10,7 +10,10 @@ import { Recorder } from './recorder.ts';
 import { StoreClient } from './store-client.ts';
 import { TransportTap } from './transport-tap.ts';
 
-/** A client process. It has one session and several lanes, and ends when the harness tells it to or is gone. */
+/**
+ * A client process that runs several concurrent workloads on one session. It exits when the test harness stops it or
+ * ends.
+ */
 async function main(spec: WorkerSpec): Promise<void> {
   const report = (message: WorkerReport): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
   const stopping = new AbortController();

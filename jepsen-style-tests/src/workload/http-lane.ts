@@ -9,7 +9,7 @@ import type { LaneContext } from './lanes.ts';
 const RETRY_MS = 8000;
 const RESPONSE_TIMEOUT_MS = 4000;
 const MAX_DUPLICATE_DELAY_MS = 400;
-/** A request without a response may take effect for this long, because a partition can hold it back. */
+/** How long after it was sent a request without a response may still take effect, because a partition can delay it. */
 const UNANSWERED_NS = 60e9;
 
 interface Holder {
@@ -37,8 +37,9 @@ interface Reply {
 type Send = (path: string, body: object | undefined, timeoutMs: number) => Promise<Reply>;
 
 /**
- * Takes keyed locks over HTTP, from random nodes. It duplicates and delays requests and drops connections, so the
- * duplicates of one acquisition overlap the next ones. The SDK competes for the same names. `urls` are those of the nodes.
+ * A workload that takes keyed locks over HTTP from random nodes (`urls`). It duplicates and delays requests and drops
+ * connections, so that the duplicates of one acquisition overlap the next ones. SDK requests compete for the same
+ * locks.
  */
 export async function httpLane(context: LaneContext, urls: readonly string[]): Promise<void> {
   const { client, recorder, time, random, report, stop } = context;
@@ -105,13 +106,16 @@ export async function httpLane(context: LaneContext, urls: readonly string[]): P
 
 type Call = 'acquire' | 'extend' | 'release';
 
-/** All requests of one key. However many there are, the history gets one acquire. */
+/**
+ * One acquisition of a keyed lock over HTTP. Its retries and duplicates use the same key, and count as one acquire in
+ * the history.
+ */
 class Acquisition {
   readonly #context: LaneContext;
   readonly #send: Send;
   readonly #waitMs: number;
   readonly #leaseMs: number;
-  /** The acquire's line while its result is unknown. */
+  /** The history line of the acquire, with an unknown result. The recorded lines are derived from it. */
   readonly #line: HistoryLine & { readonly owner: string };
   readonly #replies: Readonly<Record<Call, Reply[]>> = { acquire: [], extend: [], release: [] };
   readonly #duplicates: Promise<void>[] = [];
@@ -188,7 +192,8 @@ class Acquisition {
       if (status === 200 && call !== 'release') this.#recordGrant(reply);
       if (status === 200 || status === 409 || status === 410) return;
       report({ type: 'error', code: reply.body.code ?? 'NO_RESPONSE', message: `${call}: status ${status}` });
-      // A new cluster stays below level 3 until all its nodes have met.
+      // Status 501 is expected while a new cluster is below feature level 3, which lasts until all its nodes have
+      // connected.
       if (status !== 0 && status !== 501 && status !== 503) this.#violation(`got ${status} for its ${call}`);
       if (time.nowNs() >= untilNs) return;
       await time.sleep(random.between(0, 100));
@@ -203,7 +208,7 @@ class Acquisition {
     this.#grant = reply;
     const { key, owner, call } = this.#line;
     const token = Number(reply.body.token);
-    // The node adds a sixth of the wait to the lease.
+    // The node adds a sixth of the time spent waiting to the lease.
     const lease = Math.ceil(this.#leaseMs * 1e6 + (reply.returnNs - call) / 6);
     this.#record({ token, return: reply.returnNs, result: 'ok', lease });
     this.#context.report({ type: 'hold', owner, key, token, mayEnd: validUntilNs(reply) });
@@ -217,7 +222,7 @@ class Acquisition {
     } else if (first === undefined) {
       this.#context.report({ type: 'drop', owner: this.#line.owner });
     } else {
-      // The end of a wait is not a linearizable read of the holder.
+      // A timed-out wait is not a linearizable read of the holder, so record a cause that the checker does not verify.
       const because = this.#waitMs > 0 ? 'waiter' : (first.body.because ?? 'holder');
       const cause = because === 'holder' ? { holder: first.body.holder?.metadata?.owner ?? null } : { because };
       this.#record({ call: first.sentNs, return: first.returnNs, result: 'fail', ...cause });

@@ -24,7 +24,7 @@ async function work(hold: Hold, ms: number, time: Time, stop: AbortSignal): Prom
   await time.sleep(ms, AbortSignal.any([stop, hold.lock.signal]));
 }
 
-/** Half of the requests only try once, the others wait. Sometimes the lane reads who holds the lock. */
+/** Takes exclusive locks. Half of the requests try once, and the others wait. Sometimes reads who holds the lock. */
 const exclusive: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const key = `exclusive:${random.between(1, 6)}`;
@@ -39,7 +39,7 @@ const exclusive: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** All clients wait for the same name. */
+/** Tests FIFO order: all clients queue for the same lock. */
 const fifo: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const hold = await recorder.acquire({ keys: ['fifo:1'], waitMs: 20_000 });
@@ -51,7 +51,7 @@ const fifo: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Gives up waiting at any moment, even while the grant is on its way. */
+/** Cancels lock requests at random moments, sometimes while the grant is already in flight. */
 const cancel: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const key = `cancel:${random.between(1, 2)}`;
@@ -69,7 +69,7 @@ const cancel: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Grants with their own lease, which nobody renews. Some are extended, and some run out. */
+/** Takes locks with the `lease` option, which session renewals do not prolong. Some are extended, and some expire. */
 const lease: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const leaseMs = random.between(500, 1500);
@@ -117,7 +117,7 @@ const semaphore: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Asks for several names in one step, in any order. That must neither deadlock nor grant only a part. */
+/** Acquires several locks at once, in random order. That must neither deadlock nor grant only some of them. */
 const multi: Lane = async ({ recorder, time, random, stop }) => {
   const names = ['multi:1', 'multi:2', 'multi:3', 'multi:4'];
   while (!stop.aborted) {
@@ -131,7 +131,7 @@ const multi: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Acquires a lock again that it holds. The inner lock must have the same token and a hold count of two. */
+/** Re-enters a lock that the client holds. The inner lock must have the same token and a hold count of two. */
 const reentrant: Lane = async ({ recorder, time, random, report, stop }) => {
   while (!stop.aborted) {
     const key = `reentrant:${random.between(1, 2)}`;
@@ -172,7 +172,7 @@ const reentrant: Lane = async ({ recorder, time, random, report, stop }) => {
   }
 };
 
-/** A job that several clients want to do once for each key. */
+/** Calls `once()` with job keys that all clients share. Each key must be completed at most once. */
 const once: Lane = async ({ recorder, time, random, report, stop }) => {
   while (!stop.aborted) {
     // All clients want the same job at about the same time. Every quarter of a second there is a new one.
@@ -198,9 +198,9 @@ const once: Lane = async ({ recorder, time, random, report, stop }) => {
 };
 
 /**
- * Reads a set from the store, works, and writes it back with one more element. It trusts the lock as many applications
- * do, and does not check it before it writes. If the set is fenced, the store refuses an old token, and the read
- * already raises the store's token.
+ * Returns a workload that locks a set in the data store, reads it, waits, and writes it back with one more element.
+ * Like many applications, it does not check that it still holds the lock before it writes. With `isFenced`, it sends
+ * its fencing token with the read and the write, and the store refuses outdated tokens.
  */
 function readModifyWrite(isFenced: boolean): Lane {
   const set = isFenced ? 'fenced' : 'unfenced';
@@ -257,7 +257,7 @@ const convert: Lane = async ({ recorder, time, random, stop }) => {
 };
 
 /**
- * Some requests steal the lock. A few holders keep it long enough that they must be notified of a steal under any
+ * Takes locks, some with `steal`. A few holders keep the lock so long that they must be notified of a steal under any
  * fault.
  */
 const steal: Lane = async ({ recorder, time, random, ttlMs, stop }) => {
@@ -274,7 +274,9 @@ const steal: Lane = async ({ recorder, time, random, ttlMs, stop }) => {
   }
 };
 
-/** Grants with `maxHold`, which ends them although the session is renewed. Sometimes the holder is not done by then. */
+/**
+ * Takes locks with `maxHold`, which ends them even though the session is renewed. Some holders work past that limit.
+ */
 const maxhold: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const maxHoldMs = random.between(500, 1500);
@@ -287,7 +289,7 @@ const maxhold: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Grants with `minHold`, which keeps the name reserved after an early release. */
+/** Takes locks with `minHold`, which keeps them unavailable for a while after an early release. */
 const minhold: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const hold = await recorder.acquire({
@@ -304,7 +306,10 @@ const minhold: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Grants with `lockDelay`, which reserves the name after an end without a release. Some leases run out for that. */
+/**
+ * Takes locks with `lockDelay`, which keeps them unavailable after they end without a release. Some are left to expire
+ * to trigger that.
+ */
 const lockdelay: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const isDeadline = random.chance(0.5);

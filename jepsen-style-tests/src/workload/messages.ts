@@ -1,20 +1,22 @@
 import type { HistoryLine } from '../history/history-line.ts';
 
-/** What the harness tells a client process at its start. It is the first argument, as JSON. */
+/** The settings of a client process, passed as JSON in its first argument. */
 export interface WorkerSpec {
   readonly name: string;
   readonly seed: number;
   readonly ttlMs: number;
   /** The endpoints that the client gets: those of the initial members, as they advertise them. */
   readonly endpoints: readonly string[];
-  /** The client's own links, by the URL that a node advertises. */
+  /**
+   * The URL of this client's proxy for each node, keyed by the URL that the node advertises. Faults act on the proxies.
+   */
   readonly links: Readonly<Record<string, string>>;
   /** The shared secret of embedded instances. */
   readonly secret?: string | undefined;
   readonly codec: 'msgpack' | 'json';
-  /** The lanes that run in the process. All use one session. */
+  /** The workloads that run concurrently in the process. All use one session. */
   readonly lanes: readonly ProcessWorkload[];
-  /** The port of the protected store. */
+  /** The port of the external data store that the locks protect. */
   readonly storePort: number;
 }
 
@@ -42,7 +44,7 @@ export type WorkloadName = (typeof WORKLOADS)[number];
 export const PROCESS_WORKLOADS: readonly ProcessWorkload[] = [...WORKLOADS, 'http'];
 export type ProcessWorkload = WorkloadName | 'http';
 
-/** What the harness sends to a client: one JSON object for each line of stdin. */
+/** A command from the test harness to a client process, sent as one JSON line on stdin. */
 export type WorkerCommand =
   /** The client must keep its event loop busy. */
   | { readonly type: 'block'; readonly ms: number }
@@ -52,17 +54,20 @@ export type WorkerCommand =
   | { readonly type: 'stop' };
 
 /**
- * What a client sends to the harness: one JSON object for each line of stdout. It is written at once, so that the
- * harness knows what a killed client held.
+ * A report from a client process to the test harness, sent as one JSON line on stdout. Reports are written immediately,
+ * so that the harness knows which locks a killed client held.
  */
 export type WorkerReport =
   | { readonly type: 'ready' }
-  /** A request is about to be sent. A `line` or a `drop` follows, unless the client dies. */
+  /** A request is about to be sent. A `line` or `drop` report with its outcome follows, unless the client dies. */
   | { readonly type: 'begin'; readonly line: HistoryLine }
   /** The request certainly had no effect, so it has no line in the history. */
   | { readonly type: 'drop'; readonly owner: string }
   | { readonly type: 'line'; readonly line: HistoryLine }
-  /** The client holds a lock. From `mayEnd` on the service may end the grant. Its `expire` line replaces this. */
+  /**
+   * The client holds a lock, which the service may expire from `mayEnd` on. Used if the client dies before it reports
+   * the grant's `expire` line.
+   */
   | {
       readonly type: 'hold';
       readonly owner: string;
@@ -73,14 +78,14 @@ export type WorkerReport =
   /** A release is about to be sent. */
   | { readonly type: 'releasing'; readonly owner: string; readonly at: number }
   | { readonly type: 'error'; readonly code: string; readonly message: string }
-  /** The last messages before an anomaly. */
+  /** The last protocol messages before an unexpected result, for debugging. */
   | { readonly type: 'trace'; readonly owner: string; readonly why: string; readonly messages: readonly string[] }
   | { readonly type: 'stall'; readonly from: number; readonly to: number }
   | { readonly type: 'blocked'; readonly ms: number }
   | { readonly type: 'clock'; readonly wallMs: number }
-  /** The client begins or ends its work between reading and writing a protected set. */
+  /** The client has read a lock-protected set (`isOn`), or has finished writing it back. */
   | { readonly type: 'work'; readonly set: string; readonly isOn: boolean }
-  /** The store has added an element. */
+  /** The data store has accepted the client's write, which adds `element` to the set. */
   | { readonly type: 'added'; readonly set: string; readonly element: string }
   | { readonly type: 'rejected'; readonly set: string }
   | {

@@ -5,7 +5,10 @@ import type { WorkerReport } from './messages.ts';
 import type { TransportTap } from './transport-tap.ts';
 
 const POLL_INTERVAL_MS = 10;
-/** If the event loop is later than this, the SDK may have missed its margin (2 % of the TTL and 100 ms). */
+/**
+ * An event loop delay longer than this counts as a stall. It may have used up the margin (2 % of the TTL plus 100 ms)
+ * by which the SDK reports a loss early.
+ */
 const STALL_MS = 60;
 
 export interface RequestOptions {
@@ -18,7 +21,7 @@ export interface RequestOptions {
   readonly maxHoldMs?: number;
   readonly minHoldMs?: number;
   readonly lockDelayMs?: number;
-  /** The keys to ask for. Several keys are asked for in one step. */
+  /** The names of the locks to acquire. Several names are acquired together with `acquireAll()`. */
   readonly keys: readonly string[];
   readonly isTry?: boolean;
 }
@@ -27,13 +30,13 @@ export interface RequestOptions {
 export interface Hold {
   readonly owner: string;
   readonly lock: HeldLock;
-  /** The keys as the history names them. The key of a permit includes its slot. */
+  /** The lock names as they appear in the history. A semaphore permit's name includes its slot. */
   readonly keys: readonly string[];
   readonly mode: 'exclusive' | 'shared' | 'permit';
   readonly limit: number | undefined;
   ownLeaseEndsNs: number;
   readonly maxHoldEndsNs: number;
-  /** The latest instant until which an extension may keep the grant. */
+  /** The latest instant until which the lock may stay held because of a lease extension. */
   latestNs: number | undefined;
   lastHeldNs: number | undefined;
   notifiedNs: number | undefined;
@@ -69,7 +72,7 @@ export class Recorder {
     this.#stopLooking();
   }
 
-  /** Resolves to `undefined` if the lock was not granted. The history has the reason. */
+  /** Acquires a lock and records the outcome in the history. Resolves to `undefined` if the lock was not granted. */
   async acquire(options: RequestOptions): Promise<Hold | undefined> {
     const { keys, waitMs, leaseMs, limit, maxHoldMs, minHoldMs, lockDelayMs } = options;
     const mode = options.mode ?? 'exclusive';
@@ -114,7 +117,8 @@ export class Recorder {
       const queued = this.#tap.queuedNs(owner);
       return {
         ...(queued === undefined ? {} : { queued }),
-        // The wait also ends with the session, or when the SDK gives up.
+        // The earliest possible end of the wait: its timeout, its cancellation, the session's expiry, or the SDK giving
+        // up.
         until: Math.min(
           call + waitMs * 1e6,
           cancelledNs ?? Infinity,
@@ -132,8 +136,8 @@ export class Recorder {
       };
     };
     for (const line of lines) this.#report({ type: 'begin', line: { ...line, call, return: null, result: 'unknown' } });
-    // `tryAcquire` does not tell whether a request that waited may have been granted for a moment. The error of
-    // `acquire` does.
+    // Use `tryAcquire()` only without a wait. Unlike the error of `acquire()`, its result does not show whether a
+    // request that waited may have been granted briefly.
     const isTry = options.isTry === true && waitMs === 0;
     let result: TryResult;
     try {
@@ -197,8 +201,8 @@ export class Recorder {
     };
     this.#updateMayEnd(hold);
     const told = (): void => {
-      // In simulated time, the loss and a release may have the same instant. Their order decides whether a lock delay
-      // applies, so the loss is recorded as later.
+      // In simulated time, a lock's loss and its release may have the same instant. Their order decides whether
+      // `lockDelay` applies, so a loss that follows the release is recorded as later.
       hold.notifiedNs ??= Math.max(this.#time.nowNs(), (hold.releasedNs ?? -Infinity) + 1);
     };
     if (lock.signal.aborted) told();
@@ -222,7 +226,7 @@ export class Recorder {
     return hold;
   }
 
-  /** Restarts the grant's own lease. */
+  /** Extends the lock's own lease, and updates the bounds on when the grant can end. */
   async extend(hold: Hold, leaseMs: number): Promise<void> {
     const sentNs = this.#time.nowNs();
     try {
@@ -231,7 +235,7 @@ export class Recorder {
     } catch (error) {
       this.#error(error);
     }
-    // Even without an answer, the extension may have been carried out until now.
+    // Even a failed extension may have taken effect at any time up to now.
     hold.latestNs = this.#time.nowNs() + leaseMs * 1e6;
   }
 
@@ -286,8 +290,8 @@ export class Recorder {
           messages: this.#tap.trace(hold.owner),
         });
       } else {
-        // The lock was lost before, or there was no answer. In both cases the SDK ends the session in the background,
-        // which releases the lock.
+        // The lock was already lost, or the release got no response. Either way the SDK frees the lock in the
+        // background, so the result is unknown.
         line = { ...base, call: Math.min(call, hold.notifiedNs ?? call), return: null, result: 'unknown' };
         if (code !== 'LOCKD_LOST') this.#error(error);
       }
@@ -295,7 +299,7 @@ export class Recorder {
     this.#finish(hold, line);
   }
 
-  /** Records who holds the lock, by a linearizable read. `mode` tells the checkers how to understand it. */
+  /** Records who holds the lock, using a linearizable read. With `mode` shared, all holders are recorded. */
   async read(key: string, mode: 'exclusive' | 'shared'): Promise<void> {
     const call = this.#time.nowNs();
     try {
@@ -344,13 +348,14 @@ export class Recorder {
     }
     for (const line of lines) {
       if (code === 'LOCKD_WAIT_TIMEOUT' && hadNoEffect) {
-        // The request stayed queued until its wait ended, so an earlier request blocked it.
+        // The request stayed queued until it timed out, so it is certain that it was not granted.
         this.#line({ ...line, call, return: returned, result: 'fail', because: 'waiter', ...note });
       } else if (hadNoEffect) {
         this.#report({ type: 'drop', owner });
       } else {
         this.#line({ ...line, call, return: null, result: 'unknown', ...note });
-        // The SDK releases in the background whatever was granted. That may happen at any time.
+        // If the request was granted after all, the SDK releases it in the background. So the grant may end at any
+        // time.
         this.#line({ ...line, op: 'expire', call, return: null, result: 'unknown' });
       }
     }
@@ -366,7 +371,7 @@ export class Recorder {
     const endNs = hold.notifiedNs ?? release.call;
     const fromNs = Math.min(hold.lastHeldNs ?? endNs, endNs) - 1e9;
     const stalled =
-      // If the event loop was blocked until now, that stall is not in the list yet.
+      // Also count a stall that has lasted until now, which `#tick()` has not recorded yet.
       this.#time.nowNs() - this.#lastTickNs > (POLL_INTERVAL_MS + STALL_MS) * 1e6 ||
       this.#stalls.some((stall) => stall.toNs > fromNs && stall.fromNs < endNs + 1e9);
     for (const key of hold.keys) {
@@ -391,14 +396,14 @@ export class Recorder {
   }
 
   #check(hold: Hold): void {
-    // Take the time before reading `held`, so that it is never too late.
+    // Read the clock before `held`, so that the lock was certainly still held at the recorded time.
     const atNs = this.#time.nowNs();
     if (hold.lock.held) hold.lastHeldNs = atNs;
     this.#updateMayEnd(hold);
   }
 
   #updateMayEnd(hold: Hold): void {
-    // After a loss, a renewal does not prolong this grant any more.
+    // Once the lock is lost, session renewals no longer extend this grant.
     if (hold.notifiedNs !== undefined && hold.mayEndNs !== 0) return;
     const sessionNs = this.#tap.sessionMayEndNs(hold.lock.session) ?? 0;
     hold.mayEndNs = Math.min(sessionNs, hold.ownLeaseEndsNs, hold.maxHoldEndsNs);
@@ -417,7 +422,8 @@ export class Recorder {
   }
 
   #line(line: HistoryLine): void {
-    // A permit that was refused or lost has no known slot, and the checkers work per slot.
+    // Drop a permit request that was not granted: the checkers treat each slot as a lock, and this request has no known
+    // slot.
     if (line.mode === 'permit' && line.result !== 'ok') this.#report({ type: 'drop', owner: line.owner as string });
     else this.#report({ type: 'line', line });
   }

@@ -15,7 +15,10 @@ export interface StoreAnswer {
   readonly values?: readonly string[];
 }
 
-/** A connection to the protected store. No fault touches it, because the test is about the lock. */
+/**
+ * A connection to the data store that the locks protect. No faults are injected into it, because only the locks are
+ * under test.
+ */
 export class StoreClient {
   readonly #socket: Socket;
   readonly #waiting = new Map<

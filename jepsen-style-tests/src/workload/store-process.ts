@@ -3,8 +3,8 @@ import { readJsonLines } from '../cluster/json-lines.ts';
 import type { StoreAnswer, StoreRequest } from './store-client.ts';
 
 /**
- * The data that locks protect: named sets, each with the largest token that it has seen. A request with a larger token
- * raises it, and one with a smaller token is refused. Token and data change in the same step.
+ * The data that the locks protect: named sets, each with the largest fencing token that it has seen. A request with a
+ * smaller token is refused. The token check and the read or write are atomic.
  */
 const sets = new Map<string, { values: readonly string[]; token: number }>();
 
@@ -34,6 +34,6 @@ const server = createServer((socket) => {
 server.listen(0, '127.0.0.1', () => {
   process.stdout.write(`${JSON.stringify({ event: 'ready', port: (server.address() as { port: number }).port })}\n`);
 });
-// When the harness has ended, its end of the pipe is closed.
+// Exit when stdin closes, which means that the parent test process has ended.
 process.stdin.resume();
 process.stdin.on('end', () => process.exit(0));

@@ -30,22 +30,23 @@ const ALWAYS_TRACED: ReadonlySet<string> = new Set([
 const OPERATIONS: ReadonlySet<string> = new Set(['acquire', 'acquire-all', 'release', 'cancel', 'extend']);
 const ANSWERS: ReadonlySet<string> = new Set(['ok', 'granted', 'waiting', 'ended']);
 
-/** Is called for each message of a client. */
+/** Callbacks for each protocol message that a client sends or receives. */
 export interface MessageObserver {
   sent(message: ClientMessage): void;
   received(message: ServerMessage): void;
 }
 
 /**
- * Wraps the SDK's transport. It routes the client through its own links, and records when requests were sent and
- * answered. The checkers derive lease bounds from these times, instead of trusting the SDK, which is also under test.
+ * Wraps the SDK's transport. It routes connections through the client's own proxies, and records when requests were
+ * sent and answered. The checkers derive lease bounds from these times, instead of trusting the SDK, which is also
+ * under test.
  */
 export class TransportTap implements Transport {
   readonly #inner: Transport;
   readonly #links: Readonly<Record<string, string>>;
   readonly #time: Pick<Time, 'nowNs'>;
   readonly #sessions = new Map<number, { ttlNs: number; sinceNs: number; readonly renewals: Map<number, number> }>();
-  /** When each nonce was first sent. A repeated open does not restart the lease. */
+  /** When the `open` request with each nonce was first sent. Retrying it does not restart the session's TTL. */
   readonly #nonces = new Map<string, number>();
   readonly #owners = new Map<string, string>();
   readonly #queuedNs = new Map<string, number>();
@@ -84,12 +85,12 @@ export class TransportTap implements Transport {
     return this.#connectedUntilNs;
   }
 
-  /** When the client was told that this owner's request is queued. */
+  /** When the client received confirmation that the lock request `owner` is queued. */
   queuedNs(owner: string): number | undefined {
     return this.#queuedNs.get(owner);
   }
 
-  /** When this owner's request was first sent. */
+  /** When the lock request `owner` was first sent. */
   sentNs(owner: string): number | undefined {
     return this.#sentNs.get(owner);
   }
@@ -103,15 +104,15 @@ export class TransportTap implements Transport {
     return known === undefined ? undefined : known.sinceNs + known.ttlNs;
   }
 
-  /** The earliest instant at which the service may end the session of this owner's request. */
+  /** The earliest instant at which the service may expire the session of the lock request `owner`. */
   ownerMayEndNs(owner: string): number | undefined {
     const session = this.#sessionOf.get(owner);
     return session === undefined ? undefined : this.sessionMayEndNs(session);
   }
 
   /**
-   * The last messages about this owner's request, and about connections and sessions in general. Must not be called
-   * after `forget`.
+   * Returns the recent messages about the lock request `owner`, and about connections and sessions. Call it before
+   * `forget(owner)`.
    */
   trace(owner: string): readonly string[] {
     const session = this.#sessionOf.get(owner);
@@ -122,7 +123,7 @@ export class TransportTap implements Transport {
         if (ALWAYS_TRACED.has(type)) return true;
         if (message[OPERATION.session] !== session) return false;
         if (type === 'requests' || type === 'ask') return true;
-        // All operations on a grant have its handle at the same position as `release`.
+        // All messages about a grant have its request id (handle) at the same position as `release` does.
         return message[OPERATION.seq] === handle || message[REQUEST.release.handle] === handle;
       })
       .slice(-200)
@@ -138,7 +139,8 @@ export class TransportTap implements Transport {
 
   open(endpoint: string, handler: ConnectionHandler): Connection {
     let codec: Codec = msgpackCodec;
-    // By request number. Several clients of one process number their requests alike, each on its own connection.
+    // When each `open` request was first sent, by request id. The map is per connection, because the clients of one
+    // process use the same ids.
     const openedFromNs = new Map<number, number>();
     let isOver = false;
     const ended = (): void => {
@@ -176,7 +178,7 @@ export class TransportTap implements Transport {
         connection.send(frame);
       },
       close: () => {
-        // The end of a connection is reported later, maybe after its requests are over. So it is counted at once.
+        // Count the disconnect now, because `onClose` may be called only after the pending requests have already ended.
         ended();
         connection.close();
       },
@@ -254,7 +256,7 @@ export class TransportTap implements Transport {
   }
 }
 
-/** The key of an operation and of its answer. */
+/** Returns the key (session and sequence number) that matches a request with its response. */
 function operationOf(message: readonly unknown[]): string {
   return `${String(message[OPERATION.session])} ${String(message[OPERATION.seq])}`;
 }

@@ -2,7 +2,7 @@ import type { End, NodeTimeline, TimelineData } from '../timeline-format.ts';
 
 export type Grouping = 'client' | 'key';
 
-/** A request, from its call to its end. */
+/** A lock request on the timeline, from its call until it was refused or its grant ended. */
 export interface Operation {
   readonly client: number;
   readonly key: number;
@@ -89,7 +89,9 @@ function groupOperations(data: TimelineData, grouping: Grouping): Group[] {
     .sort((a, b) => a.label.localeCompare(b.label, 'en', { numeric: true }));
 }
 
-/** A client that replaces a killed one continues in the same row. */
+/**
+ * Merges the rows of clients whose lifetimes do not overlap, so that a killed client and its replacement share a row.
+ */
 function mergeSuccessors(groups: readonly Group[]): Group[] {
   const rows: { groups: Group[]; toMs: number }[] = [];
   for (const group of groups) {

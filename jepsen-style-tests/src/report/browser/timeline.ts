@@ -5,7 +5,7 @@ const LABEL_WIDTH = 128;
 const AXIS_HEIGHT = 26;
 const RIGHT_PADDING = 12;
 const EMPTY_ROW_HEIGHT = 14;
-/** A row with more operations in view shows their density instead. */
+/** If a row has more operations than this in view, it shows their density instead of each operation. */
 const OPERATIONS_DRAWN_MAX = 2500;
 const FONT = '12px system-ui, sans-serif';
 
@@ -24,7 +24,7 @@ interface Box {
   readonly height: number;
 }
 
-/** Draws only what is in view, so that 100,000 operations stay fast. */
+/** The canvas timeline of the test report. It draws only what is in view, to stay fast with 100,000 operations. */
 export class Timeline {
   rows: readonly Row[] = [];
   fromMs = 0;
@@ -184,7 +184,10 @@ export class Timeline {
     this.#context.font = FONT;
   }
 
-  /** Draws how much of each pixel's time is spent holding and waiting, and marks the holds that were not released. */
+  /**
+   * Draws, for each pixel column, the time spent holding and waiting for locks, and marks grants that ended without a
+   * release.
+   */
   #drawDensity({ label, height }: Row, visible: readonly Operation[], top: number): void {
     const columns = Array.from({ length: Math.ceil(this.#plotWidth) }, () => ({ heldMs: 0, waitedMs: 0 }));
     const add = (sum: 'heldMs' | 'waitedMs', fromMs: number, toMs: number): void => {
@@ -255,7 +258,7 @@ export class Timeline {
     return color;
   }
 
-  /** A hue from green to violet. Red, orange, brown and pink are reserved for how a hold ended. */
+  /** Returns the color of a held lock, from green to violet. Red, orange, brown and pink mark how a grant ended. */
   #holdColor(index: number): string {
     return `hsl(${70 + ((index * 0.618034) % 1) * 200} ${this.#isDark ? '48% 58%' : '52% 50%'})`;
   }

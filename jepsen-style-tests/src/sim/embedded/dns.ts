@@ -1,7 +1,7 @@
 import type { Chance, World } from '@lockd/raft/testing';
 import type { Counters } from '../world/counters.ts';
 
-/** The records of one DNS name, as resolvers with caches and faults return them. */
+/** Simulates the records of one DNS name, including stale caches and failed lookups. */
 export class Dns {
   readonly #world: World;
   readonly #chance: Chance;
@@ -11,7 +11,7 @@ export class Dns {
   readonly #maxAgeUs: number;
   readonly #faultsPerMille: number;
   #frozen: { readonly clients: readonly string[]; readonly untilUs: number } | undefined;
-  /** If set, `peers` is this list instead of a DNS name. */
+  /** If set, the simulated instances use the fixed address list that this function returns, instead of DNS. */
   list: (() => readonly string[]) | undefined;
 
   constructor(world: World, chance: Chance, counters: Counters) {
@@ -30,7 +30,7 @@ export class Dns {
     return this.list?.() ?? this.#versions.at(-1)?.clients ?? [];
   }
 
-  /** Caches the current records for this long. */
+  /** Makes resolvers return the current records for the next `ms`, even if the records change. */
   freeze(ms: number): void {
     this.#frozen = { clients: this.current, untilUs: this.#world.nowUs + 1000 * ms };
   }
@@ -44,7 +44,7 @@ export class Dns {
     return version?.clients ?? [];
   }
 
-  /** Returns an answer that may also be partial or empty, or throws. */
+  /** Simulates a DNS lookup with faults: the answer may be stale, partial or empty, or the call throws SERVFAIL. */
   resolve(): readonly string[] {
     if (this.list !== undefined) return this.list();
     const clients = this.cached();

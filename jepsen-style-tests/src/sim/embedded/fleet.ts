@@ -12,9 +12,12 @@ import { SplitMonitor } from './splits.ts';
 import { Volume } from './volume.ts';
 import { Witness } from './witness.ts';
 
-/** A wait checks its condition often at first, and then less often. */
+/** The polling interval of `within()`, which grows from `min` to `max` as the wait goes on. */
 const STEP_MS = { min: 25, max: 200 };
-/** Longer than the handover, so that the lock survives a restart of all instances. */
+/**
+ * The session TTL of the observer client. It is longer than a graceful shutdown of all instances, so that the
+ * observer's lock survives a full restart.
+ */
 const WITNESS_TTL_MS = 45_000;
 const HEAL_MS = 25_000;
 
@@ -24,25 +27,28 @@ export const TOPOLOGIES = {
   zones: ['a/m1', 'b/m2', 'c/m3', 'a/m4', 'b/m5'],
 } as const;
 
-/** A machine without a zone counts as a zone, and an instance without a failure domain as a machine. */
+/** Returns the instance's zone. Without a zone its machine is used, and without any `failureDomain` its host name. */
 export function zoneOf({ domain, host }: Pod): string {
   return domain?.split('/')[0] ?? host;
 }
 
-/** An event applied to a healthy cluster. Afterwards the cluster must heal by itself. */
+/**
+ * A test scenario, such as a deploy or a crash, that is applied to a healthy cluster. Afterwards the cluster must
+ * recover by itself.
+ */
 export interface Scenario<Subject extends Fleet = Fleet> {
   /** Number of instances at the start. Undefined if the scenario chooses it. */
   readonly instances?: number;
-  /** How many times as often as others it is drawn. */
+  /** The relative probability of choosing this scenario. Default: 1. */
   readonly weight?: number;
-  /** Bound on the latency of a grant. Undefined if the cluster may stop for a while. */
+  /** The longest that acquiring a free lock may take during the scenario. Undefined if an outage is allowed. */
   readonly maxGapMs?: number;
-  /** Set if the cluster may be replaced, or stop for longer than a session lasts. */
+  /** Set if held locks may be lost, because the cluster may be replaced or be down for longer than a session TTL. */
   readonly mayLoseLocks?: true;
   readonly run: (fleet: Subject) => Promise<void>;
 }
 
-/** The instances of an application, with an orchestrator and an operator that scenarios command. */
+/** The simulated instances of an application that embeds lockd. Scenarios use it to start, stop and wait for them. */
 export class Fleet {
   readonly world: World;
   readonly chance: Chance;
@@ -57,7 +63,10 @@ export class Fleet {
   #freeHosts: string[] = [];
   #started = 0;
 
-  /** With `witness.isInHistory`, every new cluster must wait until the witness's session has expired. */
+  /**
+   * If `witness.isInHistory` is set, the observer client's locks are checked too. A replacement cluster must then grant
+   * nothing until that client's session has expired.
+   */
   constructor(seed: number, parts: RunParts, witness = { ttlMs: WITNESS_TTL_MS, isInHistory: false }) {
     const { world, counters } = parts;
     const chance = Chance.of(seed, 'fleet');
@@ -102,14 +111,15 @@ export class Fleet {
   /** The running instances that vote. */
   get voters(): Pod[] {
     const voters = this.context.judge.newest?.configuration.voters ?? [];
-    // A copy whose node has stopped permanently keeps the member's name until it can join under another one.
+    // An instance on a copied disk has the original voter's name until it rejoins under a new one. Do not count it as a
+    // voter if its node has stopped.
     const members = this.pods.filter(
       ({ volume, controller }) => volume.copy === undefined || controller?.service !== undefined,
     );
     return members.filter(({ volume }) => voters.includes(volume.record?.name as NodeId));
   }
 
-  /** Starts an instance. Unless `host` is given and free, it often gets an address that another one has had. */
+  /** Starts an instance. Unless `host` is given and free, it often reuses the address of a stopped instance. */
   start(setup: { readonly [Key in keyof PodSetup]?: PodSetup[Key] | undefined } = {}): Pod {
     const chance = this.chance.split(`pod ${++this.#started}`);
     const isKept = this.#freeHosts.includes(setup.host ?? '');
@@ -136,21 +146,24 @@ export class Fleet {
     await this.heal();
   }
 
-  /** Sends SIGTERM to these instances within a moment, and waits until they have exited. */
+  /** Sends SIGTERM to these instances within 50 ms, and waits until they have exited. */
   async terminate(pods: readonly Pod[]): Promise<void> {
     for (const pod of pods) this.world.in(this.chance.below(50_000), () => pod.terminate());
-    // The handover times out only if no instance stays.
+    // If all instances stop, none can take over the votes, so the shutdown lasts until the handover times out.
     const limitMs = pods.length < this.pods.length ? 8000 : 20_000;
     await this.until('the instances to exit', limitMs, () => pods.every(({ process }) => !process.isAlive));
   }
 
-  /** Waits as a readiness probe on `cluster.settled()` does. */
+  /** Waits until `cluster.settled()` would resolve on this instance, as a readiness probe does. Returns its state. */
   async settled(pod: Pod): Promise<string> {
     await this.until(`${pod.host} to settle`, 45_000, () => pod.state !== 'pending');
     return pod.state;
   }
 
-  /** Waits until all instances are ready in the newest cluster, enough of them vote, the voters are spread, and locks are granted. */
+  /**
+   * Waits until the cluster is healthy: all instances are ready in the newest cluster, it has the expected number of
+   * voters, these are spread over the failure domains, and locks are granted.
+   */
   async heal(limitMs: number = HEAL_MS): Promise<void> {
     const { judge } = this.context;
     const { witness } = this;
@@ -180,7 +193,7 @@ export class Fleet {
     return this.world.run(this.world.nowUs + 1000 * ms);
   }
 
-  /** Lets time pass until `isDone`, but at most `limitMs`. Resolves to whether it is done. */
+  /** Advances simulated time until `isDone` returns true, but by at most `limitMs`. Resolves to whether it did. */
   async within(limitMs: number, isDone: () => boolean): Promise<boolean> {
     for (let passedMs = 0; !isDone(); ) {
       if (passedMs >= limitMs) return false;
@@ -191,7 +204,7 @@ export class Fleet {
     return true;
   }
 
-  /** Lets time pass until `isDone`. Throws a violation after `limitMs`. */
+  /** Advances simulated time until `isDone` returns true. Throws a `Violation` after `limitMs`. */
   async until(what: string, limitMs: number, isDone: () => boolean): Promise<void> {
     if (await this.within(limitMs, isDone)) return;
     const states = this.pods.map(

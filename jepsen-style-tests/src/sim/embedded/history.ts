@@ -12,9 +12,9 @@ interface Grant {
 export class History {
   readonly #judge: Judge;
   readonly #counters: Counters;
-  /** The grants with the highest token, for each cluster and lock name. */
+  /** The grant with the highest fencing token so far, for each cluster and lock name. */
   #latest: Grant[] = [];
-  /** The completed jobs. The record of each is in its cluster's log at `index` or before. */
+  /** The completed `once` jobs, by key. Each completion is recorded in that cluster's log at `index` or earlier. */
   readonly #done = new Map<string, { readonly cluster: Cluster; readonly index: number }[]>();
 
   constructor(judge: Judge, counters: Counters) {
@@ -31,8 +31,8 @@ export class History {
     if (!lock.held || judge.isForked) return;
     const cluster = judge.clusterAt(lock.token);
     for (const other of this.#latest) {
-      // Clusters do not share locks, so two active clusters could grant any name twice. So grants of different clusters
-      // are compared whatever their names.
+      // Two active clusters could grant any lock twice. So a grant conflicts with every lock that is still held in
+      // another cluster, whatever its name.
       const isRelated = other.lock.name === lock.name || (other.cluster !== cluster && other.lock.held);
       if (!isRelated || other.lock === lock || (!other.lock.held && other.lock.token < lock.token)) continue;
       if (judge.mayOverlap(cluster, other.cluster)) this.#counters.add('conflicting grant by a replaced cluster');
@@ -47,7 +47,10 @@ export class History {
     this.#latest.push({ client, lock, cluster });
   }
 
-  /** A job may run again only in a cluster that was not recovered from a log with its record. */
+  /**
+   * Checks a run of a `once` job. A completed job may run again only in a new cluster whose log lacks the record of its
+   * completion.
+   */
   jobRuns(client: string, job: string, lock: HeldLock): void {
     if (!lock.held || this.#judge.isForked) return;
     const current = this.#judge.clusterAt(lock.token);
@@ -65,7 +68,7 @@ export class History {
     this.#done.set(job, [...(this.#done.get(job) ?? []), { cluster, index: cluster.lastIndex }]);
   }
 
-  /** Starts a new history, after a fork of the log has ended. */
+  /** Forgets all grants and jobs. Called after a split brain has ended, because their order is then unknown. */
   clear(): void {
     this.#latest = [];
     this.#done.clear();

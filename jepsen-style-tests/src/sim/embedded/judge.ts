@@ -7,42 +7,49 @@ import { Violation } from '../world/violation.ts';
 
 type Voters = Pick<Configuration, 'voters' | 'outgoing'>;
 
-/** The true state of one cluster, whatever its instances report. */
+/** The checker's record of one cluster, derived from its committed log instead of from what its instances report. */
 export interface Cluster {
   readonly record: MemberRecord['cluster'];
-  /** The log that it was recovered from, and the end of that log. */
+  /** For a recovered cluster: the cluster whose log it was recovered from, and the last index of that log. */
   readonly source: { readonly cluster: Cluster; readonly index: number } | undefined;
   /** The highest index that a node has applied. */
   lastIndex: number;
   /** The newest committed configuration, and its index. */
   configuration: Voters;
   configurationIndex: number;
-  /** When it last had a leader. */
+  /** When the cluster last had a leader, in simulated microseconds. */
   ledUs: number;
   /**
-   * Set once a later cluster exists. `confirmedUs` is when an operator declared this one's voters lost, rightly or not.
+   * Set once a later cluster exists. `confirmedUs` is when an operator declared this cluster's voters lost, rightly or
+   * not.
    */
   replaced: { readonly confirmedUs: number | undefined } | undefined;
 }
 
 /**
- * Checks what the nodes apply, and what happens to their directories. It allows two of the exceptions in
- * `docs/guarantees.md`: a cluster that a person has replaced while it could still serve, and a copy of a directory that
- * cannot detect its original.
+ * Checks the entries that embedded nodes apply, and the changes to their data directories. It allows the two kinds of
+ * split brain that `docs/guarantees.md` lists as exceptions: an operator has replaced a cluster that could still serve,
+ * or a node started from a copied directory cannot detect the original.
  */
 export class Judge {
   readonly #parts: RunParts;
   readonly #world: World;
-  /** The term that the first node applied at each index. Clusters begin at different indexes. */
+  /**
+   * The term of the entry that was first applied at each log index. One map serves all clusters, because their logs
+   * begin at different indexes.
+   */
   readonly #terms = new Map<number, number>();
   readonly #hashes = new Map<number, number>();
-  /** Oldest first. */
+  /** All clusters that were created in this run, oldest first. */
   readonly clusters: Cluster[] = [];
-  /** Whether an instance has been asked to leave, or a disk was full, since the cluster was last healthy. */
+  /**
+   * Whether the number of voters may decrease: since the cluster was last healthy, an instance was asked to leave or a
+   * disk was full.
+   */
   mayShrink = false;
-  /** When a person last declared that unreachable voters are gone for good. */
+  /** When an operator last declared that the unreachable voters are permanently lost. */
   confirmedUs: number | undefined;
-  /** Set if no disk is left of any cluster, so that a plain `lockd init` is right. */
+  /** Set if the disks of all clusters are lost, so that `lockd init` without `--replaces` may create a new cluster. */
   isDataLost = false;
   #isForked = false;
   readonly #vanished = new Set<Cluster>();
@@ -52,12 +59,15 @@ export class Judge {
     this.#world = parts.world;
   }
 
-  /** Whether one cluster may have two logs. Only the end of the split is checked then. */
+  /**
+   * Whether a copied disk may have split the cluster into two diverging logs. Safety checks are suspended meanwhile,
+   * and the run only checks that the split ends.
+   */
   get isForked(): boolean {
     return this.#isForked;
   }
 
-  /** The cluster in which all instances must end up. */
+  /** The newest cluster that still exists. All instances must eventually join it. */
   get newest(): Cluster | undefined {
     return this.clusters.findLast((cluster) => !this.#vanished.has(cluster));
   }
@@ -66,7 +76,7 @@ export class Judge {
     return this.#vanished.size > 0;
   }
 
-  /** Records that no disk and no instance knows the newest cluster. The one that it replaced may then serve again. */
+  /** Records that no disk or instance has any trace of the newest cluster. Its predecessor may then serve again. */
   newestVanished(): void {
     this.#parts.counters.add('successor vanished');
     this.#vanished.add(this.newest as Cluster);
@@ -87,7 +97,7 @@ export class Judge {
     return one !== other && replaced?.confirmedUs !== undefined && ledUs >= replaced.confirmedUs;
   }
 
-  /** Returns the observer for a node of this cluster. */
+  /** Returns callbacks that check the entries and state hashes of one node of this cluster. */
   eventsOf(clusterId: string): MachineEvents {
     return {
       applies: (index, term, entry) => {
@@ -136,7 +146,7 @@ export class Judge {
     this.#isForked = true;
   }
 
-  /** Resumes all checks, with the log of the one leader that is left. */
+  /** Resumes the safety checks after a split brain, starting from the state of the one remaining leader. */
   endFork(configuration: Voters, commitIndex: number): void {
     this.#isForked = false;
     this.#terms.clear();
@@ -144,7 +154,7 @@ export class Judge {
     Object.assign(this.clusterAt(commitIndex), { configuration, configurationIndex: commitIndex });
   }
 
-  /** Fails the run without throwing inside the node that showed the violation. */
+  /** Fails the run without throwing, because the node under test could catch the exception. */
   fail(promise: string, what: string): void {
     this.#world.fail(new Violation(promise, what));
   }

@@ -2,21 +2,24 @@ import { type Fleet, type Scenario, TOPOLOGIES, zoneOf } from './fleet.ts';
 import type { Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
 
-/** Includes a probe interval of 10 s for each of several DNS answers that omit the other side. */
+/**
+ * How long a split brain may last after the faults have ended. It allows for several DNS answers that omit the other
+ * side, each of which costs a probe interval of 10 s.
+ */
 const SPLIT_MS = 120_000;
 const MAX_MACHINES = 6;
 
-/** The running instances as machines that keep their disks, and mostly their addresses. */
+/** Treats the instances as long-lived machines, which keep their disks and usually their addresses across restarts. */
 class Machines {
   readonly fleet: Fleet;
-  /** The last start on each machine. */
+  /** The most recent instance of each machine, whether it is running or not. */
   all: Pod[];
   /** Whether the cluster may need an operator, because disks were lost or a replacement did not finish. */
   mayNeedOperator = false;
   /** A copy of a disk that no machine has been started with yet. */
   #image: Volume | undefined;
 
-  /** In half of the cases, `peers` becomes a list of all machines, which includes the stopped ones. */
+  /** In half of the runs, the instances switch from DNS to a fixed `peers` list of all machines, even stopped ones. */
   constructor(fleet: Fleet) {
     this.fleet = fleet;
     this.all = [...fleet.pods];
@@ -49,7 +52,9 @@ class Machines {
       this.#image ??= volume.duplicate(this.fleet.chance.oneIn(3));
   }
 
-  /** Starts a new machine from the copy, if there is one. Sometimes it reaches only machines that start with it. */
+  /**
+   * Starts a new machine from the copied disk, if there is one. Sometimes it is partitioned from the existing machines.
+   */
   startImage(): void {
     const { fleet } = this;
     if (this.#image === undefined) return;
@@ -62,10 +67,12 @@ class Machines {
     this.all.push(...pods);
   }
 
-  /** Follows the advice of an instance, and lets the command run in the background. */
+  /**
+   * Simulates an operator who runs the `lockd init` command that an instance suggests. Does not wait for its result.
+   */
   async callOperator(): Promise<void> {
     const hasRun = await this.fleet.operator.followAdvice(this.all.map(({ volume }) => volume));
-    // Even a command that fails may have quarantined voters.
+    // Even a failed `lockd init` may have stopped voters from serving, so the operator may be needed again.
     if (hasRun) this.mayNeedOperator = true;
   }
 
@@ -113,7 +120,10 @@ class Machines {
     );
   }
 
-  /** Clients of a fork's losing side, or of a vanished successor, may have seen higher tokens than the cluster has issued. */
+  /**
+   * Restarts instances whose SDK client rejects the surviving cluster. A client does that if it has seen higher fencing
+   * tokens, on the losing side of a split brain or in a newer cluster that has since been lost.
+   */
   #restartAfterRollback(): void {
     const { hasVanishedCluster } = this.fleet.context.judge;
     const refuses = (pod: Pod): boolean => pod.sawRollback || (hasVanishedCluster && pod.sawEarlierCluster);
@@ -125,7 +135,7 @@ class Machines {
   }
 }
 
-/** One random event. `pod` is a running instance. */
+/** Injects one random fault or change. `pod` is the running instance that it may target. */
 type Step = (machines: Machines, pod: Pod) => void | Promise<void>;
 
 const STEPS: Readonly<Record<string, Step>> = {
@@ -172,7 +182,7 @@ const STEPS: Readonly<Record<string, Step>> = {
   operator: (machines) => machines.callOperator(),
 };
 
-/** Each run draws its steps from a few kinds, so that the combinations of these are frequent. */
+/** Injects a random sequence of faults. Each run uses only a few kinds, so that their combinations occur often. */
 async function runRandomSteps(fleet: Fleet): Promise<void> {
   const { chance, context, world } = fleet;
   await fleet.scaleTo(chance.pick([1, 2, 3, 3, 3, 4, 5]));
@@ -193,7 +203,7 @@ async function runRandomSteps(fleet: Fleet): Promise<void> {
   await machines.recover();
 }
 
-/** Waits until the instances have logged their advice, runs the operator's command, and waits for it. */
+/** Waits until the instances suggest a `lockd init` command, runs it as an operator would, and waits until it ends. */
 async function repair(machines: Machines): Promise<void> {
   const { fleet } = machines;
   await fleet.pass(fleet.chance.between(3000, 6000));
@@ -201,7 +211,7 @@ async function repair(machines: Machines): Promise<void> {
   await fleet.operator.finish();
 }
 
-/** Events on machines with persistent disks. */
+/** Scenarios for instances on machines with persistent disks. */
 export const MACHINE_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'random faults on machines': { mayLoseLocks: true, weight: 12, run: runRandomSteps },
 
@@ -210,7 +220,8 @@ export const MACHINE_SCENARIOS: Readonly<Record<string, Scenario>> = {
       const { chance, context } = fleet;
       const unlabeled = fleet.pods.filter(({ domain }) => domain === undefined);
       if (fleet.domains.length === 0) fleet.domains = chance.pick([TOPOLOGIES.machines, TOPOLOGIES.zones]);
-      // The last zones may get their first instance only when the cluster has all the members that it wants.
+      // Sometimes fill the cluster from the first zone, so that the other zones' instances arrive when it needs no more
+      // members.
       const [first] = fleet.domains;
       for (let count = chance.pick([0, 2, 4]); count > 0; count--) await fleet.settled(fleet.start({ domain: first }));
       for (const domain of fleet.domains.slice(0, 3)) fleet.start({ domain });
@@ -251,7 +262,7 @@ export const MACHINE_SCENARIOS: Readonly<Record<string, Scenario>> = {
       context.internet.isolate(lost.map(({ host }) => host));
       if (chance.oneIn(3)) for (const pod of lost) pod.kill();
       await repair(machines);
-      // The machines may be up before their network is.
+      // Sometimes restart the killed machines while they are still partitioned.
       for (const machine of chance.oneIn(2) ? machines.stopped : []) machines.start(machine);
       await fleet.pass(chance.below(6000));
       await machines.recover();

@@ -7,10 +7,10 @@ type Group = (host: string) => boolean;
 
 /** The network between the instances, with partitions that the checks can query, and firewalls. */
 export class Network extends Internet {
-  /** Hosts whose firewall drops new connections to the peer port. Their outgoing connections work. */
+  /** Hosts whose firewall drops new incoming connections to the peer port. Their outgoing connections still work. */
   readonly blockedPeerPorts: Set<string> = new Set();
   readonly #cuts = new Set<string>();
-  /** Hosts that are cut off from all hosts outside their group, including those that start later. */
+  /** Groups of hosts that are partitioned from all other hosts, including hosts that start later. */
   #groups: Group[] = [];
   readonly #hosts = new Set<string>();
 

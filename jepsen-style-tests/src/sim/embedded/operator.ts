@@ -5,14 +5,17 @@ import type { Fleet } from './fleet.ts';
 import { dialerOf, POD_TTL_MS, type Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
 
-/** Longer than the instances' session TTL, but not the witness's, whose locks are not part of the history. */
+/**
+ * How long `lockd init` waits for the old cluster's leases to expire. This exceeds the instances' session TTL. The
+ * observer client has a longer TTL, but its locks are not checked for conflicts.
+ */
 export const SHORT_PAUSE_MS: number = POD_TTL_MS + 1000;
 const MAX_ATTEMPTS = 12;
 
 /** One run of `lockd init`. */
 export interface InitRun {
   outcome: InitResult | InitError | undefined;
-  /** The lines that it has printed. */
+  /** The lines that the command has printed. */
   readonly lines: string[];
   interrupt(): void;
 }
@@ -74,14 +77,16 @@ export class Operator {
       await this.finish();
       if (!(run.outcome instanceof InitError)) return run.outcome as InitResult;
       if (attempt === MAX_ATTEMPTS) throw new Violation('init succeeds', run.outcome.message);
-      // The successor of an interrupted command may be about to lead.
+      // Wait before retrying, because a cluster that an interrupted `lockd init` created may be about to elect a
+      // leader.
       await this.#fleet.pass(1500);
     }
   }
 
   /**
-   * Starts the command in the `reason` of an instance, with `--force`. Resolves to whether there was one. A replacement
-   * continues in the background. `volumes` are all disks that still exist.
+   * Runs the `lockd init` command that an instance suggests in its `reason`, with `--force`. Resolves to false if no
+   * instance suggests one. A command with `--replaces` continues in the background. `volumes` are all disks that still
+   * exist.
    */
   async followAdvice(volumes: readonly Volume[]): Promise<boolean> {
     const { chance, pods, context } = this.#fleet;
@@ -91,13 +96,14 @@ export class Operator {
     for (const pod of chance.sample(pods, pods.length)) {
       const [command, replaces] = /lockd init(?: --replaces ([\w-]+))?/.exec(pod.reason ?? '') ?? [];
       if (command === undefined) continue;
-      // No check can protect a plain `init` that reaches only new disks.
+      // Skip this advice: if a plain `lockd init` reaches only empty disks, it cannot detect the existing cluster.
       if (replaces === undefined && !isDataLost && pod.volume.clusterIds.size === 0) continue;
 
       counters.add('operator followed advice');
       judge.isDataLost = isDataLost;
       this.beginInit({ replaces, force: true, pauseMs: SHORT_PAUSE_MS }, pod);
-      // No fault may remove this instance before a plain `init` has asked it.
+      // Wait for a plain `lockd init` to finish. If a fault removed this instance first, the command could miss the
+      // existing cluster.
       if (replaces === undefined) await this.finish();
       return true;
     }

@@ -12,10 +12,12 @@ import type { Judge } from './judge.ts';
 import type { Network } from './network.ts';
 import type { Volume } from './volume.ts';
 
-/** Short, so that the lock of a killed instance does not hold up the others for long. */
+/**
+ * The instances' session TTL. It is short, so that the lock of a killed instance does not block the others for long.
+ */
 export const POD_TTL_MS = 3000;
 const HANDOVER_MS = 10_000;
-/** Longer than any run. */
+/** How long the completion of a `once` job is remembered. This is longer than any simulated run. */
 const KEEP_MS = 3_600_000;
 
 export interface PodContext extends RunParts {
@@ -32,11 +34,13 @@ type ControllerEnvironment = Parameters<typeof Controller.open>[0];
 export interface PodSetup {
   readonly host: string;
   readonly volume: Volume;
-  /** The option `failureDomain`. */
+  /** The `failureDomain` option of `embed()`. */
   readonly domain?: string | undefined;
-  /** If false, the application is of an earlier release, and listens on no port. */
+  /**
+   * If false, the instance is an older release of the application that does not embed lockd, and listens on no port.
+   */
   readonly hasLockd?: boolean | undefined;
-  /** Opens the controller, if the instance does not use DNS or a list. */
+  /** Overrides how the embedded node's controller is created, for peer discovery other than DNS or a fixed list. */
   readonly open?: ((environment: ControllerEnvironment, process: SimulatedProcess) => Promise<Controller>) | undefined;
 }
 
@@ -44,7 +48,9 @@ export function clientUrlAt(host: string): string {
   return `ws://${host}:7101`;
 }
 
-/** Returns the clock and the control connections of a process whose code waits for promises. */
+/**
+ * Returns a simulated clock, and a function that opens control connections to instances, for code that uses promises.
+ */
 export function dialerOf({ world, internet }: Pick<PodContext, 'world' | 'internet'>, party: Party) {
   const { clock } = party.process;
   const time = workloadTime(world, party.process, () => 1);
@@ -58,10 +64,10 @@ export function dialerOf({ world, internet }: Pick<PodContext, 'world' | 'intern
   };
 }
 
-/** One start of an application that embeds lockd, and competes for one lock. */
+/** One process of a simulated application that embeds lockd and competes for one lock. */
 export class Pod {
   readonly host: string;
-  /** URL of its client port. */
+  /** The URL of the instance's client port. */
   readonly url: string;
   readonly volume: Volume;
   readonly domain: string | undefined;
@@ -69,13 +75,11 @@ export class Pod {
   controller: Controller | undefined;
   isStopping = false;
   grants = 0;
-  /**
-   * Whether its client permanently rejects the cluster, because the cluster lacks an entry that the client has seen.
-   */
+  /** Whether the instance's SDK client has rejected the cluster for lacking a log entry that the client has seen. */
   sawRollback = false;
-  /** Whether its client has refused a cluster, because it has had a session in a later one. */
+  /** Whether the instance's SDK client has rejected the cluster because the client had a session in a newer cluster. */
   sawEarlierCluster = false;
-  /** The last answer of discovery. */
+  /** The client URLs that the instance's last peer discovery returned. */
   discovered: readonly string[] = [];
   readonly #context: PodContext;
   readonly #chance: Chance;
@@ -165,7 +169,7 @@ export class Pod {
     this.#log(what);
     this.process.die();
     internet.ended(this.process, isDark ? 'dark' : 'closed');
-    // The address of a pod that is gone often answers nothing at all.
+    // Connections to the address of a deleted pod often time out instead of being refused.
     if (isDark || this.#chance.oneIn(2)) internet.wentDark(this.host);
     if (isDark) this.volume.disk?.losePower();
     else this.volume.disk?.kill();
@@ -207,7 +211,7 @@ export class Pod {
         pid: 1,
         failureDomain: this.domain,
         firstIndexMin: 1,
-        // Newcomers then get snapshots of every age.
+        // Vary how much log is kept, so that new members catch up from both old and recent snapshots.
         tuning: { keepLogBytes: chance.pick([0, 1000, 100_000]) },
         observe: (machine, table) =>
           new ObservedMachine(machine, table, judge.eventsOf(volume.record?.cluster.id ?? '')),

@@ -1,15 +1,16 @@
 import type { Fleet, Scenario } from './fleet.ts';
 import type { Pod } from './pod.ts';
 
-/** A healthy instance needs less, even with faulty DNS answers. */
+/** A rollout counts as stalled if a new instance is not ready by then. A healthy one is, even with DNS faults. */
 const PROGRESS_DEADLINE_MS = 12_000;
 const DNS_CACHE_MS = 30_000;
 /** The time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5000;
 
 /**
- * Replaces all instances, one by one or all at once, and stops an old one only after `settled()` of its replacement.
- * `prepare` gives each new instance its fault. A rollout that stalls is undone.
+ * Replaces all instances, one by one or all at once. An old instance is stopped only after `settled()` has resolved on
+ * its replacement. `prepare` injects a fault into each new instance. If the rollout stalls, the new instances are
+ * stopped.
  */
 async function rollOut(fleet: Fleet, prepare: (pod: Pod) => void, deadlineMs = PROGRESS_DEADLINE_MS): Promise<void> {
   const { chance, context } = fleet;
@@ -36,7 +37,7 @@ async function rollOut(fleet: Fleet, prepare: (pod: Pod) => void, deadlineMs = P
   }
 }
 
-/** Deploys that wait for `settled()`. None may cost the cluster, or a held lock. */
+/** Scenarios with deploys that wait for `settled()`. The cluster and its held locks must survive each of them. */
 export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'rollout onto full disks': {
     async run(fleet) {
@@ -59,11 +60,12 @@ export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
       const { dns, internet } = fleet.context;
       await fleet.scaleTo(fleet.chance.pick([1, 1, 2, 3]));
       const hosts = fleet.pods.map(({ host }) => host);
-      // A cached answer that has only the address of a new instance cannot be distinguished from a first deploy.
+      // Use fresh addresses. If a cached DNS answer had only a new instance's address, that instance could not tell the
+      // rollout from a first deploy.
       fleet.reusesAddresses = false;
       dns.freeze(DNS_CACHE_MS);
       await rollOut(fleet, () => {});
-      // The old addresses refuse connections, as if their instances had not started yet.
+      // Make the old addresses refuse connections, as if their instances had not started yet.
       for (const host of hosts) internet.lit(host);
       await rollOut(fleet, () => {}, DNS_CACHE_MS + PROGRESS_DEADLINE_MS);
       dns.freeze(0);

@@ -7,7 +7,7 @@ import type { Pod } from './pod.ts';
 import { ROLLOUT_SCENARIOS } from './rollouts.ts';
 import type { Volume } from './volume.ts';
 
-/** Ways to get from nothing to a cluster of three. */
+/** The ways in which a run bootstraps its initial cluster of three instances. */
 export const BEGINNINGS: Readonly<Record<string, (fleet: Fleet) => Promise<void>>> = {
   async 'first deploy beside instances without lockd'(fleet) {
     const old = [1, 2, 3].map(() => fleet.start({ hasLockd: false }));
@@ -79,7 +79,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'one of four killed for good': {
     instances: 4,
-    // A machine without power closes no connection, so its loss costs an election timeout or two.
+    // A machine that loses power does not close its connections, so grants may pause for one or two election timeouts.
     maxGapMs: 3000,
     async run(fleet) {
       fleet.chance.pick(fleet.pods).kill();
@@ -155,7 +155,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     async run(fleet) {
       const leaving = fleet.chance.pick(fleet.voters);
       leaving.terminate();
-      // The cluster shrinks to one voter after a second.
+      // Time the crash for the moment at which the cluster shrinks to one voter, a second after the SIGTERM.
       await fleet.pass(fleet.chance.between(980, 1100));
       const victim = fleet.chance.pick(fleet.pods);
       victim.kill();
@@ -197,14 +197,15 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const name = pod.volume.record?.name;
       const service = pod.controller?.service;
       pod.volume.disk?.failNext('batch');
-      // If no leader admits it under a new name soon, its node restarts with the old directory.
+      // After a write error, the instance rejoins under a new name. If no leader admits it soon, it restarts its node
+      // with the old data directory instead.
       const hasRestarted = (): boolean => (pod.controller?.service ?? service) !== service && pod.state === 'ready';
       await fleet.until('it to join again', 15_000, () => pod.volume.record?.name !== name || hasRestarted());
     },
   },
 
-  // In these two scenarios, the leader still answers join requests, but its quorum needs a voter whose node has
-  // stopped.
+  // In the next two scenarios, the leader still answers join requests, but cannot commit them: its quorum needs a voter
+  // whose node has stopped after a write error.
   'one write fails while a voter dies': {
     instances: 3,
     async run(fleet) {
@@ -266,7 +267,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       await fleet.until('all to follow', 15_000, () =>
         fleet.pods.every((pod) => pod.controller?.report().cluster?.id === clusterId),
       );
-      // One old voter is no quorum, so it may return.
+      // Sometimes restart one of the lost voters. Alone it has no quorum, so it cannot revive the old cluster.
       if (chance.oneIn(2)) fleet.start({ volume: lost[0]?.volume });
       await fleet.until('the old lease to end', 60_000, () => anchor?.held !== true);
     },
@@ -278,7 +279,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
 export const EMBEDDED_FAULTS: readonly string[] = [...Object.keys(BEGINNINGS), ...Object.keys(SCENARIOS)];
 
-/** Starts instances with the disks of these, one after another and at other addresses. */
+/** Starts a new instance on the disk of each of `pods`, in random order. Their addresses may change. */
 async function restart(fleet: Fleet, pods: readonly Pod[]): Promise<void> {
   for (const { volume } of fleet.chance.sample(pods, pods.length)) {
     await fleet.pass(fleet.chance.below(1500));
@@ -290,7 +291,7 @@ function followersOf(fleet: Fleet): Pod[] {
   return fleet.voters.filter((pod) => pod.controller?.status().role !== 'leader');
 }
 
-/** Returns the volumes that have a member's data, and no process. */
+/** Returns the volumes that hold a member's data but are not used by a running instance. */
 function unusedVolumes(pods: readonly Pod[]): Volume[] {
   const isUnused = (volume: Volume): boolean => !pods.some((pod) => pod.volume === volume && pod.process.isAlive);
   return [...new Set(pods.map(({ volume }) => volume))].filter(
@@ -298,7 +299,7 @@ function unusedVolumes(pods: readonly Pod[]): Volume[] {
   );
 }
 
-/** Kills the command at one of its steps, and sometimes an instance with it. */
+/** Starts `lockd init` and kills it at a random step. Sometimes also kills and restarts an instance. */
 async function interruptInit(fleet: Fleet, request: InitRequest): Promise<void> {
   const { chance, world } = fleet;
   const run = fleet.operator.beginInit(request);

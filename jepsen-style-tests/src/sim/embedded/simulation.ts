@@ -4,14 +4,16 @@ import { Violation } from '../world/violation.ts';
 import { Fleet, type Scenario } from './fleet.ts';
 import { BEGINNINGS, SCENARIOS } from './scenarios.ts';
 
-/** Runs embedded instances with the shipped autopilot and discovery, through one beginning and a few scenarios. */
+/** Simulates applications that call `embed()`: bootstraps a cluster, then runs two random scenarios on it. */
 export function simulateEmbedded(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   return runOnce(request, print, { nodes: 3, clients: 1, restless: [] }, (parts) =>
     runOf(request, new Fleet(request.seed, parts), BEGINNINGS, SCENARIOS, 2),
   );
 }
 
-/** Returns a run with one of the beginnings, and `count` of the scenarios. */
+/**
+ * Returns a simulation run that bootstraps a cluster in one of the `beginnings`, then plays `count` of the `scenarios`.
+ */
 export function runOf<Subject extends Fleet>(
   { faults = [] }: SimulationRequest,
   fleet: Subject,
@@ -62,7 +64,7 @@ async function play<Subject extends Fleet>(
 ): Promise<void> {
   const { witness } = fleet;
   witness.isMeasuring = maxGapMs !== undefined;
-  // Lets a slow grant from before the scenario end.
+  // Wait for any slow acquire from before the scenario, so that it does not count toward the scenario's latency.
   await fleet.heal();
   await fleet.pass(100);
   const { anchor } = witness;

@@ -1,18 +1,21 @@
 import type { Pod, PodContext } from './pod.ts';
 
 const CHECK_US = 250_000;
-/** An instance with a leader probes the others every 10 s. */
+/** How long two leaders that can reach each other may both serve. An instance probes the others every 10 s. */
 const SPLIT_LIMIT_US = 25_000_000;
-/** Enough for a connection and one request. */
+/** The time that an instance needs to connect to another one and get the response to a probe. */
 const PROBE_US = 100_000;
 
 /** Checks that two clusters, or two copies of one, do not both serve once they can detect each other. */
 export class SplitMonitor {
   readonly #context: PodContext;
   readonly #pods: () => readonly Pod[];
-  /** For each leader that conflicts with another one: since when it has been able to reach the other. */
+  /** For each leader in a split brain: since when it has been able to reach the rival cluster. */
   #contactSinceUs = new Map<Pod, number>();
-  /** The clusters whose successor each instance could reach when it started. */
+  /**
+   * For each instance: the ids of the replaced clusters whose successor it could reach at startup. It must not lead
+   * these.
+   */
   readonly #knownReplaced = new WeakMap<Pod, readonly (string | null | undefined)[]>();
 
   constructor(context: PodContext, pods: () => readonly Pod[]) {
@@ -21,7 +24,7 @@ export class SplitMonitor {
     this.#check();
   }
 
-  /** Called with the first discovery answer of an instance, on which it decides whether to start its node. */
+  /** Called when an instance gets its first discovery result, from which it decides whether to start its node. */
   onFirstAnswer(pod: Pod): void {
     const { world, judge } = this.#context;
     const { record, copy } = pod.volume;
@@ -35,7 +38,8 @@ export class SplitMonitor {
       );
     });
     if (copy === undefined || !(copy.isClone || copy.wasOnlyVoter)) return;
-    // The copy's node starts as soon as its probes have ended, so the exception must be decided now.
+    // A node on a copied disk starts right after probing its peers. If it cannot detect the original now, a split brain
+    // is unavoidable, and the checker must allow it.
     const isDetectable = before.some(
       ({ other, record: theirs }) =>
         theirs?.cluster.id === record?.cluster.id && (theirs?.name === record?.name || (!copy.isClone && other.leads)),

@@ -5,7 +5,7 @@ import { LATEST_LEVEL, type MemberRecord, type MemberStore, readDisk } from 'loc
 import type { RunParts } from '../world/run.ts';
 import type { Cluster, Judge } from './judge.ts';
 
-/** Less than a node needs. */
+/** The free space of a simulated full disk. It is less than the minimum that a node requires. */
 const FULL_BYTES = 64 * 1024 * 1024;
 
 /** How a member's directory was copied. */
@@ -23,7 +23,7 @@ export class Volume {
   #isMarkedAsCopy = false;
   #remembered: MemberRecord['cluster'] | undefined;
   #freeBytes = Number.MAX_SAFE_INTEGER;
-  /** The clusters in which it has had a member. */
+  /** The ids of all clusters whose data this volume has held. */
   readonly clusterIds: Set<string> = new Set();
 
   constructor(parts: RunParts & { readonly judge: Judge }, chance: Chance) {
@@ -39,7 +39,7 @@ export class Volume {
     return this.#member?.disk;
   }
 
-  /** Defined while the member's directory is a copy. */
+  /** Set while the volume holds a copy of another member's data directory. */
   get copy(): Copy | undefined {
     return this.#member?.copy;
   }
@@ -50,7 +50,7 @@ export class Volume {
 
   set isFull(isFull: boolean) {
     if (isFull) this.#parts.counters.add('disk full');
-    // Voters whose disks are all full hand over to one learner.
+    // If the disks of all voters are full, the cluster may legitimately shrink to one voter on another instance.
     this.#parts.judge.mayShrink ||= isFull;
     this.#freeBytes = isFull ? FULL_BYTES : Number.MAX_SAFE_INTEGER;
     if (this.disk !== undefined) this.disk.freeBytes = this.#freeBytes;
@@ -73,7 +73,10 @@ export class Volume {
     return volume;
   }
 
-  /** Each change takes time, and a process that dies meanwhile does not make it. */
+  /**
+   * Returns the volume as a `MemberStore` for `process`. Each change takes simulated time, and is lost if the process
+   * dies before it completes.
+   */
   mount(process: SimulatedProcess): MemberStore {
     const { world, counters, judge } = this.#parts;
     const chance = this.#chance;

@@ -6,7 +6,10 @@ import { workloadTime } from '../service/workload-time.ts';
 import type { History } from './history.ts';
 
 const LOAD_BALANCER = 'ws://service:7101';
-/** Probes are most of the load, so they are frequent only while their latency is checked. */
+/**
+ * The pause between two test acquires. They are most of the simulated load, so they are frequent only while their
+ * latency is checked.
+ */
 const PROBE_INTERVAL_MS = { measuring: 200, otherwise: 1500 };
 
 interface WitnessContext extends LoneContext {
@@ -17,16 +20,18 @@ interface WitnessContext extends LoneContext {
 
 /** A client that no fault affects. It holds one lock throughout, and measures how long it takes to acquire another. */
 export class Witness extends LoneClient<WitnessContext> {
-  /** The lock that must survive. The witness takes it again if it is lost. */
+  /**
+   * The lock that the client holds throughout, to check that held locks survive. It is acquired again if it is lost.
+   */
   anchor: HeldLock | undefined;
-  /** The highest latency of a grant, since the scenario has reset it. */
+  /** The longest time that an acquire and release has taken since the scenario reset this field. */
   longestMs = 0;
   grants = 0;
   isMeasuring = false;
   #client: LockClient | undefined;
   #sessions = 0;
 
-  /** Continues with a new client and new lock names, instead of waiting for a session that may be lost to expire. */
+  /** Replaces the client and switches to new lock names, to avoid waiting until a possibly lost session has expired. */
   reconnect(): void {
     this.finish();
     this.#sessions += 1;

@@ -3,7 +3,7 @@ import type { Pod as ApiPod, PodApi, PodQuery } from 'lockd/simulator';
 import type { RunParts } from '../world/run.ts';
 
 const TIMEOUT_MS = 5000;
-/** Outlasts several elections and a deploy. */
+/** The longest delay of an API response. It is long enough for several elections and a deploy to happen meanwhile. */
 export const SLOWEST_ANSWER_MS = 15_000;
 
 /** A container that calls the API. */
@@ -16,7 +16,10 @@ export interface Caller {
 export class ApiServer {
   /** Whether answers are always quick and successful while the server is up. */
   readonly isReliable: boolean;
-  /** May return the delay of the response to a list that has just been read. */
+  /**
+   * Lets a scenario choose the delay, in milliseconds, of the response to a pod list request. `undefined`: a random
+   * delay.
+   */
   delayOf: ((caller: Caller) => number | undefined) | undefined;
   readonly #world: World;
   readonly #counters: RunParts['counters'];
@@ -52,7 +55,7 @@ export class ApiServer {
     this.#pods.set(pod.name, pod);
   }
 
-  /** Does nothing if the pod is gone. */
+  /** Changes a pod's fields and notifies the watchers. Does nothing if the pod has been removed. */
   update(name: string, change: Partial<ApiPod>): void {
     const pod = this.#pods.get(name);
     if (pod !== undefined) this.#pods.set(name, { ...pod, ...change });
@@ -93,7 +96,10 @@ export class ApiServer {
     });
   }
 
-  /** Sends the changes after `first`, in order. A caller that is cut off gets none, and no error either. */
+  /**
+   * Serves a watch: sends the pod's changes after the state `first`, in order. A caller that is partitioned from the
+   * API server gets neither changes nor an error.
+   */
   #follow(
     caller: Caller,
     query: PodQuery,
@@ -129,7 +135,7 @@ export class ApiServer {
     });
   }
 
-  /** Supports selectors with one `key=value`. */
+  /** Returns the pods that match the query. Only label selectors of the form `key=value` are supported. */
   #select({ selector, name }: PodQuery): ApiPod[] {
     const [key, value] = selector?.split('=') ?? [];
     return [...this.#pods.values()].filter(

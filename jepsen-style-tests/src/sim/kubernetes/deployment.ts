@@ -5,18 +5,21 @@ import { ApiServer } from './api.ts';
 import { PodWorker, SESSION_TTL_MS, type Template } from './kubelet.ts';
 
 const RECONCILE_US = 300_000;
-/** Enough for a replacement that an unreliable API interrupts several times. */
+/** The timeout for recovery. It allows for a cluster replacement that API errors interrupt several times. */
 export const SLOW_RECOVERY_MS = 240_000;
 export const MACHINES: readonly string[] = ['m1', 'm2', 'm3'];
 
-/** A Deployment with `maxUnavailable: 0`, on three machines. Its instances need no operator. */
+/**
+ * A model of a Kubernetes Deployment with `maxUnavailable: 0` on three machines. Its pods create and recover their
+ * lockd cluster without a human operator.
+ */
 export class Deployment extends Fleet {
   readonly api: ApiServer;
   /** Machines that cannot reach the API. */
   readonly offline: Set<string> = new Set();
   replicas = 0;
   template: Template;
-  /** The number of pods that a rolling deploy may add, or `Recreate`. */
+  /** The deploy strategy: the `maxSurge` of a rolling update, or `Recreate`. */
   strategy: number | 'Recreate' = 1;
   /** The machines that get new pods. */
   schedulable: readonly string[] = MACHINES;
@@ -32,7 +35,7 @@ export class Deployment extends Fleet {
     this.#reconcile();
   }
 
-  /** The pods that are listed, or still run. */
+  /** The pods that the API server lists, or whose container is still running. */
   get workers(): readonly PodWorker[] {
     return this.#workers;
   }
@@ -41,7 +44,7 @@ export class Deployment extends Fleet {
     return this.#workers.find(({ container }) => container === pod) as PodWorker;
   }
 
-  /** Starts a deploy. */
+  /** Changes the pod template, which starts a rollout. */
   apply(change: Partial<Template> = {}): void {
     this.template = { ...this.template, ...change };
   }
@@ -121,7 +124,7 @@ export class Deployment extends Fleet {
     worker.delete();
   }
 
-  /** Prefers the machine with the fewest pods, as anti-affinity does. */
+  /** Creates a pod on the machine with the fewest pods, as anti-affinity would. */
   #create(): void {
     const name = `pod-${++this.#created}`;
     const load = (machine: string): number =>

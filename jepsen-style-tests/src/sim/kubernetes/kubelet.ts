@@ -5,7 +5,9 @@ import { clientUrlAt, type Pod, type PodSetup } from '../embedded/pod.ts';
 import { Volume } from '../embedded/volume.ts';
 import type { ApiServer } from './api.ts';
 
-/** The default `sessionTtl`. Pods report it for the witness, as if that ran in one of them. */
+/**
+ * The SDK's default `sessionTtl`. The observer client uses it, and the pods report it as if that client ran in a pod.
+ */
 export const SESSION_TTL_MS = 15_000;
 const GRACE_MS = 20_000;
 const LABEL = 'lockd';
@@ -13,14 +15,14 @@ const LABEL = 'lockd';
 /** The pod template of a Deployment. */
 export interface Template {
   readonly peers: 'kubernetes' | 'dns';
-  /** Value of the label that `peers` selects. */
+  /** The value of the pod label that the `peers` option selects. */
   readonly label: string;
   /** What the application does on SIGTERM. */
   readonly shutdown: 'close' | 'exit' | 'hang';
   readonly preStopMs: number;
 }
 
-/** What a kubelet needs of its Kubernetes cluster. */
+/** The parts of the simulated Kubernetes cluster that a kubelet uses. */
 export interface KubeletContext extends Pick<Fleet, 'world' | 'context' | 'launch'> {
   readonly api: ApiServer;
   /** Machines that cannot reach the API. */
@@ -34,11 +36,11 @@ export class PodWorker {
   readonly name: string;
   readonly machine: string;
   readonly template: Template;
-  /** The last start of its container. */
+  /** The most recently started container of this pod. */
   container: Pod | undefined;
-  /** While it is set, the container exits before it listens. */
+  /** While true, the container exits at startup before it listens on any port. */
   isCrashLooping = false;
-  /** As the API shows it. */
+  /** The pod's readiness, as last reported to the API server. */
   isReady = false;
   readonly #kubelet: KubeletContext;
   readonly #chance: Chance;
@@ -75,7 +77,7 @@ export class PodWorker {
     return this.container?.process.isAlive === true;
   }
 
-  /** Whether the Deployment counts it as a replica. */
+  /** Whether the Deployment counts this pod as a replica. */
   get isActive(): boolean {
     const pod = this.#kubelet.api.get(this.name);
     return pod !== undefined && !pod.isTerminating && !pod.hasEnded;
@@ -92,7 +94,7 @@ export class PodWorker {
     this.#end();
   }
 
-  /** Removes the pod from the API. Its kubelet does not act for this long, so the container continues running. */
+  /** Removes the pod from the API server. Its kubelet does nothing for `frozenMs`, so the container keeps running. */
   forceDelete(frozenMs: number): void {
     const { api, world, context } = this.#kubelet;
     context.judge.confirmedUs ??= world.nowUs;
@@ -121,7 +123,7 @@ export class PodWorker {
       if (!this.isRunning) this.#end();
       else if (this.#phase !== 'stopping') this.#stop();
     } else if (!this.isRunning && (isConnected || this.#phase === 'running')) {
-      // A kubelet restarts containers without the API.
+      // A kubelet restarts a crashed container even if it cannot reach the API server.
       this.#startAtUs ??=
         world.nowUs + 1000 * this.#chance.pick(this.#phase === 'pending' ? [0, 0, 2000] : [0, 1000, 4000]);
       if (world.nowUs >= this.#startAtUs) this.#start();
@@ -173,7 +175,7 @@ export class PodWorker {
     context.counters.add(`shutdown: ${template.shutdown}`);
   }
 
-  /** The address is free before the API knows that the pod has ended. */
+  /** Ends the pod. Its address can be reused at once, before the API server learns that the pod has ended. */
   #end(): void {
     if (this.#phase !== 'ended' && this.#host !== undefined) this.#kubelet.releaseAddress(this.machine, this.#host);
     this.#phase = 'ended';

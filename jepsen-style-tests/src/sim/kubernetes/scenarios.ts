@@ -5,7 +5,7 @@ import { SLOWEST_ANSWER_MS } from './api.ts';
 import { type Deployment, MACHINES, SLOW_RECOVERY_MS } from './deployment.ts';
 import type { PodWorker } from './kubelet.ts';
 
-/** Ways to get from nothing to a cluster of three. */
+/** The ways in which a run bootstraps its initial cluster of three pods. */
 export const BEGINNINGS: Readonly<Record<string, (deployment: Deployment) => Promise<void>>> = {
   async 'first install'(deployment) {
     deployment.replicas = 3;
@@ -13,7 +13,7 @@ export const BEGINNINGS: Readonly<Record<string, (deployment: Deployment) => Pro
   },
 
   async 'move from dns:'(deployment) {
-    // The old pods may not have the label yet.
+    // The pods that use DNS discovery may or may not have the label that the new pods will select.
     deployment.apply({ peers: 'dns', label: deployment.chance.pick(['shop', 'none']) });
     deployment.replicas = 3;
     await deployment.rolledOut();
@@ -25,7 +25,7 @@ export const BEGINNINGS: Readonly<Record<string, (deployment: Deployment) => Pro
   },
 };
 
-/** One random event. */
+/** The faults and changes from which the random scenario chooses. */
 const STEPS: Readonly<Record<string, (deployment: Deployment, worker: PodWorker) => void>> = {
   'delete a pod': (_, worker) => worker.delete(),
   'delete the voters': (deployment) => {
@@ -126,7 +126,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
   'rolling deploy of an application that exits at once': {
     instances: 3,
     async run(deployment) {
-      // With an unreliable API, a pod may not learn of its deletion in time.
+      // Exiting without `close()` is safe only if the pod learns of its deletion in time, which needs a reliable API.
       const shutdown = deployment.api.isReliable ? 'exit' : 'close';
       for (const _ of ['to such pods', 'away from them']) {
         deployment.apply({ shutdown, preStopMs: 3000 });
@@ -184,7 +184,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
       const { clusterId } = deployment;
       for (const worker of cutOff) worker.forceDelete(SLOW_RECOVERY_MS);
       await deployment.until('a successor', SLOW_RECOVERY_MS, () => deployment.clusterId !== clusterId);
-      // The old pods still cannot reach the API, so only the successor can stop them.
+      // The old pods still cannot reach the API server, so they must learn from the new cluster that they were
+      // replaced.
       deployment.context.internet.mendAll();
       await deployment.until('the old cluster to stop', 15_000, () =>
         deployment.pods.every(({ leads, volume }) => !leads || volume.record?.cluster.id !== clusterId),
@@ -279,13 +280,14 @@ async function recover(deployment: Deployment): Promise<void> {
     deployment.pods.every((pod) => pod.isReadyIn(deployment.clusterId)),
   );
   await deployment.expectGrants(deployment.pods);
-  // Clients follow only within a family, which changes if all pods are lost after `dns:` or under another label.
+  // A client switches automatically only to a successor of its cluster. The new cluster is unrelated if all pods were
+  // lost after a move from `dns:` or a label change, so the observer then needs a new client.
   const families = new Set(context.judge.clusters.map(({ record }) => record.family));
   if (families.size > 1) witness.reconnect();
   deployment.strategy = 1;
 }
 
-/** Gives the pods time to begin a replacement, and to complete it. */
+/** Gives the pods `beginMs` to start replacing the cluster, then waits until no pod is initializing a new one. */
 async function allowReplacement(deployment: Deployment, beginMs: number): Promise<void> {
   await deployment.pass(beginMs);
   await deployment.within(SLOW_RECOVERY_MS, () => !deployment.pods.some(isInitializing));
@@ -302,7 +304,10 @@ async function keepsCluster(deployment: Deployment, during: () => Promise<void>)
     throw new Violation('the cluster is kept', `${deployment.clusterId} has replaced ${clusterId} without need`);
 }
 
-/** Cuts off all machines but that of one voter, which has no other voter. New pods go to that machine. */
+/**
+ * Picks a voter that is the only one on its machine, and partitions all other machines from it and from the API server.
+ * New pods are scheduled on that voter's machine.
+ */
 function cutOffQuorum(deployment: Deployment): { cutOff: PodWorker[]; other: Pod } {
   const { voters, chance } = deployment;
   const other = chance.pick(voters.filter((pod) => voters.every((each) => each === pod || each.domain !== pod.domain)));

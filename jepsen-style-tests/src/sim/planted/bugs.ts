@@ -14,7 +14,8 @@ import { SNAPSHOTS_BUGS } from './bugs/snapshots.ts';
 import type { PlantedBug } from './planted-bug.ts';
 
 /**
- * Bugs known from other systems, planted in the shipped code. They are ordered by layer, from the log to the client.
+ * Bugs known from other systems, which can be injected into lockd to test that the simulator detects them. They are
+ * ordered by layer, from the log to the client.
  */
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...ELECTIONS_BUGS,

@@ -1,14 +1,14 @@
-/** Replaces one piece of text in a module. White space in `find` need not match. */
+/** A text replacement that injects a bug into a built module. Whitespace in `find` need not match exactly. */
 export interface Edit {
-  /** Path of the built module without its ending. It begins with the name of the package: `raft/dist/core/election`. */
+  /** Path of the built module without its extension, starting with the package's folder: `raft/dist/core/election`. */
   readonly module: string;
   readonly find: string;
   readonly replace: string;
 }
 
 /**
- * Makes all edits. Throws if an edit does not fit exactly one place: then the code has changed, and the bug must be
- * adapted.
+ * Applies the edits to a module's source. Throws unless each matches exactly once, which means that the code has
+ * changed and the injected bug must be adapted.
  */
 export function applyEdits(source: string, edits: readonly Edit[]): string {
   let text = source;

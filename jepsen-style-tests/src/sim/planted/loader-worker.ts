@@ -4,7 +4,7 @@ import type { PlantedBug } from './planted-bug.ts';
 
 let planted: PlantedBug | undefined;
 
-/** Receives the bug to plant. Node calls this in its thread for module hooks. */
+/** Receives the bug to inject. Node calls this in the thread that runs module hooks. */
 export const initialize: InitializeHook<{ readonly bug: PlantedBug }> = ({ bug }) => {
   planted = bug;
 };

@@ -1,7 +1,10 @@
 import { register } from 'node:module';
 import { bugNamed, PLANTED_BUGS } from './bugs.ts';
 
-/** Plants a bug in all modules that this process loads from now on. Returns false if there is no such bug. */
+/**
+ * Injects the named bug into the modules that this process loads from now on. If there is no such bug, prints the known
+ * ones and returns false.
+ */
 export function plant(name: string): boolean {
   const bug = bugNamed(name);
   if (bug === undefined) {

@@ -14,12 +14,14 @@ export interface PlantedBug {
   readonly shownBy: Showing;
 }
 
-/** A run that shows the bug. If the code has changed since, one of the next seeds shows it. */
+/**
+ * A simulated run that exposes an injected bug. If the code has changed since, one of the next seeds should expose it.
+ */
 export interface Showing {
   readonly world: WorldName;
   readonly seed: number;
   /** The kinds of faults to draw. Default: each seed chooses its own. */
   readonly faults?: readonly string[];
-  /** The parts of the run that this seed does not need to expose the bug. */
+  /** Limits that omit the parts of the run that are not needed to expose the bug. */
   readonly limits?: Limits;
 }

@@ -3,7 +3,7 @@ import { type RangeOutcome, runRange } from '../range.ts';
 import { PLANTED_BUGS } from './bugs.ts';
 import type { PlantedBug } from './planted-bug.ts';
 
-/** How many more seeds are tried if the first one does not show the bug. */
+/** How many further seeds are tried if the recorded seed does not expose an injected bug. */
 export const SEEDS_ON = 40;
 
 interface Row {
@@ -12,8 +12,8 @@ interface Row {
 }
 
 /**
- * Plants each bug in turn, and prints which seed shows it and which guarantee it violates. Then it runs the same seeds
- * without the bug, which must pass. Resolves to the exit code.
+ * Injects each bug in turn, and prints which seed exposes it and which guarantee it violates. Then it runs the same
+ * seeds without the bug, which must pass. Resolves to the exit code.
  */
 export async function runPlantedTable(
   jobs: number = availableParallelism(),
@@ -24,7 +24,7 @@ export async function runPlantedTable(
   const waiting = PLANTED_BUGS.entries();
   let printed = 0;
   const work = async (): Promise<void> => {
-    // All workers take bugs from one list. The rows are printed in the order of that list.
+    // All workers take bugs from one shared iterator. The rows are printed in the original order of the bugs.
     for (const [at, bug] of waiting) {
       rows[at] = await tried(bug);
       for (let row = rows[printed]; row !== undefined; row = rows[printed]) {
@@ -53,7 +53,7 @@ async function tried(bug: PlantedBug): Promise<Row> {
     const promise = failed.result.failure?.promise ?? '';
     return { words: of(String(found), promise, isClean ? 'clean' : 'FAILS TOO'), isCaught: isClean };
   } catch (error) {
-    // An edit no longer fits the code.
+    // Usually this means that one of the bug's source edits no longer matches the code.
     return { words: of('', `NOT PLANTED: ${String(error)}`, ''), isCaught: false };
   }
 }

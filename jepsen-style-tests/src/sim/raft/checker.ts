@@ -25,18 +25,23 @@ interface Watched {
   state: TraceState | undefined;
   /** Terms of the log in memory, by index. 0 if the log does not have the entry. */
   terms: number[];
-  /** The term of each entry that this directory has acknowledged to a leader, by index. */
+  /** The term of each entry that the node has acknowledged to a leader with its current data directory, by index. */
   acknowledged: number[];
-  /** The acknowledged terms of earlier directories, which were lost on purpose. Leaders may still count on them. */
+  /**
+   * The `acknowledged` arrays of the node's earlier data directories, which a fault destroyed. A leader may still count
+   * those acknowledgements toward a commit.
+   */
   lost: readonly (readonly number[])[];
-  /** The latest term that this directory's node has sent to others, and its vote in that term. */
+  /** The latest term, and the vote in it, that the node has sent to others. Both must survive a restart. */
   promisedTerm: number;
   promisedVote: NodeId | undefined;
-  /** Whether the directory was damaged on purpose. The node may refuse it, but must not silently forget anything. */
+  /**
+   * Whether a fault has corrupted the data directory. The node may refuse to start, but must not silently lose data.
+   */
   isSpoilt: boolean;
   /**
-   * The node may neither vote nor campaign until it has all committed entries up to this index. It is 0 unless the
-   * directory was rolled back to an older copy, and every node that may respond can detect that.
+   * The node must not vote or campaign until it has all committed entries up to this index. It is 0 unless the data
+   * directory was rolled back to an older copy in a way that every peer can detect.
    */
   owesUpTo: number;
 }
@@ -50,7 +55,7 @@ interface CommittedEntry {
 const TERMS_MAX = 65_536;
 
 /**
- * Checks what must hold in a Raft cluster at every moment: figure 3 of the paper, and what an implementation adds. It
+ * Checks Raft's safety properties (figure 3 of the paper), and invariants of this implementation, after every event. It
  * uses the nodes' traces, the data on their disks, and the entries that their state machines receive.
  */
 export class RaftChecker {
@@ -61,7 +66,7 @@ export class RaftChecker {
   readonly #entries = new Map<number, { readonly print: number; readonly previousTerm: number }>();
   readonly #committed: (CommittedEntry | undefined)[] = [];
   readonly #chains: number[] = [];
-  /** Index of the first entry that state machines receive. 0 until one has received it. */
+  /** The index of the first entry that state machines apply. 0 until any node has applied an entry. */
   #firstIndex = 0;
   /** Committed configurations that some node has applied, by index. */
   readonly #configurations: { readonly index: number; readonly configuration: Configuration }[] = [];
@@ -90,10 +95,10 @@ export class RaftChecker {
   }
 
   /**
-   * Every configuration that may be in force:
+   * Returns every configuration that some node may be using:
    * - the last one that any node has applied,
-   * - the one before it until the last one is confirmed, because a node that starts again uses the last one only if a
-   *   later entry proves it,
+   * - the previous one, if the last one changed the voters, because a restarted node uses the last one only if a later
+   *   entry proves that it is committed,
    * - later ones that are on any disk.
    */
   possibleConfigurations(): readonly Configuration[] {
@@ -119,7 +124,7 @@ export class RaftChecker {
     return this.#leaders.size > 0;
   }
 
-  /** Records the first entry. It is the same in every cluster, and counts as committed. */
+  /** Records the bootstrap entry at index 1, which is the same on all initial members and counts as committed. */
   founded(): void {
     this.#committed[1] = { term: 1, inTerm: 1 };
   }
@@ -166,7 +171,7 @@ export class RaftChecker {
     node.state = undefined;
   }
 
-  /** Checks entries when they become durable on any disk. */
+  /** Checks the log matching property for entries that have become durable on a node's disk. */
   durableRun(name: string, run: EntryRun, termBefore: number): void {
     let previousTerm = termBefore;
     for (let index: number = run.firstIndex; index <= run.lastIndex; index += 1) {
@@ -192,7 +197,7 @@ export class RaftChecker {
   observe(event: TraceEvent): void {
     const { state } = event;
     const node = this.#node(state.node);
-    // A process may also begin again by itself, after its disk was full.
+    // A node may also restart Raft within the same process, after its disk was full. Treat that as a new process.
     if (event.type === 'start') this.newProcess(node.name);
     this.#monotonic(node, state);
     switch (event.type) {
@@ -263,7 +268,7 @@ export class RaftChecker {
       throw new Violation('state machine safety', `${name} restored a snapshot at ${index} that matches no log`);
   }
 
-  /** A node reports that its directory is damaged. Only a directory that was damaged on purpose may be refused. */
+  /** Checks a node's report that its data directory is damaged. That is allowed only if a fault has corrupted it. */
   refused(name: string, reason: string): void {
     if (!this.#node(name).isSpoilt) throw new Violation('durability', `${name} finds its directory damaged: ${reason}`);
   }
@@ -353,7 +358,7 @@ export class RaftChecker {
     this.#advancedCommit(node, 0, { ...state, role: 'follower' });
   }
 
-  /** Checks a node whose log has nothing but its bootstrap snapshot. */
+  /** Checks that a node that starts from a bootstrap snapshot begins its log at the same index as all others. */
   #begun(name: string, { appliedIndex: index, configuration }: TraceState): void {
     const [first] = this.#configurations;
     if (first === undefined) this.#configurations.push({ index, configuration });
@@ -442,7 +447,7 @@ export class RaftChecker {
       );
   }
 
-  /** Checks that votes and acknowledgements are true and durable when they are sent. */
+  /** Checks that a vote or an acknowledgement is sent only after the data behind it is on disk. */
   #sent(node: Watched, event: Extract<TraceEvent, { type: 'send' }>, state: TraceState): void {
     const { message } = event;
     const { durable, name } = node;
@@ -464,7 +469,7 @@ export class RaftChecker {
           `${name} campaigns with a log up to ${message.lastLogIndex}, of which ${durable.lastIndex} is durable`,
         );
     } else if (message.type === 'append-response' && message.success) {
-      // A leader of another term may have replaced the log since then, so the node cannot know that this is true.
+      // An acknowledgement for an earlier term may be false, because a newer leader may have overwritten those entries.
       if (message.term !== state.term)
         throw new Violation(
           'durable promises',

@@ -7,7 +7,10 @@ import type { RaftChecker } from './checker.ts';
 import type { Profile } from './profile.ts';
 import type { SimNode } from './sim-node.ts';
 
-/** Client timeouts. A client with a short one finds a new leader while the old leader still answers other clients. */
+/**
+ * The request timeouts to choose from. A short one makes a client find a new leader while the old leader still answers
+ * others.
+ */
 const TIMEOUTS_US = [300_000, 1_000_000, 3_000_000];
 const RETRY_US = 50_000;
 
@@ -19,15 +22,15 @@ interface Client {
 
 interface Request {
   readonly isRead: boolean;
-  /** The highest position in any answer when this request was made. */
+  /** The highest log index that any client had seen when this request was made. */
   readonly floor: number;
   readonly serial: number;
   isOver: boolean;
 }
 
 /**
- * Clients that append numbered commands and read. Linearizable means here: a request that begins after an answer sees
- * at least what that answer saw. Positions are log indexes, so the check is one comparison.
+ * Simulated clients that append numbered commands to the Raft log and read the state. They check linearizability: a
+ * request that starts after a response must see at least the log index that the response saw.
  */
 export class Clients {
   readonly #world: World;
@@ -69,7 +72,7 @@ export class Clients {
     return this.#waiting;
   }
 
-  /** The highest position in any answer so far. */
+  /** The highest log index that any client has seen in a response. */
   get floor(): number {
     return this.#floor;
   }
@@ -81,7 +84,7 @@ export class Clients {
     }
   }
 
-  /** From now on half of the requests are reads, because the end of the run waits for both reads and writes. */
+  /** Makes half of the requests reads from now on, because the final liveness check needs both reads and writes. */
   askForBoth(): void {
     this.#readPerMille = 500;
   }
@@ -138,7 +141,7 @@ export class Clients {
         node.write(this.#command(request.serial), (answer) =>
           this.#back(client, node, process, () => {
             if (answer.type === 'done') this.#answered(client, request, node, answer.index, undefined);
-            // Another entry has taken the place of this one, so this one will never be committed.
+            // The write was refused, or another entry overwrote it. It will never be committed, so retrying is safe.
             else this.#retry(client, request, answer.leader);
           }),
         );

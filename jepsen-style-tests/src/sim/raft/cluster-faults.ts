@@ -8,7 +8,7 @@ import type { Member, MemberContext } from './member.ts';
 import { MemberFaults } from './member-faults.ts';
 import { Membership, type MembershipHooks } from './membership.ts';
 
-/** The part of a profile that sets how often faults are injected. */
+/** The parameters of a simulated run that determine which faults are injected, and how often. */
 interface FaultProfile {
   /** How many initial members there are. */
   readonly nodes: number;
@@ -16,7 +16,7 @@ interface FaultProfile {
   readonly faultEveryUs: number;
 }
 
-/** The random streams for the faults, and the limits that omit parts of the run. */
+/** The random number streams that choose the faults, and the limits with which shrinking omits parts of the run. */
 export interface FaultDrawing {
   readonly chance: Chance;
   readonly ambushChance: Chance;
@@ -31,7 +31,7 @@ export class ClusterFaults<Node extends Member> {
   readonly lostData: LostData<Node>;
   readonly membership: Membership<Node>;
 
-  /** `names`: all faults of this world. */
+  /** `names` lists all kinds of faults that this simulation supports. */
   constructor(
     context: MemberContext,
     nodes: readonly Node[],

@@ -3,7 +3,7 @@ import type { Chance } from '@lockd/raft/testing';
 import type { RaftChecker } from './checker.ts';
 import type { Member } from './member.ts';
 
-/** Counts the runs in which no quorum is left that could be healed. Only their safety is checked. */
+/** The name of the counter for runs that lost so much data that no quorum can recover. Only their safety is checked. */
 export const NOT_JUDGED = 'liveness not judged: no quorum is left';
 
 /**
@@ -19,7 +19,7 @@ export function drawCore<Node extends Member>(
 ): Node[] | undefined {
   const configurations = checker.possibleConfigurations();
   let core = nodes.filter((node) => !lost.has(node));
-  // The cluster has not bootstrapped yet, and may need any of the nodes for that.
+  // The cluster has not bootstrapped yet, and the bootstrap may need any of the nodes.
   if (configurations.length === 0) return core;
   if (!checker.hasLed) return lost.size === 0 ? core : undefined;
   const suffices = (some: readonly Node[]): boolean =>

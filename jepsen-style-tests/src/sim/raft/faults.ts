@@ -7,9 +7,9 @@ import { OlderCopies } from './older-copies.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
 
 /**
- * Each fault has a case in `#inject`. It draws only from its own `chance`, and calls `FaultInjector.struck`
- * when it takes effect, so that it can be omitted from a run. Lasting effects are undone through `FaultInjector.later`.
- * A fault that destroys data checks `Losses.canLose` first.
+ * The kinds of faults in the Raft simulation. Each has a case in `#inject`. A fault must use only its own random stream
+ * (`chance`) and call `FaultInjector.struck` when it takes effect, so that shrinking can omit it. Lasting effects are
+ * undone through `FaultInjector.later`. A fault that destroys data checks `Losses.canLose` first.
  */
 export const FAULTS: readonly string[] = [
   'isolation',
@@ -47,7 +47,7 @@ export const FAULTS: readonly string[] = [
 /** Extra message delay, in microseconds, for faults that need responses to be in flight. */
 const SLOW_US = 80_000;
 
-/** Draws faults and carries them out. Each fault ends by itself or with `heal`. */
+/** Injects random faults into the Raft simulation. Each fault ends after its duration, or when `heal()` is called. */
 export class Faults {
   readonly #context: SimContext;
   readonly #nodes: readonly SimNode[];
@@ -84,7 +84,7 @@ export class Faults {
     this.#cluster.start((drawn) => this.#inject(drawn));
   }
 
-  /** Ends all faults that last, and starts no new ones. */
+  /** Ends all active faults, and stops injecting new ones. */
   heal(): void {
     this.#injector.end();
     this.#context.network.cuts.mendAll();
@@ -95,13 +95,16 @@ export class Faults {
     this.#cluster.membership.tend();
   }
 
-  /** Breaks the node for the rest of the run. Returns false if the caller must do that by cutting links. */
+  /**
+   * Breaks the node for the rest of the run in the way that `how` names. Returns false for network faults, which the
+   * caller must inject itself.
+   */
   leave(node: SimNode, how: string): boolean {
     this.#context.counters.add(`left ${how}`);
     return this.#members.leave(node, how);
   }
 
-  /** Some events trigger a fault at once. */
+  /** Sometimes injects a fault into a node right after a critical Raft event, such as a vote or an election win. */
   onTransition(node: SimNode, event: TraceEvent): void {
     const { ambushPerMille } = this.#context.profile;
     if (ambushPerMille === 0) return;
@@ -184,7 +187,7 @@ export class Faults {
         this.#injector.struck(drawn);
         const other = chance.pick(this.#members.others(node));
         network.close(node.id, other.id);
-        // The links are cut after the other node has noticed the end of the connection.
+        // Cut the link a moment later, so that the other node first notices that the connection has closed.
         this.#context.world.in(1, () => this.#cutAll([[node, other]], lastsUs));
         break;
       }
@@ -305,14 +308,14 @@ export class Faults {
         if (!this.#injector.isOver && leader.isUp) run();
       });
     };
-    // By now answers are in flight.
+    // After one message delay, heartbeat responses are in flight to the leader.
     soon(() => {
       this.#members.pause(leader, sleepsUs);
       soon(() => this.#isolate(leader, sleepsUs + lastsUs));
     });
   }
 
-  // ------------------------------------------------------------------------------------------------ cuts
+  // Partitions -----------------------------------------------------------------------------------------------
 
   #isolate(node: SimNode, lastsUs: number): void {
     this.#cutBetween([node], this.#members.others(node), lastsUs);
@@ -348,7 +351,9 @@ export class Faults {
   }
 }
 
-/** A one-word name for an event at which a Raft rule matters. `undefined` for other events. */
+/**
+ * Returns a short name for a critical Raft event, after which a fault may be injected. `undefined` for other events.
+ */
 function occasionOf(event: TraceEvent): string | undefined {
   switch (event.type) {
     case 'role':

@@ -12,7 +12,7 @@ export interface ListState {
   readonly index: number;
   /** The fingerprint of all entries up to the index, in order. */
   readonly chain: number;
-  /** The last few entries. They make the sizes of snapshots differ. */
+  /** Hashes of the last few entries. They are included so that snapshots vary in size. */
   readonly recent: readonly number[];
 }
 

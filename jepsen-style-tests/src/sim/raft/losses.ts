@@ -2,7 +2,7 @@ import type { Configuration, NodeId } from '@lockd/raft';
 import type { RaftChecker } from './checker.ts';
 import type { Member } from './member.ts';
 
-/** A change that a leader has accepted. It may not be on any disk yet. */
+/** A configuration change that a leader has accepted. It may not be on any disk yet. */
 interface Proposed {
   readonly index: number;
   readonly term: number;
@@ -16,7 +16,7 @@ interface Proposed {
 export class Losses<Node extends Member> {
   readonly #checker: RaftChecker;
   readonly #nodes: readonly Node[];
-  /** Nodes whose data is lost or refused, until the cluster has removed them. */
+  /** Nodes whose data is lost or corrupt, until the cluster has removed them. */
   readonly lost: Set<Node> = new Set();
   #proposed: Proposed[] = [];
 
@@ -25,7 +25,10 @@ export class Losses<Node extends Member> {
     this.#nodes = nodes;
   }
 
-  /** A leader has accepted this change. It counts until another entry is committed in its place. */
+  /**
+   * Records a configuration change that a leader has accepted. `canLose` considers it until another entry is committed
+   * at its index.
+   */
   proposed(change: Proposed): void {
     this.#proposed.push(change);
   }

@@ -4,10 +4,10 @@ import type { FaultInjector } from '../world/fault-injector.ts';
 import type { Member } from './member.ts';
 
 export const SECOND_US = 1_000_000;
-/** A time that is longer than any run waits. */
+/** A duration that is longer than any simulated run. */
 export const FOR_EVER_US = 1_000_000_000_000;
 
-/** How long a leader with a CPU limit runs between two stops. */
+/** How long a CPU-throttled leader runs between two pauses. */
 const LEADER_RUNS_US = 30_000;
 
 /** Faults of a single member. Each ends by itself. */
@@ -16,10 +16,10 @@ export class MemberFaults<Node extends Member> {
   readonly #injector: FaultInjector;
   readonly #nodes: readonly Node[];
   readonly #heldDown = new Set<Node>();
-  /** How long the leader is stopped each time, see `limitLeader`. 0: it is not limited. */
+  /** The length of each pause of a CPU-throttled leader (see `limitLeader`). 0 if the leader is not throttled. */
   #leaderStoppedUs = 0;
   #isLeaderLimited = false;
-  /** When each node may start again. If several faults have ended it, the latest time counts. */
+  /** When each crashed node may restart. If several faults have crashed it, the latest of their times applies. */
   readonly #startsUs = new Map<Node, number>();
 
   constructor(world: World, injector: FaultInjector, nodes: readonly Node[]) {
@@ -93,12 +93,12 @@ export class MemberFaults<Node extends Member> {
     this.#injector.raise(node, 'diskFactor', chance.pick([10, 50, 200]), lastsUs);
   }
 
-  /** Makes the next write of some kind fail. The write may have been carried out. */
+  /** Makes the node's next disk write of a random kind fail. The data may reach the disk despite the error. */
   failWrite(node: Node, chance: Chance): void {
     node.disk.failNext(chance.pick(['batch', 'batch', 'slot', 'file']));
   }
 
-  /** The device reports that it is full. Sometimes a write also fails. */
+  /** Makes the node's disk report no free space for `lastsUs`. Sometimes the next write fails too. */
   fillDisk(node: Node, chance: Chance, lastsUs: number): void {
     const { disk } = node;
     this.#injector.hold(disk, 'full', 1, lastsUs, (isFull) => {
@@ -107,13 +107,16 @@ export class MemberFaults<Node extends Member> {
     if (chance.oneIn(2)) disk.failNext('batch', new StorageError('STORAGE_FULL', 'simulated: no space left on device'));
   }
 
-  /** The node does not start again. */
+  /** Prevents the node from being restarted for the rest of the run. */
   holdDown(node: Node): void {
     node.onExit = () => undefined;
     this.#heldDown.add(node);
   }
 
-  /** Breaks the node for the rest of the run. Returns false if the caller must do that by cutting links. */
+  /**
+   * Breaks the node for the rest of the run in the way that `how` names. Returns false for network faults, which the
+   * caller must inject itself.
+   */
   leave(node: Node, how: string): boolean {
     this.#injector.log('leaves', `${node.id} ${how}`);
     switch (how) {

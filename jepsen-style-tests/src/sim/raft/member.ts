@@ -15,7 +15,7 @@ import type { Trace } from '../world/trace.ts';
 import type { RaftChecker } from './checker.ts';
 import { traceTransition } from './transitions.ts';
 
-/** What the members of one simulation share. */
+/** The objects that all nodes of one simulated run share. */
 export interface MemberContext {
   readonly world: World;
   readonly trace: Trace;
@@ -45,12 +45,12 @@ export abstract class Member {
   readonly #chances: MemberChances;
   disk: SimulatedDisk;
   durable: DurableLog;
-  /** The factor by which syncs take longer than usual. */
+  /** The factor by which the node's fsync calls take longer than usual. */
   diskFactor = 1;
   #process: SimulatedProcess | undefined;
   #starts = 0;
   #isStopping = false;
-  /** Whether the node is started to join a cluster, not to found one. */
+  /** Whether the node starts by joining an existing cluster instead of bootstrapping one. */
   #isJoining: boolean;
   #applied = 0;
   /** The last index of the log in memory after the previous event. */
@@ -60,7 +60,7 @@ export abstract class Member {
   /** Called whenever a process has ended. */
   onEnd: () => void = () => undefined;
 
-  /** `founders`: the first members of the cluster. */
+  /** `founders` are the initial members of the cluster. Any other node joins later. */
   constructor(id: NodeId, founders: readonly NodeId[], context: MemberContext, chances: MemberChances) {
     this.id = id;
     this.#isJoining = !founders.includes(id);
@@ -157,7 +157,7 @@ export abstract class Member {
         (error: unknown) => {
           if (this.#process !== process) return;
           if (!(error instanceof StorageError)) world.fail(error);
-          // The last writes failed, so the process ends like any that exits.
+          // A storage error during shutdown ends the process like any other error exit.
           this.exit(`cannot stop cleanly: ${String(error)}`);
         },
       );
@@ -183,7 +183,7 @@ export abstract class Member {
   // Implemented by each kind of member ------------------------------------------------------------------
 
   protected abstract clockShape(): ClockShape;
-  /** The newest data format that the node's next version knows. */
+  /** The newest data format supported by the lockd version that the node runs at its next start. */
   protected get latestFormat(): number {
     return 1;
   }
@@ -191,13 +191,13 @@ export abstract class Member {
   protected abstract open(process: SimulatedProcess, storage: LogStorage): Promise<void>;
   /** Stops the node's program gracefully. */
   protected abstract stopRunning(): Promise<void>;
-  /** The process has ended, so nobody can reach it any more. */
+  /** Called after the process has ended. The subclass must disconnect it from the simulated network. */
   protected abstract ended(process: SimulatedProcess, how: Ending): void;
-  /** The process is about to start. */
+  /** Called just before the node's process starts. */
   protected starting(): void {}
-  /** The process is about to end. */
+  /** Called just before the node's process ends. */
   protected ending(_how: Ending): void {}
-  /** Entries have become durable. */
+  /** Called when log entries have become durable on the node's disk. */
   protected stored(_run: EntryRun): void {}
 
   // For subclasses ---------------------------------------------------------------------------------------
@@ -227,7 +227,7 @@ export abstract class Member {
     }
   }
 
-  /** Handles an event of the node's core: it is written to the trace, counted and checked. */
+  /** Writes an event of the node's Raft core to the trace, counts it, and passes it to the safety checker. */
   protected observed(event: TraceEvent): void {
     const { checker, counters } = this.#context;
     traceTransition(event, this.#lastIndexBefore, (...said) => this.log(...said), counters);
@@ -246,19 +246,22 @@ export abstract class Member {
     } else if (condition === 'disk-full') counters.add('node left a full disk');
   }
 
-  /** The node's state machine receives an entry. */
+  /** Must be called for each entry that the node's state machine applies, so that the checker can verify it. */
   protected applied(index: number, term: number, entry: Uint8Array, chain: number): void {
     this.#context.checker.applied(this.id, this.#applied, index, term, entry, chain);
     this.#applied = index;
   }
 
-  /** The node's state machine has restored a snapshot, or is empty again. */
+  /**
+   * Must be called when the node's state machine has restored a snapshot or was reset, so that the checker can verify
+   * it.
+   */
   protected restored(index: number, chain: number | undefined): void {
     this.guarded(() => this.#context.checker.restored(this.id, index, chain));
     this.#applied = index;
   }
 
-  /** The process ends by itself. */
+  /** Simulates the process exiting by itself, for example after a storage error. */
   protected exit(why: string): void {
     this.#end('closed');
     this.log('exits', () => why);
@@ -305,7 +308,7 @@ export abstract class Member {
   }
 }
 
-/** Describes members for the message of a failure. */
+/** Describes the state of each member, for a failure message. */
 export function describe(members: readonly Member[]): string {
   return members
     .map(({ id, condition, status }) => {

@@ -6,11 +6,11 @@ import type { Losses } from './losses.ts';
 import type { Member, MemberContext } from './member.ts';
 import { SECOND_US } from './member-faults.ts';
 
-/** What each world does when members change. */
+/** Callbacks through which the Raft and service simulations react to membership changes. */
 export interface MembershipHooks<Node> {
-  /** A node is about to come back with another disk. */
+  /** Called before a node restarts with a new, empty disk. */
   replaced(node: Node): void;
-  /** The leader has accepted the change that adds the node. */
+  /** Called when the leader has accepted the configuration change that adds the node. */
   added(leader: Node, node: NodeId): void;
   /** Called periodically while there is a leader. */
   tended(leader: Node): void;
@@ -95,7 +95,8 @@ export class Membership<Node extends Member> {
         changes.push({ type: 'add-learner', node: chance.pick(voters).id });
     }
     const result = changeConfiguration(configuration, changes);
-    // Like an operator, do one thing at a time. Members without data come first.
+    // Like a careful operator, make no random change while a member that lost its data still has to be replaced, or if
+    // the change would leave no quorum.
     if (lost.size > 0 || result.type !== 'changed' || !this.#losses.isQuorumLeft([result.configuration], [])) return;
     if (changes.length === 0) return;
     this.#injector.record(drawn);
@@ -113,7 +114,7 @@ export class Membership<Node extends Member> {
         this.#propose(leader, [{ type: 'remove', node: node.id }], this.#operatorChance);
         return;
       }
-      // The member is removed, so a new directory may come in under its name when its process has started.
+      // The member has been removed, so it can restart with an empty disk and be added again under the same name.
       lost.delete(node);
       this.#context.counters.add('lost node replaced');
       this.#hooks.replaced(node);
@@ -129,8 +130,8 @@ export class Membership<Node extends Member> {
     const now = this.#nodes.find((candidate) => candidate.isLeader);
     const before = now?.status?.configuration;
     if (now === undefined || before === undefined || !node.isUp || this.#injector.isOver) return;
-    // A voter without a log counts for the quorum but cannot vote. So it becomes a voter only if the others still have
-    // a quorum.
+    // A voter without a log raises the quorum size but cannot vote yet. So add the node as a voter only if the others
+    // still form a quorum, and otherwise as a learner.
     const change = { type: 'add-voter', node: node.id } as const;
     const after = changeConfiguration(before, [change]);
     const isSafe = after.type === 'changed' && this.#losses.isQuorumLeft([after.configuration], []);
@@ -142,7 +143,9 @@ export class Membership<Node extends Member> {
     return [...known, ...this.#context.checker.possibleConfigurations()].some((one) => membersOf(one).includes(id));
   }
 
-  /** Half of the removed nodes get an empty disk before they come back. The others keep what they have. */
+  /**
+   * Prepares a removed node for being added again. Half of the time it gets an empty disk; otherwise it keeps its data.
+   */
   #readmit(id: NodeId, chance: Chance): void {
     const node = this.#nodes.find((candidate) => candidate.id === id);
     if (node?.condition !== 'removed' || chance.oneIn(2)) return;
@@ -155,8 +158,8 @@ export class Membership<Node extends Member> {
   #propose(leader: Node, changes: readonly ConfigurationChange[], chance: Chance): void {
     for (const { type, node } of changes) if (type !== 'remove') this.#readmit(node, chance);
     leader.process?.arrive(() => {
-      // A stalled leader gets the change only now. After the faults have ended, the members must not change: the nodes
-      // that stay broken were chosen among them.
+      // A stalled leader may get the change after the fault phase has ended. Drop it then, because the nodes that stay
+      // broken were chosen so that the current members keep a quorum.
       if (this.#injector.isOver) return;
       const result = leader.driver?.proposeConfiguration(changes);
       const before = leader.status?.configuration;

@@ -10,7 +10,7 @@ export class OlderCopies {
   readonly #injector: FaultInjector;
   readonly #faults: MemberFaults<SimNode>;
   readonly #losses: Losses<SimNode>;
-  /** Nodes with an older copy of their directory, as long as every running node knows a later start of it. */
+  /** Nodes whose data directory was rolled back, for as long as every running peer can detect the rollback. */
   readonly #rolledBack = new Set<SimNode>();
 
   constructor(
@@ -28,14 +28,14 @@ export class OlderCopies {
   }
 
   /**
-   * Replaces a node's directory by a copy from an earlier start. Every node that may respond has seen a later start, so
-   * the rollback must be detected. The first such fault on a node only makes the copy.
+   * Replaces a node's data directory with a copy from an earlier start. This happens only if every peer has seen a
+   * later start of the node, so that the rollback must be detected. The first call for a node only makes the copy.
    */
   rollBack(node: SimNode, drawn: Drawn): void {
     const { copy, driver } = node;
     const configuration = node.status?.configuration;
     if (copy === undefined) {
-      // A node that is a quorum alone needs no votes, so nobody would notice.
+      // Skip a node that is a quorum by itself. It needs no votes, so no peer could detect its rollback.
       const isAlone = configuration === undefined || quorumVote(configuration, (id) => id === node.id) === 'won';
       if (node.condition === 'serving' && !isAlone && driver?.isConfigurationConfirmed() === true) node.copyDirectory();
       return;
@@ -53,15 +53,14 @@ export class OlderCopies {
     this.#faults.restartSoon(node, drawn.chance.between(1_000, SECOND_US));
   }
 
-  /** The node has another disk, so its directory is no older copy any more. */
+  /** Records that the node has a new disk, so its data directory no longer counts as rolled back. */
   replaced(node: SimNode): void {
     this.#rolledBack.delete(node);
   }
 
   /**
-   * A process that exits loses its record of the starts that it has seen. If it was needed to detect a rollback, the
-   * rollback is now undetectable. So the rolled-back node gets an empty disk, unless its directory is already marked as
-   * in doubt.
+   * Called when a process ends. It forgets which starts of its peers it has seen, so a rollback may become
+   * undetectable. Each rolled-back node therefore gets an empty disk, unless it already suspects the rollback.
    */
   #forgetsOthers(ended: SimNode): void {
     for (const node of this.#rolledBack) {

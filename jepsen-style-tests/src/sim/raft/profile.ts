@@ -18,15 +18,17 @@ export interface Profile {
   readonly snapshotMinBytes: number;
   readonly snapshotRatio: number;
   readonly applySliceBytes: number;
-  /** How long a sync takes at least and at most, in microseconds. */
+  /** The minimum and maximum duration of an fsync, in microseconds. */
   readonly syncMinUs: number;
   readonly syncMaxUs: number;
-  /** How much clocks may run fast or slow. */
+  /** How much the nodes' clocks may run fast or slow, in parts per million. */
   readonly driftPpm: number;
   readonly network: NetworkShape;
   /** Mean time between two faults, in microseconds. */
   readonly faultEveryUs: number;
-  /** How many of a thousand important events (a vote, a new leader, a snapshot) trigger a fault at once. */
+  /**
+   * The probability, per thousand, that a critical event (a vote, a new leader, a snapshot) triggers a fault at once.
+   */
   readonly ambushPerMille: number;
   readonly faults: ReadonlySet<string>;
   readonly clients: number;
@@ -36,7 +38,10 @@ export interface Profile {
   readonly readPerMille: number;
 }
 
-/** Draws a profile. The number of nodes is drawn even if `nodes` is given, so that the rest stays the same. */
+/**
+ * Chooses the random parameters of a run. A node count is drawn even if `nodes` overrides it, so that the other random
+ * values stay the same.
+ */
 export function drawProfile(chance: Chance, faultNames: readonly string[], nodes: number | undefined): Profile {
   const fast = chance.oneIn(3);
   const electionTimeoutMs = chance.pick([200, 500, 500, 500, 500, 1000]);
@@ -65,8 +70,8 @@ export function drawProfile(chance: Chance, faultNames: readonly string[], nodes
     snapshotRatio: chance.pick([0, 1]),
     applySliceBytes: chance.pick([100, 65_536]),
     syncMinUs: 100,
-    // Without faults the timing must be stable (§5.6): an election is a few writes and messages, and may take only a
-    // fraction of its timeout.
+    // Raft's timing requirement (§5.6) must hold without faults: the few writes and messages of an election may take
+    // only a fraction of the election timeout.
     syncMaxUs: Math.min(chance.pick([500, 2_000, 20_000]), electionTimeoutMs * 20),
     driftPpm: chance.pick([0, 100, 5_000, 200_000]),
     network,

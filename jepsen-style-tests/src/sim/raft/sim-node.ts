@@ -7,7 +7,7 @@ import { ListMachine, type ListState } from './list-machine.ts';
 import { type Ending, Member, type MemberContext } from './member.ts';
 import type { Profile } from './profile.ts';
 
-/** What the nodes of one simulation share. */
+/** The objects that all nodes of one Raft simulation share. */
 export interface SimContext extends MemberContext {
   readonly network: Network<PeerPayload>;
   readonly profile: Profile;
@@ -51,11 +51,11 @@ export class SimNode extends Member {
   #writes = new Map<number, { readonly term: number; readonly answer: (answer: WriteAnswer) => void }>();
   #reads: { readonly round: ReadRound; readonly answer: (answer: ReadAnswer) => void }[] = [];
   #condition: NodeCondition | undefined;
-  /** The latest start that this process has accepted from each directory. */
+  /** For each peer's data directory, the number of the latest start (incarnation) that this process has accepted. */
   readonly #seen = new Map<string, number>();
   #copy: DirectoryCopy | undefined;
 
-  /** `founders`: the first members of the cluster. */
+  /** `founders` are the initial members of the cluster. Any other node joins later. */
   constructor(id: NodeId, founders: readonly NodeId[], context: SimContext) {
     const nodeChance = context.nodeChance.split(id);
     super(id, founders, context, { disk: context.diskChance.split(id), node: nodeChance });
@@ -78,7 +78,7 @@ export class SimNode extends Member {
     super.wipe();
   }
 
-  /** The copy of the node's directory. `undefined` if there is no copy of this disk. */
+  /** The copy that `copyDirectory()` made of the node's current disk, if any. */
   get copy(): DirectoryCopy | undefined {
     return this.#copy;
   }
@@ -98,7 +98,9 @@ export class SimNode extends Member {
     this.#copy = undefined;
   }
 
-  /** Whether this process has accepted a later start of the directory than `incarnation`. */
+  /**
+   * Whether this process has seen the peer with the data directory `instanceId` start again after start `incarnation`.
+   */
   hasSeenAfter(instanceId: string, incarnation: number): boolean {
     return (this.#seen.get(instanceId) ?? 0) > incarnation;
   }
@@ -108,7 +110,7 @@ export class SimNode extends Member {
     const result = driver?.propose(bytes, 0, Uint32Array.of(bytes.length));
     if (result?.type !== 'accepted') answer({ type: 'refused', index: 0, leader: result?.leader });
     else {
-      // A write from an earlier term of this leader may still wait at this index.
+      // A write that this node proposed in an earlier term may still be pending at this index. It has been overwritten.
       this.#writes.get(result.firstIndex)?.answer({ type: 'replaced', index: 0, leader: undefined });
       this.#writes.set(result.firstIndex, { term: result.term, answer });
     }
@@ -168,8 +170,8 @@ export class SimNode extends Member {
         newClusterId: () => `cluster-${nodeChance.below(1_000_000_000)}`,
         minFreeBytes: 1_000,
         snapshotMinBytes: profile.snapshotMinBytes,
-        // Simulated time does not pass within a turn. With one chunk a turn the state changes while the snapshot reads
-        // it.
+        // Simulated time does not pass within one iteration of the node's main loop, so a time limit cannot split up a
+        // snapshot. Write one chunk per iteration, so that the state changes while the snapshot is being taken.
         snapshotSliceBytes: 1,
         snapshotRatio: profile.snapshotRatio,
         keepLogBytes: 0,
@@ -229,7 +231,8 @@ export class SimNode extends Member {
 
   #onRestored({ index: atIndex, chain }: ListState): void {
     this.restored(atIndex, chain);
-    // The snapshot covers these writes, but does not show whether they were committed or replaced.
+    // Drop pending writes up to the snapshot's index: the snapshot does not show whether they were committed or
+    // overwritten.
     for (const index of this.#writes.keys()) {
       if (index > atIndex) continue;
       this.#writes.delete(index);
@@ -252,7 +255,7 @@ export class SimNode extends Member {
     this.#status = status;
     const { counters, network } = this.#context;
     const endpoint = this.#endpoint;
-    // A node that has a leader closes its links to non-members.
+    // Once a node knows a leader, it closes its connections to non-members, so check the connections again.
     if (endpoint !== undefined && status.leader !== undefined && status.leader !== before?.leader)
       process.arrive(() => network.review(endpoint));
     if (before?.role === 'leader' && (status.role !== 'leader' || status.term !== before.term)) {
@@ -274,8 +277,8 @@ export class SimNode extends Member {
       this.#context.counters.add('leader again after a removal notice');
     this.#condition = condition;
     this.conditioned(condition, reason ?? '');
-    // After an error of the device the node is `stopped`, and its process must end. A stop that was asked for ends by
-    // itself.
+    // After a disk error the node is `stopped`, and its process must exit. A graceful stop already does that in
+    // `stop()`.
     if (condition === 'stopped' && !this.isStopping)
       this.#context.world.in(0, () => this.process === process && this.exit(reason ?? ''));
   }

@@ -17,14 +17,14 @@ import { describe } from './member.ts';
 import { drawProfile, type Profile, RAFT_NOISE } from './profile.ts';
 import { type SimContext, SimNode } from './sim-node.ts';
 
-/** How many election timeouts a healed quorum has to serve again. */
+/** After a quorum is healed, it must serve requests again within this many election timeouts. */
 const LIVENESS_TIMEOUTS = 40;
 
 /** Runs a whole Raft cluster from one seed. */
 export function simulateRaft(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, limits = {} } = request;
   const profile = limited(drawProfile(Chance.of(seed, 'profile'), FAULTS, request.nodes), RAFT_NOISE, request);
-  // This must be read before the run, because faults change the network's shape.
+  // Determine the background noise before the run, because faults modify the profile's network settings.
   const restless = activeNoise(profile, RAFT_NOISE);
   return runOnce(request, print, { ...profile, restless }, (parts) => new RaftSimulation(seed, parts, profile, limits));
 }
@@ -176,8 +176,8 @@ class RaftSimulation implements Run {
   }
 
   /**
-   * Whether every leader receives this node's messages. A leader outside the healed quorum may not: it serves, but
-   * cannot bring the node up to date.
+   * Whether the node's messages reach every leader. A leader that is still partly partitioned may serve clients, but
+   * cannot bring this node up to date.
    */
   #isHeard(node: SimNode): boolean {
     const { network } = this.#context;

@@ -1,12 +1,14 @@
 import type { RaftStatus, TraceEvent } from '@lockd/raft';
 import type { Counters } from '../world/counters.ts';
 
-/** Writes one node's event to the trace. `first` to `third` are the details that change the trace's hash. */
+/**
+ * Writes one node's event to the trace. The numbers `first` to `third` go into the trace's hash; `details` does not.
+ */
 export type LogEvent = (what: string, details?: () => string, first?: number, second?: number, third?: number) => void;
 
 /**
- * Writes an event of a core to the trace, and counts what is worth counting. `lastIndexBefore`: the last index of its
- * log before the event.
+ * Writes an event of a node's Raft core to the trace, and updates the coverage counters. `lastIndexBefore` is the last
+ * index of the node's log before the event.
  */
 export function traceTransition(event: TraceEvent, lastIndexBefore: number, log: LogEvent, counters: Counters): void {
   const { state } = event;

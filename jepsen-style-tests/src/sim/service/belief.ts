@@ -1,6 +1,6 @@
 import type { HeldLock } from '@lockd/client';
 
-/** A lock that a client considers held. `owner` names the grant in messages. */
+/** A lock that a client considers held. `owner` identifies the grant in failure messages. */
 export interface Belief {
   readonly owner: string;
   readonly lock: HeldLock;

@@ -10,16 +10,17 @@ import type { Truth, TruthEvents } from './truth.ts';
 /** Tolerance for rounding: the service and the client use different clocks, both in whole milliseconds. */
 const ROUNDING_MS = 3;
 /**
- * By then, the former holder of a stolen lock has been notified or has lost its session: no fault or TTL lasts longer.
+ * How long the former holder of a stolen lock may consider it held. By then it has been notified or has lost its
+ * session, because no fault or TTL lasts longer.
  */
 const NOTIFIED_WITHIN_US = 30_000_000;
 
-/** The queries that the checker makes on the log. */
+/** The part of the reference model of the committed log that this checker queries. */
 type KnownLog = Pick<Truth, 'request' | 'index'>;
 
 /**
- * Compares the clients' view of their locks with the log, whenever an entry takes effect. No client may consider a lock
- * held that now belongs to another client, and no client may lose a lock early.
+ * Compares the clients' view of their locks with the Raft log whenever an entry is applied. No client may consider a
+ * lock held that now belongs to another client, and no session may expire before its TTL.
  */
 export class Beliefs implements TruthEvents {
   readonly #world: World;
@@ -27,11 +28,11 @@ export class Beliefs implements TruthEvents {
   readonly #clients: () => readonly SimClient[];
   readonly #truth: () => KnownLog;
   readonly #expiredUs = new Map<number, number>();
-  /** When each steal gave notice to the holders. */
+  /** For each steal with a notice period: when the notice to the holders began. */
   readonly #askedUs = new Map<KnownRequest, number>();
   /** When each lock was first seen to be stolen while its owner still considered it held. */
   readonly #stolenUs = new Map<HeldLock, number>();
-  /** How many comparisons there were. The summary shows it, because a check without comparisons shows nothing. */
+  /** The number of comparisons. The run's summary shows it, so that a check that never ran is noticed. */
   checked = 0;
 
   constructor(world: World, profile: ServiceProfile, clients: () => readonly SimClient[], truth: () => KnownLog) {
@@ -90,7 +91,7 @@ export class Beliefs implements TruthEvents {
     this.#expiredUs.set(session, this.#world.nowUs);
     this.#notTooSoon(session, this.#world.nowUs, this.#clients());
     for (const client of this.#clients()) {
-      // A client that relies on an expired session is wrong even if it holds no lock.
+      // It is a violation if a client still relies on the expired session, even if it holds no lock.
       if (client.countsOn !== session || !client.hasRunFreelyForUs(this.#profile.ttlMs * 1000)) continue;
       this.checked += 1;
       throw new Violation('told before lost', `${client.host} still counts on session ${session} when that expires`);
@@ -98,8 +99,8 @@ export class Beliefs implements TruthEvents {
   }
 
   /**
-   * A client has received a frame. It may acknowledge a renewal of a session that has expired, so the check is
-   * repeated.
+   * Called when a client receives a frame. The frame may acknowledge a renewal of a session that has already expired,
+   * so check again that no session expired early.
    */
   received(client: SimClient): void {
     for (const [session, expiredUs] of this.#expiredUs) this.#notTooSoon(session, expiredUs, [client]);
@@ -128,7 +129,8 @@ export class Beliefs implements TruthEvents {
     if (askedUs === undefined || isOver) return;
     this.checked += 1;
     const name = thief.names.join(', ');
-    // Re-entries, and nested readers that bypass the queue, end with the older grant that let them in.
+    // A re-entrant acquire, or a nested read lock that bypassed the queue, ends together with its outer grant. So it
+    // may be stolen even though it was granted after the steal request.
     const isNested = from.hold !== from.handle || (from.holding.length > 0 && (from.isShared || from.isUpgraded));
     if (from.grantedAt > thief.index && !isNested)
       throw new Violation(
@@ -168,8 +170,8 @@ export class Beliefs implements TruthEvents {
         'told before lost',
         `${owner} still sees ${lock.name} (token ${lock.token}) as held, for another ${lock.remaining} ms, when ${what} at index ${this.#truth().index}`,
       );
-    // The SDK gives up 2 % of the TTL and 100 ms early. If the event loop ran freely for a TTL, its timers have fired
-    // by then.
+    // The SDK reports a loss 2 % of the TTL plus 100 ms before the expiry. So if the client's event loop was not
+    // blocked for the last TTL, `lock.signal` must have aborted by now.
     const isFree = client.hasRunFreelyForUs(this.#profile.ttlMs * 1000);
     if (isFree && lock.state === 'lost' && !lock.signal.aborted)
       throw new Violation('told before lost', `${owner} has lost ${lock.name} without a signal, when ${what}`);

@@ -11,9 +11,9 @@ interface BoundContext extends LoneContext {
 }
 
 /**
- * A client whose locks end with its connection (`onDisconnect: 'release'`). The lease promises do not hold for such
- * locks, so there is no history of them. The client closes its connection gracefully or breaks it. It also lists names
- * and inspects locks, and an operator sometimes ends its session.
+ * A simulated client whose locks end with its connection (`onDisconnect: 'release'`). The lease guarantees do not apply
+ * to such locks, so they are not recorded in the history. The client closes its connection gracefully or resets it. It
+ * also lists and inspects locks, and an operator sometimes ends its session.
  */
 export class BoundClient extends LoneClient<BoundContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {
@@ -32,7 +32,7 @@ export class BoundClient extends LoneClient<BoundContext> {
             async (lock) => {
               if (operator.oneIn(8)) void this.#endSession(process, operator.pick(endpoints), lock.session);
               await time.sleep(chance.between(10, 800), lock.signal);
-              // Otherwise the lock ends with the connection or the session.
+              // Release only half of the locks. The others end with the connection or the session.
               if (chance.oneIn(2)) await lock.release();
             },
             () => undefined,
@@ -42,7 +42,7 @@ export class BoundClient extends LoneClient<BoundContext> {
           if (first !== undefined) await client.inspect(first.name);
           counters.add('lists answered');
         }
-        // That frees the locks at once, and the client opens a new session.
+        // Sometimes reset the connections, which frees the locks at once and makes the client open a new session.
         if (chance.oneIn(2)) for (const endpoint of endpoints) internet.reset(this.host, endpoint.replace('ws://', ''));
         await client.close();
       } catch (error) {

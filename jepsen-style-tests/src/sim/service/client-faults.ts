@@ -72,8 +72,8 @@ export class ClientFaults {
         const wakeUs = (client.givesUpAtUs ?? 0) - chance.between(1_000, 60_000);
         if (wakeUs <= nowUs) return;
         client.stall(wakeUs - nowUs);
-        // The client's renewal must arrive when the leader has decided to end the session or is about to. Slow disks
-        // delay that decision's commit.
+        // Delay the client's renewal so that it arrives around the time when the leader proposes the session's expiry.
+        // Stall the followers' disks, so that the expiry stays uncommitted for a while.
         const endsUs = client.endsAtUs ?? wakeUs;
         this.#lag(client, 'out', endsUs - wakeUs + chance.below(200_000), wakeUs - nowUs + SECOND_US);
         this.#context.world.at(endsUs - 20_000, () => {
@@ -98,7 +98,7 @@ export class ClientFaults {
     }
   }
 
-  /** Removes a client for the rest of the run. */
+  /** Crashes, freezes or partitions a client for the rest of the run. */
   vanish(client: SimClient, how: string): void {
     const { counters, internet } = this.#context;
     this.#injector.log('takes away', `${client.host} ${how}`);
@@ -113,8 +113,8 @@ export class ClientFaults {
   }
 
   /**
-   * `node` is leader and has decided to end the session of `client`. Returns whether `#hideBehindFollower` waited for
-   * that.
+   * Called when the leader `node` has proposed the expiry of `client`'s session. If `#hideBehindFollower` was waiting
+   * for that, kills the leader before the commit and returns true.
    */
   endDecided(node: ServiceNode, client: SimClient | undefined): boolean {
     if (this.#hidden?.client !== client || this.#hidden?.leader !== node) return false;
@@ -124,7 +124,10 @@ export class ClientFaults {
     return true;
   }
 
-  /** A new leader has found in its log that an earlier leader decided to end a session. */
+  /**
+   * Called when a new leader finds an earlier leader's uncommitted session expiry in its log. Stalls the disks of the
+   * other nodes to delay the commit, which ends the fault of `#hideBehindFollower`.
+   */
   oldEndFound(): void {
     if (this.#hidden !== undefined) for (const other of this.#hidden.rest) this.#members.stallDisk(other, 300_000);
     this.#hidden = undefined;
@@ -143,7 +146,7 @@ export class ClientFaults {
     const farFrom = this.#nodeHosts.filter((id) => id !== follower.id);
     this.#cuts.between([client.host], farFrom, 'both', lastsUs);
     for (const id of farFrom) internet.reset(client.host, id);
-    // Until then, the client has time to connect to the follower and renew once more.
+    // Wait before cutting the follower's link, so that the client can connect to the follower and renew once more.
     this.#context.world.in(chance.between(700_000, 1_200_000), () => {
       if (this.#injector.isOver || !leader.isLeader) return;
       this.#cuts.between([follower.id], [leader.id], 'out', lastsUs);

@@ -5,7 +5,7 @@ import type { MessageObserver } from '../../workload/transport-tap.ts';
 export class ClientTrace implements MessageObserver {
   readonly #nowUs: () => number;
   readonly #log: (what: string, details: string, number: number) => void;
-  /** When each unacknowledged renewal was sent, by session and stamp. */
+  /** When each unacknowledged session renewal was sent, keyed by the session and the stamp that its response echoes. */
   readonly #renewals = new Map<string, number>();
   /** The lock names of each request, by session and handle. */
   readonly #names = new Map<string, string>();

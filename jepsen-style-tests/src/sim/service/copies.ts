@@ -26,7 +26,8 @@ export class Copies {
 
   inject(nodes: readonly ServiceNode[], drawn: Drawn): void {
     const { chance } = drawn;
-    // A node that has only the bootstrap entry has not voted or acknowledged anything yet.
+    // Skip nodes that have only the bootstrap entry: they have not voted or acknowledged anything that a copy could
+    // contradict.
     const running = nodes.filter((node) => node.condition === 'serving' && node.durable.lastIndex > 1);
     if (running.length === 0) return;
     this.#injector.struck(drawn);
@@ -111,7 +112,7 @@ export class Copies {
   }
 }
 
-/** Whether others rely on the message: its receiver, or a leader that it helps to elect. */
+/** Whether the message can count toward a quorum for an election, a commit or a read. */
 function isCounted(message: Message): boolean {
   switch (message.type) {
     case 'vote-request':

@@ -11,7 +11,9 @@ interface CrowdContext extends RawContext {
   readonly truth: Truth;
 }
 
-/** How many requests the client sends at once. A session may have fewer without an answer (docs/limits.md). */
+/**
+ * How many requests the client sends at once. This exceeds the limit on pending requests per session (docs/limits.md).
+ */
 const AT_ONCE = 4_200;
 const ATTEMPTS = 20;
 const FRAME = 1_000;
@@ -21,8 +23,8 @@ const AGAIN = 50;
 const TIMEOUT_MS = 4_000;
 
 /**
- * Sends more requests at once than a session may have. The surplus must be refused without being carried out. The
- * client may send those again, and its session must live on.
+ * A client that sends more concurrent requests than a session allows. The excess requests must be refused without being
+ * applied, retrying them must be allowed, and the session must survive.
  */
 export class CrowdClient extends LoneClient<CrowdContext> {
   readonly #chance = Chance.of(this.context.seed, `crowd ${this.host}`);
@@ -44,7 +46,7 @@ export class CrowdClient extends LoneClient<CrowdContext> {
     }
   }
 
-  /** Resolves to whether the client could send its requests. */
+  /** Opens a session and sends the burst of requests. Resolves to false if no session could be opened. */
   async #crowd(link: RawLink, time: ReturnType<typeof workloadTime>, nonce: string): Promise<boolean> {
     if (!(await link.isWelcome())) return false;
     const { counters, ttlMs, truth } = this.context;
@@ -54,7 +56,8 @@ export class CrowdClient extends LoneClient<CrowdContext> {
     this.#answered = 0;
     this.#refused = [];
     const acquires = Array.from({ length: AT_ONCE }, (_, at): ClientMessage => {
-      // With few names and no answers to keep, the state stays small and quick to compare.
+      // Use only 100 lock names and acknowledge all earlier responses, so that the replicated state stays small and
+      // quick to hash.
       return ['acquire', session, at + 1, at, `crowd:${at % 100}`, 0, null, null];
     });
     for (let from = 0; from < AT_ONCE; from += FRAME) link.send(...acquires.slice(from, from + FRAME));
@@ -69,7 +72,7 @@ export class CrowdClient extends LoneClient<CrowdContext> {
           `acquire ${seq} of session ${session} was refused as not applied, and is in the log`,
         );
     if (link.isClosed || this.#answered < AT_ONCE) return true;
-    // The refused requests are repeated with new numbers, one after the other.
+    // Retry some of the refused requests with new sequence numbers, one at a time.
     let seq = AT_ONCE;
     for (let again = Math.min(AGAIN, refused.length); again > 0; again -= 1) {
       seq += 1;

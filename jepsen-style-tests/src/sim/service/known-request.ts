@@ -1,43 +1,57 @@
 import { COMMAND, type Command, MODE, type OP, OPTION } from 'lockd/service';
 
-/** A request, as the log shows it. */
+/** The state of a lock request, as the simulator's checker derives it from the committed Raft log. */
 export interface KnownRequest {
   readonly session: number;
   readonly handle: number;
-  /** Waits for a latch are in queues of their own, so their names begin with `latch:`. */
+  /**
+   * The requested lock names. A latch has a wait queue separate from the lock of the same name, so it is prefixed with
+   * `latch:`.
+   */
   readonly names: readonly string[];
-  /** Index and term of the entry that took effect. A request that was sent over a replaced connection has none. */
+  /**
+   * The index and term of the log entry with which the request took effect. An entry that came over an outdated
+   * connection has no effect.
+   */
   index: number;
   term: number;
-  /** Indexes of the entries that granted and ended it, or 0. */
+  /** The indexes of the log entries that granted and ended the request, or 0 if that has not happened. */
   grantedAt: number;
   endedAt: number;
   isShared: boolean;
   readonly isPermit: boolean;
-  /** How many permits it asks for. */
+  /** How many semaphore permits the request asks for. */
   readonly permits: number;
   /** The semaphore's limit: the request's own, or a later one from `setLimit`. */
   limit: number;
-  /** Whether the request skips the queue: it steals, or shares what its session holds. */
+  /** Whether the request bypasses the wait queue, because it steals the lock or re-enters a lock of its session. */
   readonly isPrivileged: boolean;
-  /** Handles of the locks that the caller holds. It need not wait behind a request that waits for one of them. */
+  /**
+   * The ids of the locks that the caller already holds. The request may overtake waiters that wait for one of those
+   * locks.
+   */
   readonly holding: readonly number[];
   /** Whether the request steals the lock. The holder is notified afterwards. */
   readonly isThief: boolean;
-  /** The notice that a stealing request gives the holders, or 0. */
+  /** How long a steal waits after notifying the holders before it takes the lock, or 0. */
   readonly stealAfterMs: number;
-  /** Whether the request asks that the name stays reserved after the grant. */
+  /**
+   * Whether the request has `minHold` or `lockDelay`, which can keep the lock unavailable after the grant has ended.
+   */
   readonly reserves: boolean;
-  /** Whether the reservation applies only once the owner has confirmed the grant. */
+  /** Whether `minHold` and `lockDelay` apply only once the client has confirmed that it received the grant. */
   readonly confirms: boolean;
   state: 'asked' | 'waiting' | 'granted' | 'over';
   token: number;
-  /** The slots of its permits. */
+  /** The semaphore slots that the request was granted. */
   slots: readonly number[];
-  /** The handle whose hold this one shares. Its own if it is no re-entry. */
+  /** For a re-entrant acquire, the id of the request whose grant it shares. Otherwise the request's own id. */
   hold: number;
   isCancelled: boolean;
-  /** Names that were stolen from the owner. Its other names are freed only once it has acknowledged the loss. */
+  /**
+   * The locks of this request that were stolen. Its other locks are freed only once the client has acknowledged the
+   * loss.
+   */
   stolen: readonly string[];
   isUpgraded: boolean;
 }
@@ -78,7 +92,7 @@ export function knownRequest(command: Acquire, index: number, term: number): Kno
   };
 }
 
-/** Whether both are of the same hold: the same request, or one that shares what the other holds. */
+/** Whether two requests share one grant: they are the same request, or are related by re-entry. */
 export function isSameHold(one: KnownRequest, other: KnownRequest): boolean {
   return one.session === other.session && one.hold === other.hold;
 }

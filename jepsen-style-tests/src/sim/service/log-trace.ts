@@ -4,7 +4,10 @@ import type { Trace } from '../world/trace.ts';
 import type { KnownRequest } from './known-request.ts';
 import { type LogEvents, SESSION_EXPIRED, type TruthEvents } from './truth.ts';
 
-/** Writes to the trace, as `log`, the committed commands and their results. Passes each event on to the checker. */
+/**
+ * Writes committed commands and their results to the trace, with `log` as their source. Passes each event on to the
+ * checker.
+ */
 export class LogTrace implements LogEvents {
   readonly #world: World;
   readonly #trace: Trace;
@@ -39,7 +42,7 @@ export class LogTrace implements LogEvents {
 
   endedByItself(request: KnownRequest, why: string): void {
     const { names, handle, session } = request;
-    // If the session expired, one line covers all its requests.
+    // A session expiry has its own trace line, which stands for all requests of that session.
     if (why !== SESSION_EXPIRED)
       this.#log('ends', () => `${names.join(', ')} of handle ${handle} of session ${session}: ${why}`, session, handle);
     this.#judge.endedByItself(request, why);

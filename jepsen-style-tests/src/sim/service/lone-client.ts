@@ -53,6 +53,6 @@ export abstract class LoneClient<Context extends LoneContext> {
     return this.#isFinished;
   }
 
-  /** The client's work, until `isFinished`. */
+  /** Runs the client's workload until `isFinished` is true. */
   protected abstract run(process: SimulatedProcess): Promise<void>;
 }

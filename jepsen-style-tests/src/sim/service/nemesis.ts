@@ -14,8 +14,8 @@ import type { SimClient } from './sim-client.ts';
 import { StreamCuts } from './stream-cuts.ts';
 
 /**
- * These two faults do not relax the lease bounds. Leases must end in time under any clock correction, and however
- * little CPU time a leader gets.
+ * Unlike other faults, these two do not relax the check that leases expire in time. That must hold under any clock
+ * correction, and however little CPU time a leader gets.
  */
 export const CLOCKS_CORRECTED = 'clocks corrected by a twelfth';
 export const LEADER_LIMITED = 'leader with a CPU limit';
@@ -68,7 +68,10 @@ export const SERVICE_FAULTS: readonly string[] = [
 /** How clocks are corrected: not at all, slowed down, or sped up. */
 const CORRECTIONS_PPM: readonly number[] = [0, -CORRECTION_PPM, CORRECTION_PPM];
 
-/** Draws faults of nodes, clients and their links. Each fault ends by itself or with `heal`. */
+/**
+ * Injects random faults into nodes, clients and their links. Each fault ends after its duration, or when `heal()` is
+ * called.
+ */
 export class ServiceNemesis {
   readonly #context: NemesisContext;
   readonly #nodes: readonly ServiceNode[];
@@ -120,7 +123,7 @@ export class ServiceNemesis {
     this.#cluster.start((drawn) => this.#inject(drawn));
   }
 
-  /** Ends all faults that last, and starts no new ones. */
+  /** Ends all active faults, and stops injecting new ones. */
   heal(): void {
     this.#injector.end();
     this.#context.internet.mendAll();
@@ -144,18 +147,21 @@ export class ServiceNemesis {
     }
   }
 
-  /** Removes a client for the rest of the run. */
+  /** Crashes, freezes or partitions a client for the rest of the run. */
   vanish(client: SimClient, how: string): void {
     this.#clientFaults.vanish(client, how);
   }
 
-  /** A node that campaigns or becomes leader may trigger a fault at once. */
+  /** Sometimes injects a fault into a node right after it becomes candidate or leader. */
   onTransition(node: ServiceNode, event: TraceEvent): void {
     if (event.type !== 'role' || (event.state.role !== 'leader' && event.state.role !== 'candidate')) return;
     this.#ambush(node, event.state.role, this.#context.profile.ambushPerMille);
   }
 
-  /** A leader has proposed a session's expiry. Losing the leader is most likely to expose a bug now. */
+  /**
+   * Called when a leader has stored a session's expiry. Sometimes injects a fault, because losing the leader now is
+   * likely to expose a bug.
+   */
   onExpiryStored(node: ServiceNode, session: number): void {
     if (!node.isLeader) return;
     const client = this.#clients.find((candidate) => candidate.sessionMayEndNs(session) !== undefined);
@@ -164,8 +170,8 @@ export class ServiceNemesis {
   }
 
   /**
-   * A new leader does not know whether earlier ends are in force until its first entry is committed. Slow disks
-   * sometimes make that take long.
+   * Called when a new leader has uncommitted session expiries of an earlier leader in its log. Their outcome is open
+   * until its first entry commits, so sometimes stall the other disks to prolong that.
    */
   onOldExpiries(node: ServiceNode): void {
     this.#clientFaults.oldEndFound();
@@ -191,7 +197,8 @@ export class ServiceNemesis {
       else if (what === 'pause') this.#members.pause(node, chance.between(100_000, 3 * SECOND_US));
       else if (what === 'isolate') this.#cutFromNodes(node, 'both', chance.between(100_000, 3 * SECOND_US));
       else if (what === 'news') {
-        // The client's renewal arrives while the decision is on its way to a quorum.
+        // Stall the followers' disks and reconnect the client, so that its renewal arrives before the expiry is
+        // committed.
         for (const other of this.#members.others(node)) this.#members.stallDisk(other, chance.between(50_000, 400_000));
         if (client !== undefined) this.#context.internet.mendHost(client.host);
       } else if (what === 'mute') this.#cutFromNodes(node, 'out', chance.between(100_000, 3 * SECOND_US));
@@ -314,7 +321,7 @@ export class ServiceNemesis {
         this.#correctClocks(chance);
         break;
       case LEADER_LIMITED: {
-        // Each stop is shorter than the election timeout, so that the others do not elect another leader.
+        // Each pause is shorter than the election timeout, so that the followers do not elect another leader.
         const stoppedUs = profile.electionTimeoutMs * chance.between(200, 400);
         this.#members.limitLeader(stoppedUs, chance.between(5, 30) * SECOND_US);
         break;
@@ -328,8 +335,8 @@ export class ServiceNemesis {
   }
 
   /**
-   * Corrects clocks for some time, as a time service does. Half of these faults are the worst case for leases: fast
-   * nodes and slow clients.
+   * Speeds up or slows down clocks for some time, as NTP slewing does. Half of these faults are the worst case for
+   * leases: fast nodes and slow clients.
    */
   #correctClocks(chance: Chance): void {
     const lastsUs = chance.between(5, 30) * SECOND_US;
@@ -344,7 +351,7 @@ export class ServiceNemesis {
     for (const client of this.#clients) correct(client, 1);
   }
 
-  /** `member add` also gives the member's address. If that was lost on the way, it is repeated. */
+  /** Proposes the address of every member that has none, in case the proposal that came with its addition was lost. */
   #giveAddresses(leader: ServiceNode): void {
     leader.process?.arrive(() => {
       const { status } = leader;
@@ -368,7 +375,10 @@ export class ServiceNemesis {
   }
 }
 
-/** Proposes the address of a member, as `member add` does. No node was started with the address of such a member. */
+/**
+ * Proposes a member's address unless the leader knows it, as `lockd member add` does. For a member that was added
+ * later, the log is the only source of its address.
+ */
 function giveAddress({ driver }: ServiceNode, id: NodeId): void {
   if (driver === undefined || driver.addressOf(id) !== undefined) return;
   driver.proposeAddress(id, { peer: peerAddressOf(id), client: clientUrlOf(id), isGiven: true });

@@ -3,15 +3,18 @@ import type { SnapshotReader, SnapshotWriter, StateMachine } from '@lockd/raft/n
 import type { LockTable } from 'lockd/service';
 import { fingerprint } from '../raft/list-machine.ts';
 
-/** Replicas are compared at each index that is a multiple of this. */
+/** The state hashes of the replicas are compared at each log index that is a multiple of this number. */
 const COMPARE_EVERY = 16;
 
 export interface MachineEvents {
-  /** An entry is about to be applied. `chain` is a fingerprint of it and all entries before it. */
+  /** Called before an entry is applied. `chain` is a hash of that entry and all entries before it. */
   applies(index: number, term: number, entry: Uint8Array, chain: number): void;
-  /** The state at an index at which all replicas are compared. */
+  /** Called with the replica's state hash at `index`, which must be the same on all replicas. */
   compare(index: number, stateHash: number): void;
-  /** A snapshot has replaced the state. Returns the chain at its index, or `undefined` if no log leads there. */
+  /**
+   * Called when a snapshot has replaced the state. Returns the hash of all entries up to `index`, or `undefined` if it
+   * is unknown.
+   */
   restored(index: number): number | undefined;
 }
 
@@ -29,7 +32,7 @@ export class ObservedMachine implements StateMachine {
   }
 
   apply(run: EntryRun): void {
-    // The run is applied in pieces that end where replicas are compared.
+    // Apply the entries in batches that end at the indexes where the replicas' state hashes are compared.
     for (let from: number = run.firstIndex; from <= run.lastIndex; ) {
       const to = Math.min(run.lastIndex, Math.ceil(from / COMPARE_EVERY) * COMPARE_EVERY);
       for (let index = from; index <= to; index += 1) {

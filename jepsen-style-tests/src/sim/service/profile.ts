@@ -3,10 +3,12 @@ import type { StreamShape } from 'lockd/service';
 import type { NoiseSources } from '../world/noise.ts';
 import { SMALL_BOUNDS } from './small-bounds.ts';
 
-/** The name of the fault in copies.ts. */
+/** The name of the fault that starts copies of running nodes' data directories (copies.ts). */
 export const COPIES = 'copies of running directories';
 
-/** Clocks are corrected by up to a twelfth, as by chrony, the time service of most Linux distributions. */
+/**
+ * The maximum rate at which a time service slews a clock: a twelfth, as in chrony, which most Linux distributions use.
+ */
 export const CORRECTION_PPM = 83_333;
 
 /** The parameters of the cluster, its clients and their environment, drawn from the seed. */
@@ -21,7 +23,7 @@ export interface ServiceProfile {
   readonly maxAppendBytes: number;
   readonly syncMinUs: number;
   readonly syncMaxUs: number;
-  /** How much clocks may run fast or slow while nobody corrects them. */
+  /** How much clocks may run fast or slow without a time service's correction, in parts per million. */
   readonly driftPpm: number;
   readonly streams: StreamShape;
   readonly faultEveryUs: number;
@@ -32,13 +34,13 @@ export interface ServiceProfile {
   readonly lanesPerClient: number;
   readonly ttlMs: number;
   /**
-   * Whether clients also run the mixed lane. Then they track what they hold, which slows down every promise of the
-   * process.
+   * Whether clients also run the workload that combines all SDK features. It needs `trackHolding`, which slows down
+   * every promise in the process.
    */
   readonly isMixed: boolean;
-  /** Whether nodes change their version during the run, back and forth. */
+  /** Whether nodes are upgraded and rolled back during the run. */
   readonly isUpgrade: boolean;
-  /** The names of bounds that are lowered so that the run reaches them. */
+  /** The names of the node limits, such as queue sizes, that are lowered so that the run reaches them. */
   readonly smallBounds: readonly string[];
 }
 
@@ -74,7 +76,7 @@ export function drawServiceProfile(
     ambushPerMille: hasFewFaults ? 0 : chance.pick([0, 30, 100]),
     faults: new Set([
       ...faultNames.filter((name) => name !== COPIES && chance.perMille(share)),
-      // This has its own random stream, so that the other draws of each seed stay the same.
+      // This fault is chosen with a separate random stream, so that it does not affect the seed's other choices.
       ...(chance.split(COPIES).oneIn(4) ? [COPIES] : []),
     ]),
     clients: chance.between(3, 5),

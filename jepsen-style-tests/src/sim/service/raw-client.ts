@@ -26,7 +26,7 @@ export class RawClient extends LoneClient<RawContext> {
       const nonce = `${this.host}-${count}`.padEnd(32, '0');
       await this.#session(link, late, nonce);
       if (this.#chance.oneIn(2)) {
-        // Repeats the first open. Its session may be over by now.
+        // Send the `open` request again on the second connection. The session that it opened may have ended by now.
         const answer = await late.request(['open', 9, nonce, this.context.ttlMs, late.index, null], 'opened', 'error');
         if (answer !== undefined) counters.add(`late open: ${answer[TYPE]}`);
       }
@@ -48,7 +48,7 @@ export class RawClient extends LoneClient<RawContext> {
       link.send(message);
       if (chance.oneIn(2)) link.send(message);
     };
-    // The cancel arrives before its acquire, which is still sent.
+    // Sometimes send a cancellation before the acquire that it cancels.
     if (chance.oneIn(2)) twice(['cancel', session, 2, 0, 1]);
     twice(['acquire', session, 1, 0, name, 1000, null, null]);
     twice(['acquire', session, 3, 0, name, 1000, null, null]);

@@ -14,7 +14,9 @@ import { workloadTime } from './workload-time.ts';
 const TIMEOUT_MS = 1500;
 const SUBPROTOCOL = 'lockd.v1.json';
 
-/** A connection that sends the hello by itself. Callers can wait for its messages. */
+/**
+ * A raw wire protocol connection to a node. It sends `hello` on connecting, and lets callers await specific messages.
+ */
 export class RawLink {
   readonly #socket: SimulatedSocket;
   readonly #time: ReturnType<typeof workloadTime>;
@@ -27,7 +29,7 @@ export class RawLink {
   #welcome: Welcome | undefined;
   #isClosed = false;
 
-  /** `onMessage` receives every message before those who wait for it. */
+  /** `onMessage` is called with every message, before any pending `next()` resolves. */
   constructor(
     world: World,
     internet: Internet,
@@ -59,7 +61,7 @@ export class RawLink {
     });
   }
 
-  /** The index of the log when the connection was made. */
+  /** The log index that the node reported in its welcome message. */
   get index(): number {
     return this.#welcome?.index ?? 0;
   }
@@ -83,7 +85,9 @@ export class RawLink {
     return this.next(...kinds);
   }
 
-  /** Resolves to the next message of these kinds. `undefined` if none comes. */
+  /**
+   * Resolves to the next message of one of these types, or to `undefined` after a timeout or if the connection closes.
+   */
   next(...kinds: readonly string[]): Promise<ServerMessage | undefined> {
     if (this.#isClosed) return Promise.resolve(undefined);
     return new Promise((resolve) => {

@@ -4,8 +4,8 @@ import type { HistoryLine } from '../../history/history-line.ts';
 const ROUNDING_NS = 3e6;
 
 /**
- * Prepares a line of a history for checkers that count in true time. The service's clock may run fast, so its times may
- * be over a little sooner: they are shortened here. `longestNs`: the longest time that the service counts.
+ * Adjusts a history line for clock drift, because the checkers use true simulated time. A node's clock may run fast, so
+ * the periods in the line are shortened accordingly. `longestNs` is the longest lease or TTL in the run.
  */
 export function relaxed(line: HistoryLine, driftPpm: number, longestNs: number): HistoryLine {
   const shorter = (ns: number): number => Math.max(0, ns - ROUNDING_NS - (ns * driftPpm) / 1_000_000);

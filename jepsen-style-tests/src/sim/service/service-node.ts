@@ -28,7 +28,7 @@ import type { Versions } from './versions.ts';
 
 type LogFields = Parameters<ServiceEnvironment['log']['error']>[1];
 
-/** What the nodes and the faults of one simulation share. */
+/** The objects that the nodes and the fault injection of one simulated run share. */
 export interface NemesisContext extends MemberContext {
   readonly internet: Internet;
   readonly profile: ServiceProfile;
@@ -43,9 +43,9 @@ export interface NodeContext extends NemesisContext {
   readonly nodeChance: Chance;
   /** Called for every event, after the checker. Faults use it to trigger at specific events. */
   onTransition(node: ServiceNode, event: TraceEvent): void;
-  /** A leader's decision to end a session is on a disk, but is not known to be committed. */
+  /** Called when a node has stored a log entry that expires a session. The entry may not be committed yet. */
   onExpiryStored(node: ServiceNode, session: number): void;
-  /** The node has become leader. Its log has session ends of an earlier leader that are not committed yet. */
+  /** Called when the node becomes leader with uncommitted session expiries of an earlier leader in its log. */
   onOldExpiries(node: ServiceNode): void;
 }
 
@@ -63,10 +63,10 @@ export class ServiceNode extends Member {
   /** The term of each stored entry that ends a session, by index. */
   readonly #storedExpiries = new Map<number, number>();
   #service: NodeService | undefined;
-  /** The highest cluster level that the node's running or last version understands. */
+  /** The highest cluster feature level that the node's lockd version supports. */
   #level: number = LATEST_LEVEL;
 
-  /** `founders`: the first members of the cluster. */
+  /** `founders` are the initial members of the cluster. Any other node joins later. */
   constructor(id: NodeId, founders: readonly NodeId[], context: NodeContext) {
     const nodeChance = context.nodeChance.split(id);
     super(id, founders, context, { disk: context.diskChance.split(id), node: nodeChance });
@@ -136,7 +136,8 @@ export class ServiceNode extends Member {
         storage,
         newClusterId: () => `cluster-${nodeChance.below(1_000_000_000)}`,
         pid: this.starts,
-        // A date in the past, so that the level rises as soon as every member is there.
+        // Pretend that the node was upgraded a day ago, so that the cluster raises its feature level as soon as all
+        // members support it.
         upgradedSince: async () => process.clock.nowMs() - DAY_MS,
         compareEveryMs: COMPARE_EVERY_MS,
         onFatal: (reason) => {
@@ -144,11 +145,11 @@ export class ServiceNode extends Member {
           world.in(0, () => this.process === process && this.exit(reason));
         },
         tuning: {
-          // The earlier version can only begin its log at index 1.
+          // The lockd version with feature level 1 can only begin its log at index 1.
           firstIndex: this.#level < 2 ? undefined : this.#context.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
-          // Simulated time does not pass within a turn. With one chunk a turn the state changes while the snapshot
-          // reads it.
+          // Simulated time does not pass within one iteration of the node's main loop, so a time limit cannot split up
+          // a snapshot. Write one chunk per iteration, so that the state changes while the snapshot is being taken.
           snapshotSliceBytes: 1,
           snapshotRatio: 1,
           keepLogBytes: 0,
@@ -202,7 +203,7 @@ export class ServiceNode extends Member {
     this.#context.onTransition(this, event);
   }
 
-  /** Looks for session ends that an earlier leader decided and that are not committed. They must have no effect. */
+  /** Reports uncommitted session expiries of an earlier leader in this new leader's log. They must have no effect. */
   #findOldExpiries(commitIndex: number, lastIndex: number): void {
     let count = 0;
     for (const [index, term] of this.#storedExpiries)
@@ -247,7 +248,9 @@ export class ServiceNode extends Member {
     }
   }
 
-  /** Adds the counters of the running process. Called before the process ends and at the end of a run. */
+  /**
+   * Adds the running node's statistics to the run's counters. Called before its process ends and at the end of a run.
+   */
   takeCounters(): void {
     this.#context.counters.add('renewal waiting when its expiry was proposed', this.#service?.heldBackRenewals ?? 0);
   }

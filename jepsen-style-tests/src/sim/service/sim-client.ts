@@ -30,24 +30,24 @@ export interface ClientContext {
   readonly endpoints: readonly string[];
   readonly latches: LatchBook;
   readonly keyedClaims: KeyedClaims;
-  /** The cluster level in force. */
+  /** Returns the cluster's current feature level. */
   readonly level: () => number;
-  /** The client has received a frame and has handled it. */
+  /** Called after the client has received and handled a frame. */
   onReceived(client: SimClient): void;
 }
 
 const RECONNECT_MS = 100;
-/** The SDK gives up a lease this much early, and 2 % of the TTL (lease-clock.ts). */
+/** The SDK treats a session as lost this long, plus 2 % of the TTL, before it can expire (lease-clock.ts). */
 const SDK_MARGIN_US = 100_000;
 /**
- * How many operations all clients together do at full speed, and how many a second after that. More would only cost
- * time.
+ * The clients' shared budget: this many operations at full speed, plus `OPERATIONS_PER_S`. Beyond it they slow down,
+ * because more operations would only cost CPU time.
  */
 const OPERATIONS_AT_ONCE = 100;
 const OPERATIONS_PER_S = 5;
 const SLOW_PACE = 20;
 
-/** A recorder that also keeps the grants that the client considers held. */
+/** A history recorder that also tracks the locks that the client considers held. */
 class BelievingRecorder extends Recorder {
   readonly holds: Set<Hold> = new Set();
 
@@ -81,7 +81,7 @@ export class SimClient {
   #tap: TransportTap | undefined;
   #isReporting = false;
   #stop = new AbortController();
-  /** Whether the client has ended in order: all its lanes are done and it is closed. */
+  /** Whether the client has finished its workloads and closed normally. */
   isDone = false;
   #isClosing = false;
   /** The time until which the event loop was last stalled. */
@@ -112,8 +112,8 @@ export class SimClient {
   }
 
   /**
-   * When the service may end the session by itself, by the messages that passed. `undefined` if the client does not
-   * know the session.
+   * The earliest time at which the service may expire the session, derived from the client's acknowledged renewals.
+   * `undefined` if the client does not know the session.
    */
   sessionMayEndNs(session: number): number | undefined {
     return this.#tap?.sessionMayEndNs(session);
@@ -183,7 +183,7 @@ export class SimClient {
     this.#tap = undefined;
   }
 
-  /** Frees what Node keeps for the ended process: signals that have listeners stay in memory until they abort. */
+  /** Ends the process and aborts its stop signal. Node keeps a signal that has listeners in memory until it aborts. */
   abandon(): void {
     this.#isReporting = false;
     this.#process?.die();
@@ -204,8 +204,8 @@ export class SimClient {
   }
 
   /**
-   * Suspends the client's host. Returns false if it must not: one of the client's clocks has to show a suspension
-   * (docs/guarantees.md).
+   * Suspends the client's host. Does nothing and returns false if its wall clock was set back, because the guarantees
+   * require that one of the client's clocks shows a suspension (docs/guarantees.md).
    */
   suspend(us: number): boolean {
     if (this.#process === undefined || (this.#clock?.jumpedMs ?? 0) < 0) return false;
@@ -221,7 +221,10 @@ export class SimClient {
     this.#process?.setRate(correctionPpm || this.#ratePpm);
   }
 
-  /** Sets the wall clock. Returns false if it must not go back: a suspension shows only on this clock. */
+  /**
+   * Shifts the client's wall clock. Returns false instead of setting it back after a suspension, because the SDK can
+   * detect a suspension only on this clock.
+   */
   setWallClock(byMs: number): boolean {
     if (byMs < 0 && (this.#process?.sleptMs ?? 0) > 0) return false;
     this.#log('sets its wall clock', `by ${byMs} ms`, byMs);
@@ -229,7 +232,7 @@ export class SimClient {
     return true;
   }
 
-  /** Lets the lanes begin nothing new. The client ends when they are done. */
+  /** Stops the workloads from starting new operations. The client closes when the running ones have ended. */
   finish(): void {
     this.#process?.arrive(() => {
       this.#stop.abort();
@@ -320,7 +323,7 @@ export class SimClient {
           client: name,
           recorder,
           time,
-          // No lane that runs here uses the protected store.
+          // The workloads that use the external data store do not run in the simulator.
           store: undefined as never,
           random: Random.split(seed, `${name} ${lane} ${position}`),
           ttlMs: profile.ttlMs,

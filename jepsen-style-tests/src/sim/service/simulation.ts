@@ -32,19 +32,19 @@ import { Versions } from './versions.ts';
 
 /** The recovery phase: how long clients continue after a quorum was healed. */
 const RECOVERY_PHASE_US = 4_000_000;
-/** No fault lasts longer than this, with its consequences. */
+/** The longest time for which a fault, including its aftereffects, can disturb the service. */
 const LONGEST_FAULT_US = 20_000_000;
-/** The longest wait that any lane asks for. */
+/** The longest `wait` option that any workload uses. */
 const LONGEST_WAIT_MS = 20_000;
 /** How long a cancel may take to arrive when there is a quorum. */
 const LONGEST_CANCEL_US = 60_000_000;
-/** How many election timeouts a healed quorum may need for its elections. */
+/** After a quorum is healed, it must serve requests again within this many election timeouts. */
 const LIVENESS_TIMEOUTS = 40;
 const MIN_OPERATIONS = 200;
 /** After this idle time, no work may still be pending on any node. */
 const QUIET_US = 20_000_000;
 
-/** Lanes that need the protected store run only with real processes. */
+/** The workloads of the simulator. The two that need the external data store run only with real processes. */
 const LANE_NAMES: readonly WorkloadName[] = WORKLOADS.filter((name) => name !== 'fenced' && name !== 'unfenced');
 
 /** Runs a whole cluster with its clients from one seed. */
@@ -80,7 +80,10 @@ class ServiceSimulation implements Run {
   readonly #crowd: CrowdClient;
   readonly #bound: readonly BoundClient[];
   readonly #nemesis: ServiceNemesis;
-  /** Whether the run has everything that clients need to work. */
+  /**
+   * Whether shrinking has left the run's length and clients intact. Only then is a minimum number of operations
+   * required.
+   */
   readonly #isWhole: boolean;
   readonly #restoreBounds: () => void;
   readonly #leadersSinceNs: number[] = [];
@@ -180,7 +183,7 @@ class ServiceSimulation implements Run {
     this.#nemesis.start();
     this.#versions.start(this.#nodes);
     await this.#world.run(lastsUs);
-    // If the clients have completed too few operations, end the faults and let the clients continue.
+    // If the clients have made too few requests, let them continue after the faults have ended.
     for (let more = 0; more < 40 && this.#isWhole && this.#asked < MIN_OPERATIONS; more += 1)
       await this.#world.run(this.#world.nowUs + RECOVERY_PHASE_US);
   }
@@ -201,8 +204,8 @@ class ServiceSimulation implements Run {
   }
 
   /**
-   * Heals a quorum and leaves all other nodes broken. Some clients vanish. The others must be served, and the locks of
-   * the vanished ones must come free.
+   * Checks liveness. Heals a quorum, leaves all other nodes broken, and removes some clients for good. The remaining
+   * clients must be served, and the locks of the removed ones must come free.
    */
   async #liveness(core: readonly ServiceNode[]): Promise<void> {
     const { electionTimeoutMs, ttlMs, streams } = this.#profile;
@@ -219,8 +222,8 @@ class ServiceSimulation implements Run {
         `${core.map((node) => node.id).join(' ')} ${left.map((client) => client.host).join(' ')}; the others stay broken`,
       core.length,
     );
-    // If the quorum has no node to spare, every stream that is held up for longer than an election costs it its leader.
-    // Each new leader restarts all sessions at their full TTL. So streams are no longer held up.
+    // End all network delays. With a bare quorum, any delay longer than the election timeout causes a leader change,
+    // and each new leader restarts all sessions at their full TTL.
     Object.assign(this.#internet.shape, { extraDelayUs: 0, retransmitPerMille: 0 });
     const tend = (): void => {
       this.#nemesis.tend();
@@ -256,7 +259,7 @@ class ServiceSimulation implements Run {
           .map((client) => client.name)
           .join(', ')} still waits for an answer ${boundMs} ms after a quorum was healed: ${describe(core)}`,
       );
-    // The last leader may have restarted the sessions of the vanished clients.
+    // Allow two more TTLs, because the last leader change may have restarted the TTL of the removed clients' sessions.
     const freedMs = serveMs + 2 * ttlMs;
     const isFree = (): boolean => {
       const { sessions, held, waiting } = this.#truth.table.counters();
@@ -278,7 +281,7 @@ class ServiceSimulation implements Run {
         condition !== 'serving' || service === undefined
           ? []
           : Object.entries(service.underWay())
-              // A node that stays broken receives nothing, so bytes for it may remain.
+              // Ignore bytes queued for a node that stays broken, because they can never be delivered.
               .filter(
                 ([what, count]) =>
                   count !== 0 && !this.#nodes.some((node) => !core.includes(node) && what === `bytes for ${node.id}`),
@@ -293,7 +296,7 @@ class ServiceSimulation implements Run {
       );
   }
 
-  /** Checks the history of all clients with the checks for real processes. */
+  /** Checks the history of all clients with the same checkers as the tests with real processes. */
   #judge(isServed: boolean): void {
     for (const client of this.#clients) if (!client.isDone) this.#collector.died(client.name);
     this.#collector.completeThefts();
@@ -316,7 +319,7 @@ class ServiceSimulation implements Run {
           { fromNs: this.#healedNs, toNs: this.#healedNs + 1000 * RECOVERY_PHASE_US },
         ],
       },
-      // Without a quorum no cancel can be committed, and that may last until the faults end.
+      // A cancellation cannot be committed without a quorum, which may be missing until the faults end.
       settleNs: this.#healedNs + 1000 * (RECOVERY_PHASE_US + LONGEST_CANCEL_US),
       stored: new Map(),
       frozenUnfencedHolders: 0,

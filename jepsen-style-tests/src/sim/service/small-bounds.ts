@@ -1,6 +1,6 @@
 import { GATEWAY_LIMITS } from 'lockd/service';
 
-/** Bounds that a few clients never reach, with the low values that some runs use. */
+/** Low values for limits of a node that a few clients would otherwise never reach. Some runs use them. */
 const SMALL = {
   maxMessagesPerFrame: 2,
   maxRequestsPerConnection: 3,
@@ -18,8 +18,8 @@ const SMALL_IN_RAFT = { maxInflightMessages: 1, maxInflightBytes: 300 };
 export const SMALL_BOUNDS: readonly string[] = [...Object.keys(SMALL), ...Object.keys(SMALL_IN_RAFT)];
 
 /**
- * Lowers these bounds for all nodes of this process. Returns a function that restores them. The bounds are global, so
- * only one simulation may run at a time.
+ * Lowers the named limits for all nodes in this process. Returns a function that restores them. The limits are global,
+ * so only one simulation may run at a time.
  */
 export function lowerBounds(names: readonly string[]): () => void {
   const usual = { ...GATEWAY_LIMITS };

@@ -11,7 +11,10 @@ export class StreamCuts {
     this.#injector = injector;
   }
 
-  /** `in` cuts what `some` would receive, and `out` what they send. */
+  /**
+   * Cuts the links between the hosts `some` and `rest` for `lastsUs`. `in` drops only traffic to `some`, and `out` only
+   * traffic from them.
+   */
   between(some: readonly string[], rest: readonly string[], direction: 'both' | 'in' | 'out', lastsUs: number): void {
     const internet = this.#internet;
     this.#injector.log(

@@ -18,17 +18,17 @@ export const SESSION_EXPIRED = 'its session expired';
 
 /** Events for the checkers. Each method is called in log order, when the first node applies the entry. */
 export interface TruthEvents {
-  /** A steal with notice is waiting, and has notified the holders. */
+  /** Called when a steal with a notice period starts to wait, which notifies the holders. */
   asksHolders(request: KnownRequest): void;
   granted(request: KnownRequest): void;
-  /** The service ended the grant: the session expired, or the grant's own lease or `maxHold` is over. */
+  /** Called when a grant expires: its session expired, or its own lease or `maxHold` ran out. */
   endedByItself(request: KnownRequest, why: string): void;
   sessionExpired(session: number): void;
 }
 
-/** Everything that `Truth` reports. */
+/** All events that `Truth`, the reference model of the committed log, reports. */
 export interface LogEvents extends TruthEvents {
-  /** The next command of the log. Its effects are reported after it. */
+  /** Called for each command of the log, before the events for its effects. */
   applies(command: Command, index: number): void;
   sessionOpened(session: number): void;
 }
@@ -42,12 +42,14 @@ export class Truth implements TableSink {
   readonly #events: LogEvents;
   readonly #counters: Counters;
   readonly #requests = new Map<number, Map<number, KnownRequest>>();
-  /** The requests for each name, in the order of the log. */
+  /** The waiting requests of each lock, in log order. */
   readonly #queues = new Map<string, KnownRequest[]>();
   readonly #detached = new Set<number>();
   readonly #sessionOfNonce = new Map<string, number>();
   readonly #lastTokens = new Map<string, number>();
-  /** The first answer to each operation, and its term. */
+  /**
+   * The first response to each operation, and the Raft term in which it was given. A retry must get the same response.
+   */
   readonly #answers = new Map<string, { readonly text: string; readonly term: number }>();
   readonly #hashes = new Map<number, number>();
   #index = 0;
@@ -56,15 +58,15 @@ export class Truth implements TableSink {
   /** Requests that were cancelled before they arrived, by session and handle. */
   readonly #cancelledBefore = new Set<string>();
   readonly #whenDone = new Map<string, () => void>();
-  /** Requests that may take a name from its holder now. */
+  /** For each lock name, the pending requests that may steal it. */
   readonly #thieves = new Map<string, Set<KnownRequest>>();
-  /** Grants that ended because of a theft, with names that were not stolen. */
+  /** Multi-lock grants that ended because only some of their locks were stolen. */
   readonly #robbed = new Set<KnownRequest>();
-  /** Names that may be reserved, because the owner of a grant has confirmed it. */
+  /** Locks that may legitimately be reserved by `minHold` or `lockDelay`, because a holder has confirmed its grant. */
   readonly #reservable = new Set<string>();
-  /** Grants of the entry that is being applied. */
+  /** The requests that the log entry being applied has granted. */
   #newGrants: KnownRequest[] = [];
-  /** Whether the entry that is being applied breaks a deadlock. It may grant a request out of turn. */
+  /** Whether the log entry being applied breaks a deadlock, in which case it may grant a request out of FIFO order. */
   #breaksDeadlock = false;
 
   constructor(events: LogEvents, counters: Counters) {
@@ -77,8 +79,8 @@ export class Truth implements TableSink {
   }
 
   /**
-   * Every node calls this for every entry. Only the first call for an index applies the entry. `entry` begins with its
-   * kind.
+   * Applies a committed entry to the reference table. Every node calls this for every entry, but only the first call
+   * for an index has an effect. The first byte of `entry` is its kind.
    */
   applies(index: number, term: number, entry: Uint8Array): void {
     if (index <= this.#index) return;
@@ -167,7 +169,8 @@ export class Truth implements TableSink {
         const request = this.request(command[SESSION_COMMAND.session], command[COMMAND.upgrade.handle]);
         if (request === undefined) return;
         const isShared = command[OPCODE] === OP.downgrade;
-        // Even a refused operation shows that the owner has received the grant.
+        // Even a refused upgrade or downgrade proves that the client received the grant, so its `minHold` or
+        // `lockDelay` applies.
         if (request.reserves) this.#mayReserve(request);
         this.#whenDone.set(operationKey(command), () => {
           request.isShared = isShared;
@@ -229,7 +232,7 @@ export class Truth implements TableSink {
 
   answered(session: number, seq: number, value: unknown): void {
     this.#answer(session, seq, `ok ${JSON.stringify(value)}`);
-    // `once` found that the work is already done.
+    // An acquire that is answered without a grant is over. This happens if `once` finds that its job is already done.
     const request = this.request(session, seq);
     if (request !== undefined) this.#over(request);
     const key = `${session} ${seq}`;
@@ -245,7 +248,7 @@ export class Truth implements TableSink {
     detail?: { readonly because?: string } | null,
   ): void {
     this.#judgeReservation(session, seq, detail?.because);
-    // An expired session gets a refusal for everything. An earlier answer stays true.
+    // After a session has expired, every retry is refused. That does not contradict the earlier response.
     if (code !== 'LOCKD_SESSION_EXPIRED') this.#answer(session, seq, `refused ${code}`);
     if (code === 'LOCKD_DEADLOCK') this.#counters.add('deadlock: refused');
     const request = this.request(session, seq);
@@ -258,7 +261,7 @@ export class Truth implements TableSink {
     token: number,
     detail: { readonly slot?: number; readonly slots?: readonly number[]; readonly shares?: number } | null,
   ): void {
-    // A keyed lock. Its holders check each other: see keyed-claims.ts.
+    // Handle 0 is a keyed lock, which is checked in keyed-claims.ts instead.
     if (handle === 0) return;
     const request = this.request(session, handle);
     if (request === undefined)
@@ -365,17 +368,20 @@ export class Truth implements TableSink {
     if (known.term !== this.#term) this.#counters.add('repeated request answered after failover');
   }
 
-  /** The names that a holder loses to thieves. Before cluster level 2 the theft of one name gave away all. */
+  /** Returns which of a request's locks were stolen. Before cluster feature level 2, stealing one of them freed all. */
   #stolenFrom({ names }: KnownRequest): readonly string[] {
     return this.table.level < 2 ? names : names.filter((name) => (this.#thieves.get(name)?.size ?? 0) > 0);
   }
 
-  /** The name was stolen or force-released, although a former holder may still consider it held. */
+  /**
+   * Records that a lock was stolen or unreserved, so it may be granted although a former holder still considers it
+   * held.
+   */
   #freed(name: string): void {
     for (const request of this.#robbed) if (request.names.includes(name)) request.stolen = [...request.stolen, name];
   }
 
-  /** Gives all who hold or wait for permits of the name this limit. */
+  /** Applies `setLimit()`: sets the limit of every request that holds or waits for permits of the semaphore `name`. */
   #limit(name: string, limit: number): void {
     for (const requests of this.#requests.values())
       for (const request of requests.values())
@@ -387,8 +393,8 @@ export class Truth implements TableSink {
   }
 
   /**
-   * Checks a refusal due to a reservation: some owner must have confirmed a grant of the name. Before cluster level 2,
-   * an unconfirmed grant was enough.
+   * Checks a refusal due to `minHold` or `lockDelay`: some holder must have confirmed a grant of the lock. Before
+   * cluster feature level 2, an unconfirmed grant was enough.
    */
   #judgeReservation(session: number, seq: number, because: string | undefined): void {
     if (this.table.level < 2 || (because !== 'minHold' && because !== 'delay')) return;
@@ -407,7 +413,8 @@ export class Truth implements TableSink {
     const isReentry = request.hold !== request.handle;
     if (request.reserves && !request.confirms) this.#mayReserve(request);
     const root = this.request(request.session, request.hold);
-    // A re-entry confirms the first grant. A reservation that either of them requests applies to the whole hold.
+    // A re-entry proves that the client received the outer grant. A `minHold` or `lockDelay` of either request then
+    // applies.
     if (isReentry && root !== undefined && (root.reserves || request.reserves)) this.#mayReserve(root);
     if (!request.isPrivileged && !this.#breaksDeadlock) this.#judgeTurn(request);
     if (!isReentry) this.#judgeToken(request);
@@ -423,10 +430,12 @@ export class Truth implements TableSink {
   #judgeTurn(request: KnownRequest): void {
     const held = request.holding.flatMap((handle) => this.request(request.session, handle) ?? []);
     for (const name of request.names) {
-      // From level 3 on, a shared request inside a shared lock of the same name bypasses the queue.
+      // From cluster feature level 3 on, a shared request made inside a shared lock of the same name bypasses the
+      // queue.
       if (request.isShared && this.table.level >= 3 && held.some(({ names }) => names.includes(name))) continue;
       for (const other of this.#queues.get(name) ?? []) {
-        // Such a request may wait for what the caller holds. Then the caller waits neither for it nor for those behind it.
+        // A queued request for several locks may be waiting for one that the caller holds. The caller may then overtake
+        // it and all waiters behind it.
         if (request.holding.length > 0 && other.names.length > 1 && this.table.level >= 2) break;
         if (other === request || other.index >= request.index || !this.#isInTheWay(other, request)) continue;
         throw new Violation(
@@ -437,7 +446,10 @@ export class Truth implements TableSink {
     }
   }
 
-  /** Checks that the token is higher than those before it. Those who share a name, or have other slots, may have the same. */
+  /**
+   * Checks that a grant's fencing token is higher than earlier ones. Shared holders, and permits with different slots,
+   * may have equal tokens.
+   */
   #judgeToken({ names, slots, token, isShared, isPermit }: KnownRequest): void {
     for (const name of names)
       for (const what of [name, ...slots.map((slot) => `${name}#${slot}`)]) {
@@ -451,7 +463,7 @@ export class Truth implements TableSink {
 
   #isInTheWay(other: KnownRequest, request: KnownRequest): boolean {
     if (other.state !== 'waiting' || this.#detached.has(other.session)) return false;
-    // Two shared requests may hold the lock together when those before them have gone.
+    // A shared request may be granted before an earlier shared one, because the two do not exclude each other.
     return !(other.isShared && request.isShared);
   }
 

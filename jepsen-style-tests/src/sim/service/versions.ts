@@ -9,18 +9,18 @@ interface UpgradedNode {
 }
 
 /**
- * Which version each node runs. In a run with an upgrade, each start of a node may bring the earlier or the later
- * version, until the upgrade is finished. The earlier version is a node that understands only a lower cluster level.
+ * Decides which lockd version each simulated node runs. During an upgrade, each start picks the earlier or the later
+ * version at random. The earlier version is simulated by a node that supports only a lower cluster feature level.
  */
 export class Versions {
   readonly #world: World;
   readonly #chance: Chance;
-  /** When the last nodes get the later version. */
+  /** The simulated time from which all nodes start with the later version. */
   readonly #finishedUs: number;
   readonly #earlierLevel: number;
   #isFinished: boolean;
   readonly #starts = new Map<NodeId, Chance>();
-  /** Nodes whose earlier version has refused the data of the later one. */
+  /** Nodes that can no longer be rolled back, because the earlier version has refused their data format. */
   readonly #cannotGoBack = new Set<NodeId>();
 
   constructor(world: World, chance: Chance, isUpgrade: boolean) {
@@ -44,7 +44,7 @@ export class Versions {
     });
   }
 
-  /** The cluster level that the node's next version understands. */
+  /** Chooses the version for a node that is starting. Returns the highest cluster feature level that it supports. */
   levelAtStart(node: NodeId): number {
     const chance = this.#starts.get(node) ?? this.#chance.split(node);
     this.#starts.set(node, chance);
@@ -52,12 +52,15 @@ export class Versions {
     return isEarlier ? this.#earlierLevel : LATEST_LEVEL;
   }
 
-  /** The earlier version has refused the node's data. */
+  /**
+   * Records that the earlier version has refused the node's data, so that the node starts with the later one from now
+   * on.
+   */
   refused(node: NodeId): void {
     this.#cannotGoBack.add(node);
   }
 
-  /** Finishes the upgrade, because the faults are over. */
+  /** Finishes the upgrade at the end of the fault phase, by killing the nodes that still run the earlier version. */
   finish(nodes: readonly UpgradedNode[]): void {
     this.#isFinished = true;
     for (const node of nodes) if (node.level < LATEST_LEVEL) node.kill();

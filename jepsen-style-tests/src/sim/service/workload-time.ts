@@ -1,14 +1,21 @@
 import type { SimulatedProcess, World } from '@lockd/raft/testing';
 import type { Time } from '../../clock.ts';
 
-/** The shortest interval at which `every` calls a function. The clients' locks are checked at every grant anyway. */
+/**
+ * The shortest interval at which `every` calls a function. Faster polling is not needed, because the simulator checks
+ * the clients' locks at every grant.
+ */
 const POLL_INTERVAL_MS = 50;
-/** A shorter sleep is a pause between two steps of a lane. A longer one belongs to its work. */
+/**
+ * Sleeps up to this length are treated as pauses between operations, which `pace` stretches. Longer ones are not
+ * stretched.
+ */
 const THINKING_MS = 300;
 
 /**
- * The time of a workload in the simulator. Instants are true time, and delays follow the client's clock. Nothing runs
- * after the process has ended. `pace`: how many times as long the client's pauses are.
+ * Returns the clock and timers for a workload in the simulator. Instants are in true simulated time, while delays
+ * follow the client's drifting clock. No timer fires after the process has ended. `pace` returns the factor by which
+ * short sleeps are stretched.
  */
 export function workloadTime(world: World, process: SimulatedProcess, pace: () => number): Time {
   const after = (ms: number, fn: () => void): (() => void) =>

@@ -12,7 +12,7 @@ export interface Drawn {
   readonly chance: Chance;
 }
 
-/** What the injector needs of its run. */
+/** The parts of a simulated run that the fault injector uses. */
 export interface InjectorContext {
   readonly world: World;
   readonly trace: Trace;
@@ -27,7 +27,7 @@ export interface Schedule {
   /** No fault is scheduled after this time. */
   readonly untilUs: number;
   readonly chance: Chance;
-  /** The random stream for event-triggered faults. Each of them splits its own stream from it. */
+  /** The random stream from which each fault that a Raft event triggers derives its own stream. */
   readonly ambushChance: Chance;
   readonly limits: Limits;
 }
@@ -48,7 +48,10 @@ export class FaultInjector {
   /** How often each node has had each kind of event that can trigger a fault. */
   readonly #occasions = new Map<string, number>();
   readonly #undo = new Set<() => void>();
-  /** For each object and name: the value without faults, then the value of each active fault. */
+  /**
+   * For each setting that faults override, by object and name: its normal value, followed by the value of each active
+   * fault.
+   */
   readonly #held = new Map<object, Map<string, number[]>>();
   #isOver = false;
 
@@ -91,7 +94,9 @@ export class FaultInjector {
     });
   }
 
-  /** Decides whether this event triggers a fault on `who`. */
+  /**
+   * Decides, with a probability of `perMille` in 1000, whether the event `occasion` on the node `who` triggers a fault.
+   */
   ambush(
     who: string,
     occasion: string,
@@ -107,7 +112,7 @@ export class FaultInjector {
     return chance.perMille(perMille) ? { name, chance } : undefined;
   }
 
-  /** Ends all faults that last. No new ones begin. */
+  /** Undoes all active faults, and stops injecting new ones. */
   end(): void {
     this.#isOver = true;
     for (const undo of [...this.#undo]) undo();
@@ -132,8 +137,8 @@ export class FaultInjector {
   }
 
   /**
-   * Like `raise`, for a setting that is not a field. `set` receives the highest active value whenever a fault begins or
-   * ends, and 0 after the last one.
+   * Like `raise`, but applies the value through a callback. Whenever a fault with the same `thing` and `what` begins or
+   * ends, `set` receives the highest active value, or 0 if none is left.
    */
   hold(thing: object, what: string, value: number, lastsUs: number, set: (highest: number) => void): void {
     this.#overlay(thing, what, 0, value, lastsUs, set);

@@ -11,16 +11,19 @@ interface Founder {
 
 /** Without faults, a cluster bootstraps within this time, in microseconds. */
 const FOUNDING_US = 2_000_000;
-/** Logs begin above this index. The checkers keep something for each index, so it is far smaller than in a real cluster. */
+/**
+ * Simulated logs begin above this index. It is far smaller than in a real cluster, because the checkers use arrays
+ * indexed by log index.
+ */
 const INDEX_MIN = 1_000;
 
-/** How the clusters of one seed bootstrap: with which clocks, which versions and which faults. */
+/** Chooses the clock skew, the lockd versions and the faults with which a run's cluster bootstraps. */
 export class Founding {
   readonly #world: World;
   readonly #counters: Counters;
   readonly #chance: Chance;
   readonly #isDisturbed: boolean;
-  /** Which nodes can only begin their log at index 1. */
+  /** Which nodes simulate an earlier lockd version, which can only begin its log at index 1. */
   readonly #isEarly: 'no node' | 'some nodes' | 'all nodes';
 
   constructor(seed: number, world: World, counters: Counters) {
@@ -32,8 +35,9 @@ export class Founding {
   }
 
   /**
-   * Returns the function that gives the node the index at which a log begins, or undefined if the node can only begin at 1. Clocks
-   * differ by so little that two founders with an index of their own would have logs that overlap.
+   * Returns a function that computes a new log's first index from the node's clock, or undefined if the node's version
+   * can only begin at 1. The clocks differ so little that the logs would overlap if two nodes each chose their own
+   * first index.
    */
   firstIndexOf(id: string): (() => { readonly index: number }) | undefined {
     const chance = this.#chance.split(id);

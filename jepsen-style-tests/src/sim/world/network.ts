@@ -12,23 +12,23 @@ export interface Endpoint<Payload> {
   refused(peer: string, code: string, reason: string): void;
   receive(from: string, payload: Payload): void;
   unreachable(peer: string): void;
-  /** A link closed unexpectedly, and the reconnect failed. */
+  /** Called if the link to `peer` closed unexpectedly and reconnecting failed. */
   linkClosed(peer: string): void;
 }
 
-/** How links behave between faults, in microseconds and in thousandths. */
+/** The delays (in microseconds) and error rates (per thousand messages) of the simulated network. */
 export interface NetworkShape {
   readonly minDelayUs: number;
   readonly maxDelayUs: number;
   lossPerMille: number;
   duplicatePerMille: number;
   reorderPerMille: number;
-  /** The longest delay of a message that others overtake. */
+  /** The longest extra delay of a reordered message. */
   reorderUs: number;
   extraDelayUs: number;
 }
 
-/** The random streams for one direction of a link. Without loss the delays stay the same. */
+/** Separate random streams for one direction of a link, so that disabling message loss does not change the delays. */
 interface Draws {
   readonly delay: Chance;
   readonly loss: Chance;
@@ -40,7 +40,7 @@ interface Link {
   readonly left: string;
   readonly right: string;
   isUp: boolean;
-  /** Grows when the link is connected or broken. Messages of an earlier generation are lost. */
+  /** Incremented whenever the link connects or breaks. Messages that were sent in an earlier generation are dropped. */
   generation: number;
   isDialling: boolean;
   readonly dial: Chance;
@@ -92,17 +92,14 @@ export class Network<Payload> {
     for (const link of this.#linksOf(name)) {
       const wasUp = link.isUp;
       const peer = link.left === name ? link.right : link.left;
-      // The peers get no notification, so they keep sending until the endpoint returns.
+      // After a power loss the peers get no notification, so the link stays up and their messages are lost.
       if (how === 'dark') continue;
       this.#break(link);
       if (how === 'closed' && wasUp) this.#notifyClosed(link, peer, name);
     }
   }
 
-  /**
-   * Closes a link between two running processes. Both ends dial again at once. If that fails, they know that the other
-   * one is gone.
-   */
+  /** Closes a link between two running processes. Both reconnect at once, and treat the peer as gone if that fails. */
   close(left: string, right: string): void {
     const link = this.#link(left, right);
     if (!link.isUp) return;
@@ -120,7 +117,7 @@ export class Network<Payload> {
       const other = this.#endpoints.get(peer);
       const hello = other?.hello();
       if (!link.isUp || other === undefined || hello === undefined) continue;
-      // No message from the endpoint would arrive.
+      // Skip a peer that is partitioned or stalled, because the refusal would not reach it.
       if (this.cuts.has(name, peer) || other.process.isStalled) continue;
       const refusal = endpoint.judge(peer, hello);
       if (refusal === undefined) continue;
@@ -131,7 +128,7 @@ export class Network<Payload> {
   }
 
   send(from: Endpoint<Payload>, to: string, payload: Payload): void {
-    // The process has ended meanwhile.
+    // Drop the message if the sending process has ended.
     if (this.#endpoints.get(from.name) !== from) return;
     const link = this.#link(from.name, to);
     if (!link.isUp) {
@@ -177,13 +174,13 @@ export class Network<Payload> {
 
   #delayUs(chance: Chance): number {
     const { minDelayUs, maxDelayUs, extraDelayUs } = this.shape;
-    // Both numbers are always drawn, so that a run without slow networks has the same delays otherwise.
+    // Always draw both random numbers, so that omitting a slow-network fault does not change the other delays.
     return chance.between(minDelayUs, maxDelayUs) + chance.below(extraDelayUs + 1);
   }
 
   /**
-   * `peer` notices the end of its link to `gone` and dials again. If it is refused or gets no answer, it is told that
-   * the link is closed.
+   * Makes `peer` notice that its link to `gone` has closed, and reconnect. If that is refused or times out, calls
+   * `linkClosed` on `peer`.
    */
   #notifyClosed(link: Link, peer: string, gone: string): void {
     if (this.cuts.has(gone, peer)) {
@@ -224,7 +221,7 @@ export class Network<Payload> {
     const { left, right } = link;
     const one = this.#endpoints.get(left);
     const other = this.#endpoints.get(right);
-    // An endpoint that comes back dials by itself.
+    // Stop retrying if an endpoint is down. It reconnects by itself when it restarts.
     if (one === undefined || other === undefined || link.isUp) return;
     const isReachable = !this.cuts.has(left, right) && !this.cuts.has(right, left);
     const oneHello = one.hello();

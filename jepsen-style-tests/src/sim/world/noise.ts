@@ -7,8 +7,8 @@ import type { SimulationRequest } from '../simulation.ts';
 export type NoiseSources<Profile> = Readonly<Record<string, (profile: Profile) => Partial<Profile>>>;
 
 /**
- * Returns the profile without these sources of noise. Unknown names are ignored, because they may belong to another
- * world.
+ * Returns a run's parameters with the noise sources `parts` disabled. Unknown names are ignored, because they may
+ * belong to another simulation.
  */
 export function withoutNoise<Profile>(
   profile: Profile,
@@ -25,7 +25,7 @@ export function activeNoise<Profile>(profile: Profile, sources: NoiseSources<Pro
   );
 }
 
-/** Returns the profile with the request's limits applied. */
+/** Returns a run's parameters with the request's limits on noise, clients and faults applied. */
 export function limited<Profile extends { readonly clients: number; readonly faults: ReadonlySet<string> }>(
   profile: Profile,
   sources: NoiseSources<Profile>,

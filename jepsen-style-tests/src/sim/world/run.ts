@@ -8,14 +8,14 @@ import { Violation } from './violation.ts';
 /** The longest fault phase, in simulated time. */
 export const CHAOS_US = 60_000_000;
 
-/** What every run has. */
+/** The objects that every simulated run has: its scheduler, its event trace and its counters. */
 export interface RunParts {
   readonly world: World;
   readonly trace: Trace;
   readonly counters: Counters;
 }
 
-/** One run of a world. */
+/** The phases of one simulated run. */
 export interface Run {
   /** The faults that have happened so far. It is always the same list, which grows. */
   readonly strikes: readonly InjectedFault[];
@@ -27,7 +27,7 @@ export interface Run {
   abandon(): void;
 }
 
-/** What the seed and the limits decide about a run. */
+/** The size and background noise of a run, as its seed and limits determine them. */
 export interface Drawing {
   readonly nodes: number;
   readonly clients: number;
@@ -35,7 +35,7 @@ export interface Drawing {
   readonly restless: readonly string[];
 }
 
-/** Runs a world once. A failure becomes part of the result. */
+/** Runs one simulation. A failure is returned in the result instead of being thrown. */
 export async function runOnce(
   { seed, limits = {} }: SimulationRequest,
   print: Print | undefined,

@@ -28,8 +28,8 @@ export class Trace {
   }
 
   /**
-   * `details` must not depend on anything that changes later. `first` to `third` are the part of the details that
-   * changes the hash.
+   * Records an event. `details` is called lazily, so it must not depend on mutable state. It does not affect the
+   * trace's hash; the numbers `first` to `third` do.
    */
   event(atUs: number, who: string, what: string, details?: () => string, first = 0, second = 0, third = 0): void {
     this.count += 1;
@@ -43,7 +43,7 @@ export class Trace {
     this.#print?.(lineOf(event), who, what);
   }
 
-  /** The run is over. What is left in the event loop may still cause events, but they are not printed. */
+  /** Stops printing at the end of a run, because callbacks left in the event loop may still record events. */
   end(): void {
     this.#print = undefined;
   }

@@ -1,4 +1,4 @@
-/** A violated guarantee. It ends the run, and the seed replays it. */
+/** Thrown when the simulator finds a violated guarantee. It ends the run, which can be replayed from its seed. */
 export class Violation extends Error {
   override readonly name = 'Violation';
   /** The guarantee's name, in two or three words. The message begins with it. */

@@ -2,7 +2,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 
 const POLICY = 'lockd/dist/cluster/autopilot-policy';
 
-/** Returns a bug with one edit, which this scenario of the embedded world shows. */
+/** Defines an injected bug with one source edit, which `scenario` of the embedded simulation exposes. */
 function bug(name: string, what: string, scenario: string, edit: PlantedBug['edits'][number], seed = 1): PlantedBug {
   return { name, what, edits: [edit], shownBy: { world: 'embedded', seed, faults: [scenario] } };
 }

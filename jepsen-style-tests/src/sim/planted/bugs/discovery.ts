@@ -1,7 +1,7 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
 const MEMBER = 'lockd/dist/embed/member';
-/** These bugs need no scripted scenario. */
+/** The scenario with random faults, for bugs that need no scripted scenario to be exposed. */
 const RANDOM = 'random faults on machines';
 
 function bug(name: string, what: string, scenario: string, edits: PlantedBug['edits'], seed = 1): PlantedBug {

@@ -3,7 +3,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 const LEASES = 'lockd/dist/leases/lease-manager';
 const LEASE_DRIVER = 'lockd/dist/leases/lease-driver';
 
-/** This bug is exported because the harness also plants it in real nodes. */
+/** This bug is exported because the tests with real processes inject it too. */
 export const RESERVED_FOR_TOO_LONG: PlantedBug = {
   name: 'reserved-for-too-long',
   what: 'a name stays reserved for four seconds longer than minHold or lockDelay says',

@@ -2,7 +2,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 
 const KEEPER = 'lockd/dist/cluster/level-keeper';
 
-/** Bugs in clusters whose members have two versions. */
+/** Bugs in clusters whose members run different lockd versions. */
 export const LEVELS_BUGS: readonly PlantedBug[] = [
   {
     name: 'level-beyond-a-member',

@@ -3,7 +3,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 
 const READ_INDEX = 'raft/dist/core/read-index';
 
-/** Confirms read rounds and answers reads before the first entry of the leader's term is committed. */
+/** Source edits that make a new leader answer reads before it has committed the first entry of its term. */
 const READS_BEFORE_TERM_START: readonly Edit[] = [
   {
     module: READ_INDEX,

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** This bug is exported because the harness also plants it in real nodes. */
+/** This bug is exported because the tests with real processes inject it too. */
 export const THEFT_NOT_TOLD: PlantedBug = {
   name: 'theft-not-told',
   what: 'nobody tells a client that its lock has been stolen',

@@ -1,6 +1,6 @@
 /**
- * The steps of generated programs. To add a call of the SDK, add an entry here and name it in `surface.ts`. A call that
- * takes a lock goes through `underLock`, and is then checked like all others.
+ * The steps of which randomly generated SDK test programs consist. To cover a new SDK call, add an entry here and list
+ * it in `surface.ts`. A call that takes a lock must go through `underLock`, which reports it to the checks.
  */
 import { type HeldLock, LockdError, LockLost } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
@@ -11,15 +11,15 @@ import { asJob, asTick, underLock } from './requests.ts';
 import { clusterName, type Grant, jobOf, type Scope, THROWN, withSignal } from './scope.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
-  /** Relative frequency. */
+  /** How often the generator picks this call, relative to the other calls. */
   readonly weight: number;
-  /** Arguments that every step has. */
+  /** The possible values of each required argument of the call. */
   readonly args: Args;
-  /** Options that a step may have. */
+  /** The possible values of each option of the call. */
   readonly options: Options;
-  /** Whether the step has a `body` of steps, and whether those run under a new lock. */
+  /** Set if the step has nested steps in its `body`. `locked`: they run under a lock that this step acquires. */
   readonly body?: 'locked' | 'plain';
-  /** Whether the step makes sense only under a lock. */
+  /** Whether the step is generated only inside the body of a step that holds a lock. */
   readonly needsLock?: boolean;
   run(scope: Scope, step: StepOf<Args, Options>): Promise<unknown>;
 }
@@ -42,10 +42,10 @@ const LOCK = { ...NAME, ...WORK } as const;
 const BARE = { end: ['release', 'dispose'] } as const;
 const LIMIT = { limit: [2, 1, 3] } as const;
 const JOB = { ...LOCK, key: ['monday', 'tuesday'] } as const;
-/** Selects an enclosing lock: 0 is the innermost one. */
+/** The argument that selects one of the locks held by enclosing steps: 0 is the innermost, 1 the next. */
 const ENCLOSING = { up: [0, 0, 1] } as const;
 const WATCHER = { states: [2, 1, 20], pauseMs: [0, 400] } as const;
-/** One latch has the name of a lock, which must not affect it. */
+/** The latches that generated programs use. One has the same name as a lock, to check that the two do not interfere. */
 const LATCH = {
   latch: [
     { name: 'a', count: 2, keep: 3_600_000 },
@@ -55,7 +55,7 @@ const LATCH = {
 
 const DEFAULT_RELEASE_TIMEOUT_MS = 5000;
 
-/** Makes keys unique. Their text has no effect on a run. */
+/** A counter that makes the keys of keyed locks unique. The key's value does not affect a run. */
 let keyCount = 0;
 
 /** Runs `body` under a lock that the program has to release itself. */
@@ -72,7 +72,7 @@ async function using(
   }
 }
 
-/** Checks up to `count` values of a watch, and pauses after each. */
+/** Reads up to `count` values from a watch, passes each to `check`, and pauses for `pauseMs` after each. */
 async function follow<Value>(
   { stage, actor }: Scope,
   watch: AsyncIterable<Value>,
@@ -94,7 +94,10 @@ function enclosing({ grants }: Scope, up: number): Grant | undefined {
   return grants[Math.min(up, grants.length - 1)];
 }
 
-/** Calls `action` with an enclosing lock, unless that is a Web Lock or a permit. */
+/**
+ * Calls `action` with a lock that an enclosing step holds. Does nothing for Web Locks, keyed locks and semaphore
+ * permits.
+ */
 async function onLock(scope: Scope, up: number, action: (lock: HeldLock, grant: Grant) => unknown): Promise<void> {
   const grant = enclosing(scope, up);
   if (grant?.lock !== undefined && grant.lock.slot === undefined) await action(grant.lock, grant);
@@ -222,7 +225,7 @@ const LOCKS = {
         scope.actor.client.cronJob(name, { ...options, key: step.key }, body),
       ),
   }),
-  /** Ticks each second, for `forMs`. If `isShared`, the next client has the same schedule. */
+  /** Runs a scheduled job every second for `forMs`. If `isShared`, another client runs the same schedule. */
   schedule: call({
     weight: 2,
     args: { ...LOCK, forMs: [2500, 1200, 5000], isShared: [true, false] },
@@ -242,7 +245,8 @@ const LOCKS = {
       stage.witness.scheduling?.(clusterName(actor, step.name));
       const job = actor.client.schedule(step.name, '* * * * * *', { ...options, onError }, asTick(scope, step));
       await stage.sleep(forMs);
-      // The running tick may wait for a lock of the caller.
+      // Do not await `stop()`: it waits for the running job, which may be waiting for a lock that this step's caller
+      // holds.
       stage.spawn(job.stop());
       if (job.next !== undefined)
         throw new Violation('schedules', `a stopped schedule of ${actor.name} has a next tick`);
@@ -261,13 +265,16 @@ const LOCKS = {
         await election.run(async (term) => {
           if (term.held && !election.isLeader)
             scope.stage.fail(new Violation('elections', `${who} leads without isLeader`));
-          // Otherwise a body that always loses its lock would be re-elected forever.
+          // Run the body only in the first term. Otherwise a body that always loses leadership would run again forever.
           if (++terms === 1) await prepared.body(term);
         }, prepared.options);
         if (isClosing) throw new Violation('elections', `a candidacy of ${who} that began after close() has resolved`);
       }),
   }),
-  /** After half of its lease, the lock is extended or acquired again. `calls` has the options of extend and release. */
+  /**
+   * Acquires a keyed lock and, after half of its lease, may extend it or acquire it again with the same key. `calls`
+   * has the options for `extend()` and `release()`.
+   */
   keyed: call({
     weight: 3,
     args: {
@@ -326,7 +333,7 @@ const LOCKS = {
     options: OPTIONS.WEB_LOCK,
     body: 'locked',
     run(scope, step) {
-      // The standard allows only one of `steal`, `ifAvailable` and `signal`, and no shared steal.
+      // The Web Locks standard allows only one of `steal`, `ifAvailable` and `signal`, and no steal in shared mode.
       const { steal, ifAvailable, ...waiting } = step.options ?? {};
       const options: NonNullable<typeof step.options> = steal
         ? { steal }
@@ -337,7 +344,8 @@ const LOCKS = {
       return underLock(scope, { ...step, options }, wanted, ({ name, options: real, body }) =>
         scope.actor.client.locks.request(name, real, async (lock) => {
           if (lock === null) return;
-          // The callback continues after a loss, although the request has rejected.
+          // If a Web Lock is lost, `request()` rejects while the callback keeps running, so track the callback
+          // separately.
           const running = body(lock);
           scope.stage.spawn(running.catch(() => {}));
           await running;
@@ -348,7 +356,10 @@ const LOCKS = {
 };
 
 const UNDER_A_LOCK = {
-  /** A `withLock` that always re-enters the innermost lock. With `thief`, another client steals that name of the caller at its end. */
+  /**
+   * A `withLock()` that re-enters the innermost held lock. If `thief` is a number, the body ends with another client
+   * stealing the caller's lock at that position.
+   */
   reenter: call({
     weight: 12,
     args: { ...LOCK, mode: OPTIONS.ACQUIRE.mode, thief: [false, false, 0, 1] },
@@ -361,7 +372,7 @@ const UNDER_A_LOCK = {
       return LOCKS.withLock.run(scope, { ...step, options, body: [...body, ...theft] });
     },
   }),
-  /** A `withLock` on a name that the caller does not hold, if there is one. Deadlocks need these. */
+  /** A nested `withLock()` that prefers a lock that the caller does not hold yet. Such steps produce deadlocks. */
   nest: call({
     weight: 12,
     args: LOCK,
@@ -373,7 +384,7 @@ const UNDER_A_LOCK = {
       return LOCKS.withLock.run(scope, { ...step, name: [step.name, ...NAME.name].find(isFree) ?? step.name });
     },
   }),
-  /** Another client asks for one of the caller's names at this very moment, or steals it. */
+  /** Makes another client request or steal one of the locks that the caller holds right now. */
   contend: call({
     weight: 6,
     args: { pick: [0, 1], workMs: WORK.workMs, rival: [{ steal: true }, { mode: 'shared' }, { mode: 'exclusive' }] },
@@ -393,7 +404,7 @@ const UNDER_A_LOCK = {
     async run(scope, { up, options = {} }) {
       const lock = enclosing(scope, up)?.lock;
       const permits = options.permits && Math.max(1, lock?.slots.length ?? 0);
-      // With an aborted signal nothing is released, and the end of the body does it.
+      // If the signal has aborted, this call releases nothing, and the lock is released when its body ends.
       await lock?.release({ ...withSignal(scope, options), permits });
     },
   }),
@@ -418,7 +429,7 @@ const UNDER_A_LOCK = {
     needsLock: true,
     run: (scope, { up, options = {} }) =>
       onLock(scope, up, async (lock, grant) => {
-        // A job that shares its lock would let another client start the same job.
+        // Never downgrade inside a `once` or cron job: a shared lock would let another client start the same job.
         if (scope.jobs.length > 0) return;
         const [change, { mode }] = [++grant.modeChanges, grant];
         grant.mode = 'shared';
@@ -455,7 +466,7 @@ const UNDER_A_LOCK = {
       if (!held) throw new Violation('one state', `assertHeld() passes for a lock that is ${state}`);
     },
   }),
-  /** Works until a signal of an enclosing lock aborts. */
+  /** Sleeps for `ms`, or until the `signal` or `wanted` signal of an enclosing lock aborts. */
   follow: call({
     weight: 4,
     args: { ...ENCLOSING, ms: [500, 2000, 7000], until: ['signal', 'wanted'] },
@@ -472,7 +483,10 @@ const UNDER_A_LOCK = {
       for (const job of scope.jobs) if (isClosed || (signal.aborted && job.grant === grant)) job.isCutShort = true;
     },
   }),
-  /** Starts a drain, and continues with the steps of its body. With `reenters`, those run in a re-entry. */
+  /**
+   * Starts `close({ drain })`, then runs the nested steps during the drain. With `reenters`, they run in a re-entrant
+   * `withLock()`.
+   */
   drain: call({
     weight: 3,
     args: { ...NAME, drain: [8000, 1000], reenters: [true, false] },
@@ -489,7 +503,10 @@ const UNDER_A_LOCK = {
 };
 
 const OTHERS = {
-  /** A job under a lock or term whose signal has been read. `event` happens while the job runs. */
+  /**
+   * Runs a `once` or cron job inside `withLock()` or an election term whose abort signal the program has read. `event`
+   * (a draining close or a steal) happens while the job runs.
+   */
   enclosedJob: call({
     weight: 2,
     args: { ...JOB, outer: ['elect', 'withLock'], job: ['once', 'cronJob'], event: ['drain', 'theft', 'none'] },
@@ -505,14 +522,14 @@ const OTHERS = {
       return scope.run(scope, [{ call: outer, name, workMs: 100, heedsSignal: true, body: [inner] }]);
     },
   }),
-  /** Works without regard to any signal. */
+  /** Simulates work that ignores all abort signals. */
   sleep: call({
     weight: 2,
     args: { ms: [100, 500, 2000, 7000] },
     options: {},
     run: ({ stage }, { ms }) => stage.sleep(ms),
   }),
-  /** Runs the steps of its body concurrently, and waits for all. */
+  /** Runs the nested steps concurrently, and waits for all of them. */
   parallel: call({
     weight: 2,
     args: {},
@@ -520,7 +537,7 @@ const OTHERS = {
     body: 'plain',
     run: (scope, { body = [] }) => Promise.allSettled(body.map((step) => scope.run(scope, [step]))),
   }),
-  /** Starts its body without waiting for it. */
+  /** Starts the nested steps without waiting for them. */
   spawn: call({
     weight: 2,
     args: {},
@@ -573,7 +590,7 @@ const OTHERS = {
     options: OPTIONS.WATCH,
     run(scope, { name, states, pauseMs, options }) {
       const { client } = scope.actor;
-      // The lock may never change, so a signal ends every iteration.
+      // Always pass an abort signal, because the watch would wait forever if the lock never changed.
       const watch = client.watch(name, withSignal(scope, { signal: 3000, ...options }));
       return follow(scope, watch, states, pauseMs, (state, before) => {
         if (before !== undefined && state.index <= before.index)
@@ -666,7 +683,7 @@ const OTHERS = {
       const { stage, actor } = scope;
       const [known, askedNs] = [clusterName(actor, name), stage.nowMs() * 1e6];
       try {
-        // The latch may never be counted, so a signal ends every wait.
+        // Always pass an abort signal, because the wait would never end if no client counted the latch down.
         await actor.client.latch(name, { count, keep }).wait(withSignal(scope, { signal: 3000, ...options }));
         stage.latches.isOpen(known, stage.nowMs() * 1e6);
       } catch (error) {

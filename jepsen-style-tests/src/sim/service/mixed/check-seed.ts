@@ -20,7 +20,8 @@ export async function checkSeed(seed: number, { level, limitMs }: SeedSettings):
       await runProgram(program, { level });
     } catch (error) {
       const promise = error instanceof Violation ? error.promise : 'no crash';
-      // Shrinking must not drift to another failure.
+      // While shrinking, count only violations of the same guarantee as failures, so that it does not drift to another
+      // bug.
       broken ??= promise;
       if (promise === broken) throw error;
     }

@@ -1,7 +1,7 @@
 /**
- * Generates programs with fast-check. Each seed first selects a subset of calls, options and values, and its programs
- * use only those (swarm testing). If every program used everything, most would end in an early timeout or close, and a
- * given combination of four features would be very rare.
+ * Generates random SDK test programs with fast-check. Each seed first selects a subset of calls, options and values,
+ * and its programs use only those (swarm testing). If every program used everything, most would end in an early timeout
+ * or close, and a given combination of four features would be very rare.
  */
 import fc from 'fast-check';
 import { Random } from '../../../random.ts';
@@ -11,9 +11,9 @@ import { FAULTS, type Program, type Step, type Task } from './program.ts';
 import './surface.ts';
 
 const MAX_DEPTH = 3;
-/** Each seed uses one of these shares of all calls and options. */
+/** The fraction of all SDK calls and options that a seed enables is one of these. */
 const SHARES = [0.1, 0.25, 0.5];
-/** Calls and options that change who holds a name or who waits for whom. Most seeds use them. */
+/** Calls and options that change who holds a lock or who waits for whom. Each is enabled in most seeds. */
 const CENTRAL: ReadonlySet<string> = new Set([
   'withAll',
   'reenter',
@@ -26,9 +26,9 @@ const CENTRAL: ReadonlySet<string> = new Set([
   'steal',
 ]);
 const CENTRAL_SHARE = 0.6;
-/** Each seed gives each of its calls one of these multiples of its weight. */
+/** Each seed multiplies the weight of each enabled call by one of these factors. */
 const CALL_FACTORS = [1, 1, 3];
-/** Each seed gives each of its options one of these chances, in percent. */
+/** Each seed picks, for each enabled option, one of these probabilities (in percent) that a call uses it. */
 const OPTION_PERCENTS = [15, 30, 60, 90];
 /**
  * In this share of the seeds, no wait has a timeout. A single timeout in a deadlock would hide a failure to detect it.
@@ -42,7 +42,10 @@ function amountOf(seed: number, feature: string, amounts: readonly number[]): nu
   return random.chance(share) ? random.pick(amounts) : 0;
 }
 
-/** A random nonempty subset. The same `key` gives the same positions, so all calls of a seed meet on the same names. */
+/**
+ * Picks from a random nonempty subset of `values`. The subset depends only on the seed and `key`, so that all calls of
+ * a seed compete for the same lock names.
+ */
 function someOf<Value>(seed: number, key: string, values: readonly Value[]): fc.Arbitrary<Value> {
   const random = Random.split(seed, `values of ${key}`);
   const kept = values.filter(() => random.chance(0.75));
@@ -65,18 +68,18 @@ function optionsOf(seed: number, table: Table): fc.Arbitrary<object> {
   return fc.record(Object.fromEntries(fields)).map(withoutEmpty);
 }
 
-/** Keeps printed programs short. */
+/** Removes undefined and empty fields, to keep printed programs short. */
 function withoutEmpty(fields: object): object {
   const isEmpty = (value: unknown): boolean =>
     value === undefined || (typeof value === 'object' && Object.keys(value ?? {}).length === 0);
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
 }
 
-/** Steps that need no enclosing lock. `only` limits the calls that they use. */
+/** Generates top-level steps, which need no enclosing lock. If `only` is given, they use only those calls. */
 export function steps(seed: number, only?: readonly string[]): fc.Arbitrary<Step> {
   const calls = Object.entries(CALLS as unknown as Readonly<Record<string, Call>>).map(([name, call]) => {
     const factor = only?.includes(name) === false ? 0 : amountOf(seed, name, CALL_FACTORS);
-    // Every seed takes locks.
+    // `withLock` is always enabled, so that every seed takes locks.
     return { name, call, weight: 4 * call.weight * (name === 'withLock' ? Math.max(factor, 1) : factor) };
   });
   const known = new Map<string, fc.Arbitrary<Step>>();
@@ -117,7 +120,7 @@ export function programs(seed: number): fc.Arbitrary<Program> {
     atMs: fc.nat(20).map((tenths) => 100 * tenths),
     steps: fc.array(steps(seed), { minLength: 1, maxLength: 2 }),
   });
-  // Closes from outside, at times that are independent of the client's own steps.
+  // Extra tasks that close a client at a random time, independent of the client's other steps.
   const closing = fc.record({
     client,
     atMs: fc.nat(50).map((tenths) => 100 * tenths),

@@ -4,10 +4,13 @@ import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
 import type { Grant } from './scope.ts';
 
-/** A follower learns of a commit with the leader's next message, and records that time. */
+/**
+ * Tolerance for timestamps in the lock history. A follower records a commit only when the leader's next message
+ * arrives.
+ */
 const DELAY_MS = 120;
 
-/** A program has relied on a lock at this time. */
+/** An observation that a test program held a lock at the time `atMs`. */
 interface Sample extends Pick<Grant, 'mode'> {
   readonly name: string;
   readonly session: number;
@@ -21,7 +24,7 @@ export class HistoryCheck {
   readonly #originMs: number;
   readonly #samples: Sample[] = [];
 
-  /** The times of requests count from `originMs`. */
+  /** `originMs` is the cluster's time at the start of the run, to which the programs' request times are relative. */
   constructor(observer: Observer, opened: Required<OpenTestCluster>, originMs: number) {
     this.#observer = observer;
     this.#opened = opened;
@@ -34,7 +37,7 @@ export class HistoryCheck {
         this.#samples.push({ name, session: grant.lock.session, mode: grant.mode, atMs: this.#opened.nowMs() });
   }
 
-  /** Rejects with a `Violation` if the history has a hold that did not happen. */
+  /** Rejects with a `Violation` if the cluster's lock history lists a grant that cannot have happened. */
   async check(): Promise<void> {
     const { cluster, history } = this.#opened;
     for (const name of new Set(this.#observer.requests.flatMap(({ names }) => names))) {

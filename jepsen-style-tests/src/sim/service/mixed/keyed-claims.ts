@@ -1,17 +1,23 @@
 import { Violation } from '../../world/violation.ts';
 
-/** A holder relies on its lock until `untilNs`, even if its client has crashed: another process may have the key. */
+/**
+ * A period in which a holder relies on a keyed lock. It lasts until `untilNs` even if the client crashes, because
+ * another process may have the key.
+ */
 interface Claim {
   readonly who: string;
   readonly token: number | undefined;
   untilNs: number;
 }
 
-/** The latest claim of each name, shared by all clients of a simulation. */
+/** Checks that the holders of a keyed lock never overlap, across all clients of a simulation. */
 export class KeyedClaims {
   readonly #claims = new Map<string, Claim>();
 
-  /** Throws a `Violation` if the name is already claimed. Ignores a claim that expired before it was reported. */
+  /**
+   * Records a holder of the lock `name`. Throws a `Violation` if the previous holder's lease is still valid, or if the
+   * token did not increase. Ignores a claim that has already expired.
+   */
   add(name: string, claim: Claim, nowNs: number): void {
     if (claim.untilNs < nowNs) return;
     const before = this.#claims.get(name);

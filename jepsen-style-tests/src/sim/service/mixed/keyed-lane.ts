@@ -5,7 +5,10 @@ import { Violation } from '../../world/violation.ts';
 import type { MixedLane } from './mixed-lane.ts';
 
 const NAMES = ['keyed:1', 'keyed:2'] as const;
-/** A holder measures its lease on its own clock, which may run fast by a twelfth. Claims are in true time. */
+/**
+ * The fraction of a lease that is certain to be valid in true simulated time, given that clocks may be off by a
+ * twelfth.
+ */
 const CERTAIN_SHARE = 11 / 12;
 const RELEASE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end';
 const EXTEND =
@@ -13,7 +16,10 @@ const EXTEND =
 
 type Program = (lane: MixedLane, name: string) => Promise<void>;
 
-/** Acquires twice at once, extends by random lengths, and then releases the lock or lets it expire. */
+/**
+ * Acquires a keyed lock, sometimes with a concurrent duplicate request, extends it by random lengths, and then releases
+ * it or lets it expire.
+ */
 const keyed: Program = async ({ around }, name) => {
   const { client, random, time, stop, keyedClaims } = around;
   const key = `key of ${around.name} at ${time.nowNs()}`;
@@ -44,7 +50,10 @@ const keyed: Program = async ({ around }, name) => {
   throw new Violation('at most once', `${key} acquires ${name} after its release`);
 };
 
-/** Polls for the lock, extends it by random lengths, and then releases it or lets it expire. Values may be constants. */
+/**
+ * Takes a lock through the Redis adapter by polling `SET NX`, extends it by random lengths, and then releases it or
+ * lets it expire. Half of the holders use the same constant as the value.
+ */
 const adapter: Program = async ({ around }, name) => {
   const { client, random, time, stop, keyedClaims } = around;
   type Command = (...args: readonly (string | number)[]) => Promise<unknown>;
@@ -63,7 +72,10 @@ const adapter: Program = async ({ around }, name) => {
     await time.sleep(random.between(0, 200), stop);
   }
   keyedClaims.add(name, claim, time.nowNs());
-  /** As in Redis, a command after the end of the lease may hit the next holder. The client's clock may also jump. */
+  /**
+   * Waits a little, then returns whether the lock is still held. As in Redis, a command sent after the lease has ended
+   * could affect the next holder. PTTL is checked too, because the client's clock may jump.
+   */
   const isHeld = async (): Promise<boolean> => {
     await time.sleep(random.between(0, 400), stop);
     const ttl = await redis.pttl(name);

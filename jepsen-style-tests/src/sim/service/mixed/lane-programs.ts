@@ -1,4 +1,7 @@
-/** Programs of the simulator's mixed lane whose outcome is known in advance, unlike that of generated steps. */
+/**
+ * Handwritten SDK programs that simulated clients run beside the generated ones. Their correct outcome is known in
+ * advance.
+ */
 import { type HeldLock, LockdError } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import type { MixedLane } from './mixed-lane.ts';
@@ -6,19 +9,19 @@ import type { MixedLane } from './mixed-lane.ts';
 type Program = (lane: MixedLane) => Promise<void>;
 type NamedProgram = readonly [what: string, program: Program];
 
-/** These are always locked in this order, so no wait for them is ever a deadlock. */
+/** Lock names that are always acquired in this order, so waiting for them never deadlocks. */
 const NAMES = ['mixed:1', 'mixed:2', 'mixed:3', 'mixed:4'] as const;
-/** These are locked in any order, so that deadlocks occur. */
+/** Lock names that are acquired in any order, so that deadlocks occur. */
 const RING = ['ring:1', 'ring:2', 'ring:3'] as const;
 
-/** A deadlock is broken if it lasts this long. A node's clock may run fast by a twelfth. */
+/** The cluster breaks a deadlock after this time. That may be a twelfth sooner if a node's clock runs fast. */
 const DEADLOCK_MS = 3000;
 const SOONEST_DEADLOCK_MS = (DEADLOCK_MS * 11) / 12;
-/** So long that only the search for deadlocks can end such a wait. */
+/** A wait timeout so long that only deadlock detection can end a deadlocked wait. */
 const ENDLESS_MS = 3_600_000;
 const KEEP_MS = 3_600_000;
 
-/** Holds a lock while it waits for the next, always in the same order. */
+/** Acquires nested locks, always in the same order. */
 const inOrder: Program = (lane) => nest(lane, 0);
 
 async function nest(lane: MixedLane, from: number): Promise<void> {
@@ -41,7 +44,7 @@ async function nest(lane: MixedLane, from: number): Promise<void> {
   } else await client.withLock(name, { ...wait, ...(kind === 3 ? { mode: 'shared' } : {}) }, body);
 }
 
-/** Holds a lock while it waits for the next, in any order. One of those who wait for each other is refused. */
+/** Acquires two nested locks in random order. If that deadlocks, one of the requests fails with `LOCKD_DEADLOCK`. */
 const inAnyOrder: Program = async (lane) => {
   const { client, random, time, level, counters } = lane.around;
   const [first, second] = random.shuffle(RING) as [string, string];
@@ -49,7 +52,7 @@ const inAnyOrder: Program = async (lane) => {
     lane.within(lock, async () => {
       await time.sleep(random.between(0, 500), lock.signal);
       const sinceNs = time.nowNs();
-      // At cluster level 1, nodes do not detect deadlocks.
+      // Nodes detect deadlocks only from cluster feature level 2 on, so use a short timeout before that.
       const wait = level() < 2 ? random.between(500, 8000) : ENDLESS_MS;
       try {
         await client.withLock(second, { wait }, (inner) => lane.within(inner, () => lane.work(inner)));
@@ -65,7 +68,8 @@ const inAnyOrder: Program = async (lane) => {
 };
 
 /**
- * Readers, and writers that downgrade within a re-entry. The outer section is exclusive, so no reader may be admitted.
+ * Acts as a reader, or as a writer that re-enters its lock and downgrades the inner acquisition. The outer acquisition
+ * is still exclusive, so no reader may be admitted.
  */
 const innerDowngrade: Program = async (lane) => {
   const { client, random } = lane.around;
@@ -85,7 +89,7 @@ const innerDowngrade: Program = async (lane) => {
   });
 };
 
-/** A job that all clients want to do once, under a lock that generated steps steal. */
+/** Runs a `once` job whose key all clients share, under a lock that generated steps sometimes steal. */
 const once: Program = async (lane) => {
   const { client, time, report } = lane.around;
   const key = `mixed job ${Math.floor(time.nowNs() / 2e9)}`;

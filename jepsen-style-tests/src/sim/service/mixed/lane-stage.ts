@@ -32,17 +32,23 @@ const JUDGED: readonly (keyof typeof CALLS)[] = [
   'countDown',
   'awaitLatch',
 ];
-/** The lane selects new calls and options after this many steps. */
+/** After this many generated steps, a new seed selects another subset of calls and options. */
 const STEPS_PER_SEED = 4;
-/** Most work is shorter than on a test cluster by this factor, so that many locks change hands during each fault. */
+/**
+ * In the simulator, most sleeps of generated steps are divided by this factor, so that locks change hands often during
+ * each fault.
+ */
 const HASTE = 10;
 const DEFAULT_WAIT_MS = 6000;
 
-/** Runs generated steps in a client of the simulator, which compares the locks that they hold with the log. */
+/**
+ * Runs generated SDK steps in a simulated client, and registers the locks that they hold so that the simulator can
+ * compare them with the Raft log.
+ */
 export class LaneStage implements Stage, Witness {
   readonly witness: Witness = this;
   readonly latches: LatchBook;
-  /** The simulator also upgrades clusters. */
+  /** Assume the lowest cluster feature level, because the simulator may start there and upgrade during the run. */
   readonly level = FIRST_LEVEL;
   readonly #lane: MixedLane;
   readonly #beliefs = new Map<Grant, Belief>();
@@ -66,7 +72,10 @@ export class LaneStage implements Stage, Witness {
     if (this.#failures.length > 0) throw this.#failures[0];
   }
 
-  /** At the end of a run the simulator gives a client the time for one short wait, and no more. */
+  /**
+   * Runs steps with a short default `wait`, and starts none after the stop signal. At the end of a run, a client has
+   * time for only one short wait.
+   */
   readonly #run: Scope['run'] = async (scope, body = []) => {
     for (const step of body) {
       if (this.#lane.around.stop.aborted) return;

@@ -6,33 +6,33 @@ const SURE = 0.9;
 interface KnownLatch {
   readonly count: number;
   readonly keepNs: number;
-  /** When each key was first sent. */
+  /** When a client first called `countDown()` with each key. */
   readonly sentNs: Map<string, number>;
   /** When a client first learned that the latch is open. */
   openNs: number;
 }
 
 /**
- * What all clients have seen of latches. A latch opens no sooner than enough keys were sent, and then stays open for
- * `keep` at least.
+ * Checks what clients observe of countdown latches: a latch opens only after enough keys were counted, and then stays
+ * open for at least `keep`.
  */
 export class LatchBook {
   readonly #latches = new Map<string, KnownLatch>();
   readonly #reset = new Set<string>();
 
-  /** A client is about to reset the latch. It may be closed at any later time. */
+  /** Records that a client is about to reset the latch, which may therefore be closed at any later time. */
   resets(name: string): void {
     this.#reset.add(name);
   }
 
-  /** A client is about to count `key`. */
+  /** Records that a client is about to call `countDown(key)` on the latch. */
   counts(name: string, count: number, keepMs: number, key: string, nowNs: number): void {
     const latch = this.#latches.get(name) ?? { count, keepNs: keepMs * 1e6, sentNs: new Map(), openNs: Infinity };
     this.#latches.set(name, latch);
     if (!latch.sentNs.has(key)) latch.sentNs.set(key, nowNs);
   }
 
-  /** A client has learned that the latch is open. */
+  /** Checks a client's observation that the latch is open: enough keys must have been counted. */
   isOpen(name: string, nowNs: number): void {
     const latch = this.#latches.get(name);
     if (latch === undefined || latch.sentNs.size < latch.count)
@@ -40,7 +40,9 @@ export class LatchBook {
     latch.openNs = Math.min(latch.openNs, nowNs);
   }
 
-  /** A client that asked at `askedNs` has learned that the latch is closed. */
+  /**
+   * Checks that a latch, which a request sent at `askedNs` found closed, has not closed again before `keep` was over.
+   */
   isClosed(name: string, askedNs: number, nowNs: number): void {
     const latch = this.#latches.get(name);
     if (latch === undefined || askedNs <= latch.openNs || this.#reset.has(name)) return;

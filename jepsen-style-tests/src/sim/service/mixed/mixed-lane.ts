@@ -17,7 +17,7 @@ export interface MixedSurroundings {
   readonly counters: Counters;
   readonly latches: LatchBook;
   readonly keyedClaims: KeyedClaims;
-  /** The cluster level in force. */
+  /** Returns the cluster's current feature level. */
   readonly level: () => number;
 }
 
@@ -30,14 +30,14 @@ export class MixedLane {
     this.around = around;
   }
 
-  /** Adds the lock to `beliefs`. */
+  /** Records that the client considers the lock held, so that the simulator checks it against the Raft log. */
   believe(lock: HeldLock): Belief {
     const belief = { owner: `${this.around.name}/${lock.session}/${lock.handle}`, lock };
     this.beliefs.add(belief);
     return belief;
   }
 
-  /** Works under a lock, and releases it. */
+  /** Runs `work` while the lock is recorded as held, then releases the lock. */
   async keep(lock: HeldLock, work: () => Promise<void>): Promise<void> {
     await this.within(lock, async () => {
       try {
@@ -48,7 +48,7 @@ export class MixedLane {
     });
   }
 
-  /** Works under a lock that the caller releases. */
+  /** Runs `work` while the lock is recorded as held. The caller releases the lock. */
   async within(lock: HeldLock, work: () => Promise<void>): Promise<void> {
     const belief = this.believe(lock);
     try {
@@ -58,7 +58,7 @@ export class MixedLane {
     }
   }
 
-  /** Works for some time, mostly a short one. Ends early if the lock is lost or wanted. */
+  /** Simulates work with a sleep that is usually short. Ends early if the lock is lost or another client wants it. */
   async work(lock: HeldLock): Promise<void> {
     const { random, time, stop } = this.around;
     const ms = random.chance(0.07) ? random.between(300, 3000) : random.between(0, 60);

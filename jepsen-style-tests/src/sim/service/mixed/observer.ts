@@ -4,28 +4,31 @@ import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import { type Actor, type Grant, type JobRun, jobOf, type Request, type Witness } from './scope.ts';
 
-/** Clocks count whole milliseconds. */
+/** Tolerance for comparing times, because clocks count whole milliseconds. */
 const ROUNDING_MS = 2;
-/** A grant reaches its caller within two messages: the grant, and the answer to its confirmation. */
+/**
+ * A grant reaches its caller within two message delays: the grant itself, and the response to the client's
+ * confirmation.
+ */
 const MESSAGES_PER_GRANT = 2;
 const DEFAULT_TTL_MS = 15_000;
 
 /** What the observer remembers of a grant. */
 interface Seen {
   readonly grant: Grant;
-  /** The grant whose hold a re-entry shares; otherwise the grant itself. */
+  /** For a re-entrant acquire, the outermost grant of the same lock. Otherwise undefined. */
   root: Seen | undefined;
   /** The tokens that the grant has had, and when the program learned of each. */
   readonly tokens: { readonly token: number; readonly atMs: number }[];
-  /** The cluster did not grant it before this time. */
+  /** The earliest time at which the cluster can have made this grant. */
   readonly notBeforeMs: number;
   lastHeldMs: number;
   isInBody: boolean;
-  /** Whether it has ever let readers in. */
+  /** Whether the grant has ever been in shared mode. */
   wasShared: boolean;
-  /** When `close()` stopped waiting for its body. */
+  /** When `close()` stopped waiting for the callback that runs under this lock. */
   abandonedMs: number | undefined;
-  /** Its signal, once the program has read it. */
+  /** The lock's abort signal, once the program has read it. */
   signal?: AbortSignal;
 }
 
@@ -43,25 +46,32 @@ export class Observer implements Witness {
   /** When a program last did anything. */
   lastEventMs: number;
   readonly #parts: ObserverParts;
-  /** When each request was answered. Infinity while it waits, and for a failed steal, which may still take effect. */
+  /**
+   * When each lock request was answered. Infinity while it waits, and for a failed steal, which may still take effect.
+   */
   readonly #requests = new Map<Request, number>();
   readonly #waiting = new Set<Request>();
   readonly #seen = new Map<Grant, Seen>();
   readonly #runs = new Map<JobRun, { recordedMs?: number }>();
-  /** For each job, the tracked bodies that enclosed its call. */
+  /** For each `once` or cron job, the enclosing lock callbacks that the SDK knew of when the job was called. */
   readonly #aroundJobs = new Map<Request, readonly Seen[]>();
-  /** Jobs whose body ended after an enclosing lock was lost. */
+  /**
+   * `once` or cron jobs whose callback ended after an enclosing lock was lost. They must not be recorded as complete.
+   */
   readonly #orphanedJobs = new Set<Request>();
-  /** When the drain of each closing client ends at the latest. */
+  /** For each closing client, the latest time at which the drain of its `close()` ends. */
   readonly #drainEndsMs = new Map<Actor, number>();
-  /** Clients whose drain has a documented reason to interrupt a job. */
+  /** Clients whose `close({ drain })` may interrupt a job, because one of the documented exceptions applies. */
   readonly #mayInterrupt = new Set<Actor>();
   readonly #scheduled = new Set<string>();
-  /** The latest run of each schedule, and what its end demands of the next run. */
+  /**
+   * The latest run of each scheduled job. `next` is whether the following run must repeat that scheduled time or be for
+   * a later one.
+   */
   readonly #ticks = new Map<string, { readonly run: JobRun; next?: 'same tick' | 'later tick' }>();
   readonly #unreserved = new Set<string>();
   readonly #resetJobs = new Set<string>();
-  /** Session and handle of permits that a client has tried to revoke. */
+  /** The semaphore permits that a client has tried to revoke, identified by session and request id. */
   readonly #revoked = new Set<string>();
   readonly #highestLimits = new Map<string, number>();
 
@@ -91,7 +101,8 @@ export class Observer implements Witness {
         around.filter(({ grant, isInBody }) => isInBody && grant.request.isTracked),
       );
     }
-    // A shared re-entry makes its hold shared when the writer leaves, even if its caller never receives the grant.
+    // A shared re-entrant acquire turns the lock into a shared one when the outer exclusive holder releases it. That
+    // happens even if the caller never receives the grant, so record it now.
     if (request.options.reentrant === undefined || request.options.mode !== 'shared') return;
     for (const grant of request.enclosing) {
       const seen = this.#seen.get(grant) as Seen;
@@ -154,7 +165,8 @@ export class Observer implements Witness {
   following(grant: Grant, signal: AbortSignal): void {
     const { actor, isTerm, enclosing } = grant.request;
     const seen = this.#seen.get(grant) as Seen;
-    // A drain waits only for the jobs in a running term, and only if its signal was read before.
+    // `close({ drain })` waits for the jobs inside an election term only if the term is running and its signal was read
+    // before the close. Otherwise the close may interrupt them.
     const isLate = actor.isClosing && (seen.signal === undefined || !seen.isInBody);
     if (isTerm && (isLate || enclosing.some(({ request }) => request.key !== undefined))) this.#mayInterrupt.add(actor);
     seen.signal = signal;
@@ -173,7 +185,9 @@ export class Observer implements Witness {
     return this.#parts.nowMs() < (this.#drainEndsMs.get(actor) ?? 0) - ROUNDING_MS;
   }
 
-  /** `close()` of this client no longer waits for its bodies. Their locks must stay for now. */
+  /**
+   * Records that `close()` stopped waiting for this client's running lock callbacks. Their locks must not be freed yet.
+   */
   abandoned(actor: Actor): void {
     const nowMs = this.#event(`${actor.name} abandons its bodies`);
     for (const seen of this.#seen.values())
@@ -188,7 +202,7 @@ export class Observer implements Witness {
     const isAlone = request.options.reentrant === undefined && this.#isCertain(seen, request.names[0] as string);
     for (const [earlier, { recordedMs }] of this.#runsOf(job)) {
       if (recordedMs === undefined || this.#resetJobs.has(job) || (!isAlone && recordedMs >= request.askedMs)) continue;
-      // A later completion of the same job replaces the record, and may have a shorter `keep`.
+      // Use the shortest `keep` of all runs, because a later completion of the job replaces the earlier record.
       const keepMs = Math.min(...this.#runsOf(job).map(([each]) => each.keepMs));
       if (nowMs < (earlier.finishedMs ?? 0) + keepMs - ROUNDING_MS)
         throw new Violation('a recorded job never reruns', `${describe(request)} runs ${job} again`);
@@ -212,8 +226,8 @@ export class Observer implements Witness {
   }
 
   /**
-   * Checks that the cluster has each lock that is held throughout `read`. This shows a lock that others could take, even
-   * if nobody asks for it at that moment.
+   * Checks that the cluster lists every lock that programs consider held both before and after `read`. This detects a
+   * lock that was freed too early, even if no other client requests it.
    */
   async audit(read: () => Promise<readonly NameInfo[]>): Promise<void> {
     const before = [...this.#seen.values()].filter(isHeld).map((seen) => ({ seen, ...seen.grant }));
@@ -225,7 +239,8 @@ export class Observer implements Witness {
       for (const name of request.names.filter((each) => this.#isCertain(seen, each))) {
         const { holders = [], holderCount = 0, reservationCount = 0 } = rows.find((row) => row.name === name) ?? {};
         const isListed = holders.some((each) => each.session === lock.session && (!isExclusive || each.mode === mode));
-        // If another name of the hold was stolen, this one is reserved until the holder has been notified.
+        // If another lock of the same `acquireAll()` was stolen, this one has no holder but stays reserved until its
+        // former holder has been notified.
         const isReserved = reservationCount > 0 && this.#wasRobbed(seen.root ?? seen);
         if (isListed || isReserved || holderCount > holders.length) continue;
         const what = `${describe(request)} is held as ${mode}, and the cluster has ${JSON.stringify(holders)} on ${name}`;
@@ -249,12 +264,14 @@ export class Observer implements Witness {
     const name = request.names[0] as string;
     const last = this.#ticks.get(name);
     this.#ticks.set(name, { run });
-    // A run whose lock is gone may start late, and its end may not be recorded.
+    // Skip the check after a fault or a steal: a run that lost its lock may start late, and its end may not be
+    // recorded.
     if (last === undefined || this.isDisturbed || this.#isStolenSince(name, 0)) return;
     const what = `${describe(request)} runs the tick ${run.key} after ${last.run.key}`;
     if (run.key < last.run.key || (run.key === last.run.key && last.next === 'later tick'))
       throw new Violation('a recorded job never reruns', what);
-    // Two forced shutdowns count as crashes, which end a tick.
+    // An interrupted run must be repeated, unless two clients have closed: two forced shutdowns count as crashes, after
+    // which the scheduled time is given up.
     if (run.key > last.run.key && last.next === 'same tick' && this.#drainEndsMs.size < 2)
       throw new Violation('an unfinished job is never recorded', what);
   }
@@ -298,7 +315,7 @@ export class Observer implements Witness {
     return [...this.#requests.keys()];
   }
 
-  /** The names that programs hold now, and that cannot have been stolen. */
+  /** Returns the locks that programs hold now, except those that may have been stolen or revoked. */
   certainHolds(): { readonly name: string; readonly grant: Grant }[] {
     return [...this.#seen.values()]
       .filter(isHeld)
@@ -309,7 +326,7 @@ export class Observer implements Witness {
       );
   }
 
-  /** Notes which locks are still held. To be called often. */
+  /** Records which locks are still held, and in which mode. Call it often, because the checks use these samples. */
   sample(): void {
     const nowMs = this.#parts.nowMs();
     for (const seen of this.#seen.values()) {
@@ -341,7 +358,10 @@ export class Observer implements Witness {
     return seen?.root ?? seen;
   }
 
-  /** Compares a new or upgraded grant with all others on its names. */
+  /**
+   * Checks a new or upgraded grant against all other grants of the same locks: exclusion, tokens, reservations and
+   * limits.
+   */
   #check(seen: Seen, askedMs: number): void {
     for (const name of seen.grant.request.names) {
       const others = [...this.#seen.values()].filter(
@@ -349,7 +369,8 @@ export class Observer implements Witness {
       );
       for (const other of others) {
         this.#checkExclusion(seen, other, name);
-        // A re-entry has the token of its hold, which may be older than the reservations of other readers.
+        // Skip the token and reservation checks for a re-entry. It has the token of its outer grant, which may predate
+        // other readers' reservations.
         if (seen.root !== undefined && seen.tokens.length === 1) continue;
         this.#checkToken(seen, other, name, askedMs);
         this.#checkReservation(seen, other, name);
@@ -365,7 +386,7 @@ export class Observer implements Witness {
     if (isHeld(other)) throw new Violation('never two holders', both);
     if (other.abandonedMs === undefined || !other.isInBody || this.isDisturbed) return;
     if (this.#familyOf(other).some((each) => hasDeadline(each) || this.#wasRobbed(each))) return;
-    // The last renewal was at most half a TTL before.
+    // The closed client last renewed its session at most half a TTL earlier, so its locks must last for another half.
     const safeMs = (other.grant.request.actor.options.sessionTtl ?? DEFAULT_TTL_MS) / 2;
     if (this.#parts.nowMs() < other.abandonedMs + safeMs)
       throw new Violation('close() keeps the locks of running bodies', both);
@@ -374,7 +395,8 @@ export class Observer implements Witness {
   #checkToken(seen: Seen, other: Seen, name: string, askedMs: number): void {
     const { grant } = seen;
     if (grant.mode === 'permit' && other.grant.mode === 'permit' && !conflicts(grant, other.grant)) return;
-    // A lock that is certainly held now is later than every conflicting grant that is known.
+    // If this grant is certainly still held, it is the newest, so its token must exceed that of every conflicting
+    // grant.
     const isLatest = isHeld(seen) && this.#isCertain(seen, name) && !mayShare(seen, other);
     for (const { token, atMs } of other.tokens) {
       if (!isLatest && atMs >= askedMs) continue;
@@ -409,8 +431,9 @@ export class Observer implements Witness {
   }
 
   /**
-   * Whether the cluster still has the grant if its `held` is true. The documented exceptions are a steal, a revoked permit, an `unreserve` after
-   * the steal of another name, and a broken connection with `onDisconnect: 'release'`.
+   * Whether `lock.held` guarantees that the cluster still has this grant. The documented exceptions are a steal, a
+   * revoked permit, an `unreserve()` after the steal of another lock of the grant, and a broken connection with
+   * `onDisconnect: 'release'`.
    */
   #isCertain(seen: Seen, name: string): boolean {
     const { request, lock } = seen.grant;
@@ -466,7 +489,7 @@ export class Observer implements Witness {
       case 'LOCKD_NO_QUORUM':
         return this.isDisturbed || this.#parts.lagOf(actor) > 0;
       case 'LOCKD_KIND_MISMATCH':
-        // A lock cannot re-enter a permit.
+        // This error is expected only for a re-entry, because a lock cannot re-enter a semaphore permit.
         return step.call === 'reenter' || 'reentrant' in (step.options ?? {});
       default:
         return true;
@@ -474,8 +497,8 @@ export class Observer implements Witness {
   }
 
   /**
-   * Whether the names that `refused` waits for lead back to a lock of its caller. This is necessary for a deadlock, but
-   * not sufficient: it ignores modes and limits.
+   * Whether the wait-for graph leads from the locks that `refused` requested back to a lock that its caller holds. This
+   * is necessary for a deadlock, but not sufficient: it ignores lock modes and semaphore limits.
    */
   #isInCycle(refused: Request): boolean {
     const heldBy = ({ enclosing }: Request): string[] =>
@@ -494,7 +517,7 @@ export class Observer implements Witness {
   }
 }
 
-/** Losses after which a `lockDelay` begins. */
+/** The reasons for losing a lock that start its `lockDelay`. */
 const EXPIRIES: ReadonlySet<string> = new Set(['lease-expired', 'max-hold', 'session-expired']);
 
 function isHeld({ grant, isInBody }: Seen): boolean {
@@ -510,7 +533,7 @@ function conflicts(one: Grant, other: Grant): boolean {
   return one.mode !== 'shared' || other.mode !== 'shared';
 }
 
-/** Whether the two may belong to one group of readers, which has one token. */
+/** Whether the two grants may be overlapping shared holders of a lock, which have the same fencing token. */
 function mayShare(one: Seen, other: Seen): boolean {
   return (one.root ?? one).wasShared && (other.root ?? other).wasShared;
 }

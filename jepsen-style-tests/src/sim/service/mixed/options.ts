@@ -4,7 +4,7 @@
  */
 import type { AcquireLockOptions } from '@lockd/client';
 
-/** An option or member that programs do not use, and why. */
+/** Marks an SDK option or member that generated programs do not use, with the reason. */
 export interface Skipped {
   readonly skipped: string;
 }
@@ -15,20 +15,25 @@ export function skipped(reason: string): Skipped {
 
 export type Table = Readonly<Record<string, readonly unknown[] | Skipped>>;
 
-/** One value from each list of a table. */
+/** The type of an object that has one value from each list in a table of option values. */
 export type Drawn<Values extends Table> = {
   readonly [Key in keyof Values as Values[Key] extends Skipped
     ? never
     : Key]: Values[Key] extends readonly (infer Value)[] ? Value : never;
 };
 
-/** Programs are plain data, so `signal` is the number of milliseconds after which it aborts. */
+/**
+ * Values for the `signal` option. Generated programs are plain data, so each is the delay in milliseconds until the
+ * abort.
+ */
 const SIGNAL = [300, 0, 100, 1500] as const;
 const METADATA = [{ host: 'web-1' }] as const;
 
 export const CALL = { timeout: [2000, 100], signal: SIGNAL } as const satisfies Table;
 
-/** `permits` stands for the number of held permits, because every other value is refused. */
+/**
+ * Options of `release()`. `permits: 'all'` is replaced by the number of held permits, the only value that is accepted.
+ */
 export const RELEASE = { ...CALL, permits: ['all'] } as const satisfies Table;
 
 export const WAIT = { wait: [2000, 0, 300, 6000, Number.POSITIVE_INFINITY], signal: SIGNAL } as const satisfies Table;
@@ -36,7 +41,8 @@ export const WAIT = { wait: [2000, 0, 300, 6000, Number.POSITIVE_INFINITY], sign
 const REQUEST = {
   ...CALL,
   ...WAIT,
-  // Longer than two round trips. Otherwise every grant would end on its way, and an endless wait would never end.
+  // Leases are longer than two round trips. Otherwise every grant would expire before it reached the client, and a wait
+  // without a timeout would never end.
   lease: [1000, 600, 3000],
   maxHold: [1000, 600, 3000],
   metadata: METADATA,
@@ -49,7 +55,10 @@ const REQUEST = {
 export const ACQUIRE = {
   ...REQUEST,
   mode: ['shared', 'shared', 'exclusive'],
-  /** `enclosing` passes the innermost lock, and asks for one of its names. */
+  /**
+   * `enclosing` means that the step passes the innermost held lock as `reentrant`, and requests one of that lock's
+   * names.
+   */
   reentrant: ['enclosing', true],
 } as const satisfies Table;
 
@@ -133,9 +142,9 @@ export const CONNECT = {
   random: OF_THE_CLUSTER,
 } as const satisfies Table;
 
-/** The options of a request for a lock, as a program has them. */
+/** The options of a lock request as plain data, as they appear in a generated program. */
 export type RequestOptions = Partial<Drawn<typeof ACQUIRE>>;
 
-/** Those options with real signals and locks. */
+/** Generated options as the SDK receives them, with a real `AbortSignal` and lock object instead of placeholders. */
 export type RealOptions<Options> = Omit<Options, 'signal' | 'reentrant'> &
   Pick<AcquireLockOptions, 'signal' | 'reentrant'>;

@@ -1,7 +1,7 @@
 /** A generated program. It is plain data: fast-check shrinks it, and its printed form can be pasted into a test. */
 import type { CONNECT, Drawn } from './options.ts';
 
-/** One call. Its other fields are the arguments that `calls.ts` declares for it. */
+/** One SDK call in a generated program. Its other fields are the arguments that `calls.ts` declares for that call. */
 export interface Step {
   readonly call: string;
   readonly options?: object;
@@ -18,7 +18,7 @@ export interface ProgramClient {
 }
 
 export interface Task {
-  /** Position in `clients`, modulo their number. */
+  /** The client that runs this task, as an index into `clients` modulo its length. */
   readonly client: number;
   readonly atMs: number;
   readonly steps: readonly Step[];

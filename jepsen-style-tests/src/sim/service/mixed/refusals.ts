@@ -12,7 +12,7 @@ const NEVER: ReadonlySet<string> = new Set(['LOCKD_INVALID', 'LOCKD_PROTOCOL', '
  */
 export function refusalOf(actor: Actor, step: Step, error: unknown): LockdError | undefined {
   if (error === undefined || error === CANCELLED || error === THROWN) return undefined;
-  // A Web Lock wraps its loss.
+  // A lost Web Lock rejects with an `AbortError` whose `cause` is the SDK's error.
   const cause = error instanceof DOMException && error.name === 'AbortError' ? error.cause : error;
   if (!(cause instanceof LockdError))
     throw error instanceof Error ? error : new Error(`${step.call} fails with ${JSON.stringify(error)}`);

@@ -1,4 +1,4 @@
-/** What all steps that take a lock have in common. */
+/** Code shared by all steps of generated programs that acquire a lock. */
 import type { HeldLock, OnceResult, Tick, WebLock } from '@lockd/client';
 import type { RealOptions, RequestOptions } from './options.ts';
 import type { Step } from './program.ts';
@@ -6,52 +6,70 @@ import { clusterName, type Grant, type JobRun, jobOf, type Request, type Scope, 
 
 const DEFAULT_WAIT_MS = 30_000;
 const DEFAULT_REQUEST_TIMEOUT_MS = 10_000;
-/** After its wait a request may wait this long for the answer to its cancel. An election pauses as long. */
+/**
+ * How long after its wait timeout a request may still settle: the SDK waits this long for the cancellation's response.
+ * An election pauses for the same time.
+ */
 const LATE_MS = 1000;
-/** An endless wait that could be part of an undetectable deadlock is cancelled after this time. */
+/**
+ * A wait without a timeout is aborted after this time if it could be part of a deadlock that the cluster cannot detect.
+ */
 const GIVE_UP_MS = 6000;
 
 export interface LockStep<Options> {
   readonly options?: Options;
   readonly key?: string;
-  /** Time that the body works before its steps, and again after them. */
+  /** How long the lock's callback sleeps before its nested steps, and again after them. */
   readonly workMs: number;
-  /** Whether the body releases the enclosing lock after its steps, and continues under its own lock alone. */
+  /**
+   * Whether the callback releases the enclosing lock after its nested steps, and continues under its own lock alone.
+   */
   readonly handOver?: boolean;
-  /** Whether that work ends when the lock's signal aborts. */
+  /** Whether the sleeps of `workMs` end early when the lock's signal aborts. */
   readonly heedsSignal?: boolean;
   readonly body?: readonly Step[];
 }
 
 export interface Wanted {
   readonly names: readonly string[];
-  /** `body`: the SDK runs the body. `bare`: the program releases the lock. */
+  /**
+   * The kind of API. `body`: the SDK runs a callback, as in `withLock()`. `bare`: the program releases the lock itself.
+   */
   readonly style: 'body' | 'bare' | 'web' | 'keyed';
   /** The limit of the semaphore, for permits. */
   readonly limit?: number;
-  /** Whether the call waits without end if it has no `wait`. */
+  /** Whether the call has no timeout unless the `wait` option is given. */
   readonly isEndless?: boolean;
   readonly isTerm?: boolean;
-  /** Set if the SDK may have asked for the lock before now. */
+  /**
+   * When the lock was requested at the earliest. Set if the SDK may have sent the request before this step, as for a
+   * schedule.
+   */
   readonly askedMs?: number;
-  /** Wraps the body. `run` runs its steps as part of these jobs. */
+  /** Wraps the lock's callback. `run(jobs)` runs the nested steps as part of the given `once` or cron jobs. */
   readonly around?: (grant: Grant, run: (jobs: readonly JobRun[]) => Promise<void>) => Promise<void>;
 }
 
 export interface Prepared<Options> {
-  /** The first name. It differs from the wanted one for a re-entry. */
+  /**
+   * The lock name to pass to the SDK. For a re-entry it is a name of the enclosing lock, not necessarily the generated
+   * one.
+   */
   readonly name: string;
   readonly options: RealOptions<Options>;
   readonly body: (lock: HeldLock | WebLock | KeyedView) => Promise<void>;
 }
 
-/** A keyed lock, as its program tracks it. */
+/** A keyed lock as seen by a generated program, which tracks the lock's validity itself. */
 export interface KeyedView extends Pick<HeldLock, 'token' | 'signal'> {
   readonly slots: readonly number[];
   isValid(): boolean;
 }
 
-/** Makes a request with `call`, runs the body of `step` under the lock, and reports both to the witness. */
+/**
+ * Requests a lock with `call`, runs the nested steps of `step` under it, and reports both to the checker
+ * (`stage.witness`).
+ */
 export async function underLock<Options extends RequestOptions, Result>(
   scope: Scope,
   step: LockStep<Options>,
@@ -89,7 +107,7 @@ export async function underLock<Options extends RequestOptions, Result>(
       request,
       lock,
       view,
-      // The request of a Web Lock rejects when the lock is lost.
+      // A Web Lock has no `held` property. It counts as held until its request settles, since that rejects on a loss.
       isHeld: () => ('isValid' in view ? view.isValid() : (lock?.held ?? !isSettled)),
       slots: 'slots' in view ? view.slots : [],
       mode: wanted.limit === undefined ? (options.mode ?? 'exclusive') : 'permit',
@@ -112,7 +130,8 @@ export async function underLock<Options extends RequestOptions, Result>(
       answer();
       stage.witness.granted(grant);
     } catch (violation) {
-      // The SDK might hide it behind the loss of the lock.
+      // Fail the run directly. If the violation were thrown, the SDK might replace it with an error about the lost
+      // lock.
       stage.fail(violation);
     }
     try {
@@ -136,7 +155,7 @@ export async function underLock<Options extends RequestOptions, Result>(
   }
 }
 
-/** Runs a `once` or a `cronJob`, and reports to the witness whether its body did all its work. */
+/** Runs a `once` or a `cronJob`, and reports to the checker (`stage.witness`) whether its body did all its work. */
 export async function asJob<Options extends RequestOptions & { readonly keep?: number }>(
   scope: Scope,
   step: LockStep<Options> & { readonly name: string; readonly key: string },
@@ -179,7 +198,7 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
   }
 }
 
-/** Returns the function of a schedule. It runs the body of `step` outside the locks of the caller. */
+/** Returns the callback for `client.schedule()`. It runs the nested steps of `step` outside the locks of the caller. */
 export function asTick(
   caller: Scope,
   step: Omit<LockStep<never>, 'options'> & { readonly name: string },
@@ -221,7 +240,7 @@ function validOptions<Options extends RequestOptions>(
   if (!canReenter) delete options.reentrant;
   if (options.mode === 'shared') delete options.steal;
   if (options.wait === 0 && options.steal !== undefined) options.steal = true;
-  // The SDK warns of `timeout` without `wait`.
+  // The SDK logs a warning if `timeout` is given without `wait`.
   if (options.wait === undefined) delete options.timeout;
   const isEndless = options.wait === undefined ? wanted.isEndless : options.wait === Number.POSITIVE_INFINITY;
   if (isEndless === true && !isDeadlockDetectable(scope, options, wanted, names))
@@ -229,7 +248,7 @@ function validOptions<Options extends RequestOptions>(
   return options as Options;
 }
 
-/** Whether the documentation promises to break every deadlock that this wait can be part of. */
+/** Whether lockd guarantees to detect and break every deadlock that this lock request can be part of. */
 function isDeadlockDetectable(
   { stage, grants }: Scope,
   { background }: RequestOptions,

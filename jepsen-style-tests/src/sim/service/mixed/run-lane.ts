@@ -6,7 +6,7 @@ import { PROGRAMS, RING_PROGRAM } from './lane-programs.ts';
 import { LaneStage } from './lane-stage.ts';
 import type { MixedLane } from './mixed-lane.ts';
 
-/** Now and then all clients make deadlocks at the same time. */
+/** Every 15 s, all clients run the deadlock-prone program for one second, so that their requests really form cycles. */
 const RING_EVERY_NS = 15e9;
 const RING_LASTS_NS = 1e9;
 
@@ -16,7 +16,7 @@ const NEVER: ReadonlySet<string> = new Set([
   'LOCKD_PROTOCOL',
   'LOCKD_UNAUTHORIZED',
   'LOCKD_SELF_DEADLOCK',
-  // Fixed programs lock in one order. The one that makes deadlocks expects this refusal itself.
+  // The handwritten programs lock in a fixed order, except for one, which catches this error itself.
   'LOCKD_DEADLOCK',
 ]);
 
@@ -24,11 +24,11 @@ const NEVER: ReadonlySet<string> = new Set([
 const GENERATED_AT_ONCE = 2;
 
 /**
- * Runs programs that use all features of the SDK on the same few names. Other lanes have one feature each, on names of
- * their own.
+ * Runs programs that combine all features of the SDK on the same few locks. The other workloads each test one feature
+ * on their own locks.
  */
 export async function runLane(lane: MixedLane): Promise<void> {
-  // Every sleep of every nested step listens to it.
+  // Lift the listener limit of the stop signal, because every sleep of every nested step listens to it.
   setMaxListeners(0, lane.around.stop);
   const generated = Array.from({ length: GENERATED_AT_ONCE }, () => runGenerated(lane));
   await Promise.all([runFixed(lane, pickFixed), runFixed(lane, pickKeyed), ...generated]);
@@ -68,7 +68,7 @@ async function runFixed(lane: MixedLane, pick: Picker): Promise<void> {
 function judge({ around }: MixedLane, error: unknown, what: string, level: number): void {
   if (!(error instanceof LockdError)) throw error;
   const { code, message } = error;
-  // From level 2 on, each request has its own kind and limit.
+  // From cluster feature level 2 on, locks and semaphores can share a name, so a kind mismatch is a bug.
   if (NEVER.has(code) || (code === 'LOCKD_KIND_MISMATCH' && level >= 2))
     throw new Violation('no undue refusal', `${around.name} gets ${code} from ${what}: ${message}`);
   around.counters.add(`mixed: ${code}`);

@@ -13,13 +13,13 @@ import { checkWhy } from './why-check.ts';
 
 const TICK_MS = 250;
 /**
- * Longer than any finite wait, and than the expiry of any session with its reservations. Also longer than the minute for
- * which a keyed waiter with its caller's key keeps its place after `close()`.
+ * A run fails if nothing happens for this long. It is longer than any finite wait, any session expiry with its
+ * reservations, and the minute for which a keyed waiter with a caller-supplied key stays queued after `close()`.
  */
 const STUCK_MS = 65_000;
 
 export interface RunSettings {
-  /** The cluster level. @default the latest */
+  /** The cluster's feature level. @default the latest */
   readonly level?: number | undefined;
   readonly trace?: ((line: string) => void) | undefined;
 }
@@ -111,7 +111,7 @@ class ProgramRun implements Stage {
       this.#running === 0 ? undefined : `nothing happens, and these wait: ${this.witness.waiting}`,
     );
 
-    // First with open sessions, because closing them would hide a leaked grant.
+    // Check for leftover locks while the sessions are still open, because closing them would hide a leaked grant.
     await this.#until('nothing is left behind', async () => {
       const rows = await cluster.advanceUntil(auditor.list());
       return rows.length === 0 ? undefined : `all bodies have ended, and the cluster has ${JSON.stringify(rows)}`;
@@ -137,7 +137,7 @@ class ProgramRun implements Stage {
         return this.witness.audit(() => (this.#auditor as LockClient).list());
       })
       .catch((error: unknown) => {
-        // A read fails without a quorum.
+        // Ignore SDK errors, because `list()` fails while the cluster has no quorum.
         if (!(error instanceof LockdError)) this.fail(error);
       });
   }
@@ -189,7 +189,10 @@ class ProgramRun implements Stage {
     this.witness.lastEventMs = this.nowMs();
   }
 
-  /** Lets time pass until `problem` returns undefined. Fails with the problem if programs stand still for too long. */
+  /**
+   * Advances time until `problem` returns undefined. Throws a `Violation` of the guarantee `promise` if the programs
+   * make no progress for `STUCK_MS`.
+   */
   async #until(promise: string, problem: () => Promise<string | undefined>): Promise<void> {
     const sinceMs = this.nowMs();
     for (;;) {

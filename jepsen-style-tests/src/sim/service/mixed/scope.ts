@@ -4,7 +4,7 @@ import type { LatchBook } from './latch-book.ts';
 import type { RequestOptions } from './options.ts';
 import type { ClientOptions, Step } from './program.ts';
 
-/** A client of a program. */
+/** An SDK client that runs steps of a generated program. */
 export interface Actor {
   readonly name: string;
   readonly client: LockClient;
@@ -14,35 +14,41 @@ export interface Actor {
 
 export interface Request {
   readonly actor: Actor;
-  /** Names as the cluster has them, with the client's prefix. */
+  /** The lock names as the cluster sees them, including the client's `prefix`. */
   readonly names: readonly string[];
   readonly options: RequestOptions;
-  /** The key, for a job. */
+  /** The job's key, if the request is for a `once`, cron or scheduled job. */
   readonly key: string | undefined;
   /** The limit of the semaphore, for permits. */
   readonly limit: number | undefined;
-  /** Whether the SDK tells the cluster that calls in the body hold this lock. */
+  /**
+   * Whether the SDK tracks that calls inside the callback hold this lock (`trackHolding`), which deadlock detection
+   * needs.
+   */
   readonly isTracked: boolean;
-  /** Whether it is a candidacy in an election. */
+  /** Whether the request is a candidacy in a leader election. */
   readonly isTerm: boolean;
   /** The locks under which the request is made, innermost first. */
   readonly enclosing: readonly Grant[];
   readonly askedMs: number;
-  /** The wait must be over by then. */
+  /** The time by which the request must have been granted or have failed. */
   readonly dueMs: number;
 }
 
-/** A lock whose body runs. */
+/** A granted lock, under which a generated program runs nested steps. */
 export interface Grant {
   readonly request: Request;
-  /** Undefined for a Web Lock or a keyed lock. */
+  /** The SDK's lock object. Undefined for a Web Lock or a keyed lock. */
   readonly lock: HeldLock | undefined;
-  /** The lock or the Web Lock. Only programs may read its `signal`, because that changes what `close()` does to jobs. */
+  /**
+   * The lock's token and signal, for any kind of lock. Checks must not read `signal`, because reading it changes how
+   * `close()` treats running jobs.
+   */
   readonly view: Pick<HeldLock, 'token' | 'signal'>;
   isHeld(): boolean;
-  /** The slots of a permit. */
+  /** The semaphore slots that the grant holds. Empty for a lock. */
   readonly slots: readonly number[];
-  /** The mode that the program relies on. */
+  /** The lock mode that the program currently relies on. */
   mode: 'exclusive' | 'shared' | 'permit';
   /** Number of upgrades and downgrades that have begun. */
   modeChanges: number;
@@ -53,55 +59,58 @@ export interface JobRun {
   readonly grant: Grant;
   readonly key: string;
   readonly keepMs: number;
-  /** Whether the body left out work because its lock was lost or its client closed. */
+  /** Whether the job's callback skipped work because its lock was lost or its client closed. */
   isCutShort: boolean;
-  /** When the body returned with all its work done. */
+  /** When the job's callback returned with all its work done. Undefined if it has not. */
   finishedMs: number | undefined;
 }
 
 /** Checks what programs observe. A method that finds a broken guarantee throws a `Violation`. */
 export interface Witness {
   asked?(request: Request): void;
-  /** The wait has ended, with a lock, a result or `error`. */
+  /** Called when a lock request stops waiting: it was granted, was refused, or failed with `error`. */
   answered?(request: Request, error?: unknown): void;
   granted(grant: Grant): void;
   upgraded?(grant: Grant, formerToken: number): void;
-  /** The body under the lock has ended, and the lock is about to be released. */
+  /** Called when the steps under a lock have ended, just before the lock is released. */
   left(grant: Grant): void;
-  /** The program has read the signal of this lock. */
+  /** Called when the program reads the lock's abort signal. */
   following?(grant: Grant, signal: AbortSignal): void;
   closing?(actor: Actor, drainMs: number): void;
-  /** `close()` has ended a watch. */
+  /** Called when `close()` has ended a watch. */
   watchEnded?(actor: Actor): void;
   jobStarted?(run: JobRun): void;
-  /** `ran` is undefined if the call rejected with `error`; `run` is undefined if the body never started. */
+  /**
+   * Called when a job call settles. `ran` is undefined if it rejected with `error`. `run` is undefined if the job never
+   * started.
+   */
   jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined, error: unknown): void;
-  /** A schedule of this name may hold its lock from now on. */
+  /** Called before a job is scheduled under this name. From then on, the schedule may hold the lock of that name. */
   scheduling?(name: string): void;
   tickStarted?(run: JobRun): void;
   tickEnded?(run: JobRun, hasThrown: boolean): void;
   resetting?(job: string): void;
   revoking?(holder: Pick<HeldLock, 'session' | 'handle'>): void;
-  /** A `cronJob` of this name was skipped. */
+  /** Called when a `cronJob` was skipped because of `skipIfRunning`. */
   jobSkipped?(name: string, key: string): void;
   unreserving?(name: string): void;
   settingLimit?(name: string, limit: number): void;
-  /** A step has ended, or failed with `error`. */
+  /** Called when a step has ended, or failed with `error`. */
   stepEnded(actor: Actor, step: Step, error?: unknown): void;
 }
 
-/** The place where programs run: a test cluster, or a client of the simulator. */
+/** The environment in which generated programs run: a test cluster, or one client of the simulator. */
 export interface Stage {
   readonly witness: Witness;
   readonly latches: LatchBook;
-  /** The lowest level that the cluster may have. It decides which deadlocks the cluster detects. */
+  /** The lowest feature level that the cluster may have. It determines which deadlocks the cluster detects. */
   readonly level: number;
   nowMs(): number;
   /** Resolves after `ms`, or when `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
-  /** Adds work that no step awaits to the work that must end. */
+  /** Registers background work that no step awaits. The run fails if the work rejects. */
   spawn(work: Promise<void>): void;
-  /** Starts a step in the next client, outside of all locks. A stage with one client has none. */
+  /** Starts a step in another client, outside of all locks. Undefined if the environment has only one client. */
   startElsewhere?(actor: Actor, step: Step): void;
   /** Ends the run with this error. */
   fail(error: unknown): void;
@@ -112,14 +121,14 @@ export interface Scope {
   readonly actor: Actor;
   /** The enclosing locks, innermost first. */
   readonly grants: readonly Grant[];
-  /** The jobs that wait for the present step. */
+  /** The enclosing `once`, cron or scheduled jobs that await the current step. */
   readonly jobs: readonly JobRun[];
   run(scope: Scope, steps: readonly Step[] | undefined): Promise<void>;
 }
 
 /** The reason with which programs abort their own calls. */
 export const CANCELLED: Error = new Error('cancelled by the program');
-/** The error that bodies throw. It ends the innermost body. */
+/** The error that the `throw` step throws. It ends the innermost lock callback. */
 export const THROWN: Error = new Error('thrown by the program');
 
 export function clusterName({ options }: Actor, name: string): string {
@@ -130,7 +139,9 @@ export function jobOf({ names }: Pick<Request, 'names'>, key: string): string {
   return `${names.join()} ${key}`;
 }
 
-/** Replaces the `signal` of generated options by a real one. */
+/**
+ * Replaces the numeric `signal` of generated options with an `AbortSignal` that aborts after that many milliseconds.
+ */
 export function withSignal<Options extends { readonly signal?: number | undefined }>(
   { stage }: Scope,
   { signal: afterMs, ...others }: Options,

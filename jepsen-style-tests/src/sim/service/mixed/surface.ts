@@ -22,7 +22,10 @@ type KeysOfOptions<Value> = Value extends string | number | readonly unknown[] |
 
 type OptionOf<Member> = KeysOfOptions<NonNullable<Parameter<Member>>>;
 
-/** Resolves to an error that names the options which `Known` lacks. */
+/**
+ * Evaluates to `Known` if it covers all options of `Member`. Otherwise it causes a compile error that names the missing
+ * ones.
+ */
 type Covering<Member, Known> = Known extends Skipped
   ? Known
   : Known extends { readonly options: infer Options; readonly args?: infer Args }
@@ -37,7 +40,7 @@ function members<Api>(): <Known>(
   return (known) => known;
 }
 
-/** A property that steps or the observer read. */
+/** Marks an SDK member that needs no step of its own, because other steps or the checks already use it. */
 const READ = { options: {} };
 const DESCRIPTIVE = skipped('returns what the program has passed');
 

@@ -14,23 +14,30 @@ export async function checkWhy(auditor: LockClient, witness: Observer, nowMs: nu
     const text = explain(names, 0, isDeadlock).join(' ');
     if (!isDeadlock && !/deadlock/i.test(text)) continue;
     const shown = new Set(names.map((info) => info.name));
-    // After a fault, the cluster may keep a request that its client has given up.
+    // After a fault, consider all earlier requests, because the cluster may still queue one that its client has given
+    // up.
     const waits = witness.pendingSince(witness.isDisturbed ? 0 : nowMs);
     if (!hasCycle(waits.filter((wait) => wait.names.some((each) => shown.has(each)))))
       throw new Violation('why reports only real deadlocks', text);
   }
 }
 
-/** Removes the waits that no remaining wait blocks. Those that are left block each other. */
+/**
+ * Whether the waiting requests form a deadlock. Repeatedly removes those that no other one blocks; any that remain form
+ * a cycle.
+ */
 function hasCycle(waits: readonly Request[]): boolean {
   const blocked = waits.filter((wait) => waits.some((other) => blocks(other, wait)));
   return blocked.length === waits.length ? waits.length > 0 : hasCycle(blocked);
 }
 
-/** Whether `other` was made in the body of a lock that excludes `wait`, and the SDK can know that the body awaits it. */
+/**
+ * Whether the first request blocks `wait`: it was made in the callback of a lock that conflicts with `wait`, and the
+ * SDK can know that the callback awaits it.
+ */
 function blocks({ options, enclosing }: Request, wait: Request): boolean {
   if (options.background === true && options.reentrant === undefined) return false;
-  // A tracked re-entry declares the hold of an untracked lock.
+  // The SDK does not track a lock from `acquire()`, but learns that the caller holds it when `withLock()` re-enters it.
   const isReentered = enclosing.some(({ request }) => request.isTracked && request.options.reentrant !== undefined);
   return enclosing.some(({ request, mode, modeChanges }) => {
     const isShared = mode === 'shared' && modeChanges === 0 && request.options.reentrant === undefined;

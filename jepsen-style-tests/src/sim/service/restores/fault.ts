@@ -1,5 +1,8 @@
-/** The fault name that selects the runs of `restores/`. No other run draws it. */
+/**
+ * The `--fault` name that selects the simulation in which the cluster is destroyed and restored. It is never chosen at
+ * random.
+ */
 export const CLUSTER_RESTORED = 'cluster restored';
 
-/** Asks for a run in which the operator makes mistakes. No other run draws it. */
+/** The `--fault` name that selects the simulation of operator mistakes. It is never chosen at random. */
 export const OPERATOR_MISTAKE = 'operator mistake';

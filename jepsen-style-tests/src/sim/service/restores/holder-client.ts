@@ -12,7 +12,10 @@ interface HolderContext extends LoneContext {
 
 const TIMEOUT_MS = 1_500;
 
-/** Competes for one lock. It often connects anew, and then accepts whichever cluster answers at its endpoints. */
+/**
+ * A client that competes for one lock. It often reconnects as a new client, which accepts whichever cluster answers at
+ * its endpoints.
+ */
 export class HolderClient extends LoneClient<HolderContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {
     const { seed, world, history, ttlMs } = this.context;

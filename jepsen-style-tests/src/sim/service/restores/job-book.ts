@@ -3,11 +3,17 @@ import { Violation } from '../../world/violation.ts';
 
 /** Tracks which `once` jobs are done. None may run again, unless the cluster was restored without its record. */
 export class JobBook {
-  /** The log index when the client received the job's completion. The record is at this index or before. */
+  /**
+   * For each finished job, the log index when a client learned of its completion. The completion is recorded at that
+   * index or earlier.
+   */
   readonly #doneAt = new Map<string, number>();
   #running: { readonly client: string; readonly lock: HeldLock } | undefined;
 
-  /** All jobs need the same lock. */
+  /**
+   * Checks that a starting job has not been completed before, and that no other client holds the lock that all jobs
+   * share.
+   */
   runs(client: string, job: string, lock: HeldLock): void {
     const doneAt = this.#doneAt.get(job);
     if (doneAt !== undefined)
@@ -22,7 +28,7 @@ export class JobBook {
     if (!this.#doneAt.has(job)) this.#doneAt.set(job, index);
   }
 
-  /** A new cluster has begun, with everything up to this index. What was finished later may run again. */
+  /** Records that the cluster was restored with the log up to `index`. Jobs that were completed later may run again. */
   restored(index: number): void {
     for (const [job, doneAt] of this.#doneAt) if (doneAt > index) this.#doneAt.delete(job);
   }

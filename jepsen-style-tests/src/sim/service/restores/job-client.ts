@@ -14,15 +14,12 @@ interface JobContext extends LoneContext {
   readonly index: () => number;
 }
 
-/** Longer than any run. */
+/** How long the completion of a `once` job is remembered. This is longer than any simulated run. */
 const KEEP_MS = 3_600_000;
-/** How many jobs that all clients know are not done yet. */
+/** Clients choose a shared job from those that are done and about this many new ones. */
 const NEW_JOBS = 3;
 
-/**
- * A client that is never restarted. It asks again and again for jobs that are to be done once, also for those that are
- * done.
- */
+/** A client that keeps calling `once()`, for new jobs and for completed ones. It is never restarted. */
 export class JobClient extends LoneClient<JobContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {
     const { seed, world, counters, jobs, tokens, index } = this.context;
@@ -39,10 +36,11 @@ export class JobClient extends LoneClient<JobContext> {
           } catch (error) {
             world.fail(error);
           }
-          // Some jobs take so long that their lock outlives the cluster.
+          // Some jobs take long, so that they are still running when the cluster is destroyed.
           await time.sleep(chance.oneIn(3) ? chance.between(500, 4_000) : chance.between(1, 200), lock.signal);
         });
-        // An earlier run may have been recorded although its response was lost.
+        // Record the job as done even if `ran` is false: an earlier run may have completed although its response was
+        // lost.
         jobs.done(job, index());
         counters.add(ran ? 'job done' : 'job was done already');
       } catch (error) {

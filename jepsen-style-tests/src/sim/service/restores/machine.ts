@@ -30,7 +30,7 @@ export interface MachineContext {
   readonly truth: (index: number) => Truth;
 }
 
-/** The node that runs on a machine, with what a backup needs of it. */
+/** A running node, with the objects that are needed to take a backup from it. */
 export interface RunningNode {
   readonly process: SimulatedProcess;
   readonly storage: LogStore;
@@ -44,13 +44,13 @@ export function wallClockOf(world: World): () => number {
   return () => BEGINNING_MS + Math.floor(world.nowUs / 1000);
 }
 
-/** The time after which a supervisor starts a node again that has ended by itself. */
+/** The delay after which the simulated supervisor restarts a node that has exited. */
 const RESTART_US = 500_000;
 
 /** A machine with a disk and a lockd node. It can be destroyed, and set up again with another disk. */
 export class Machine {
   readonly id: NodeId;
-  /** The flags of the next start. `name` defaults to the machine's. */
+  /** The flags for the node's next start. `name` defaults to the machine's id. */
   settings: Pick<ServiceConfiguration, 'initialCluster' | 'join'> & { readonly name?: string };
   readonly #context: MachineContext;
   readonly #chance: Chance;
@@ -71,7 +71,7 @@ export class Machine {
     return this.#disk;
   }
 
-  /** The node, if it is open. */
+  /** The running node. `undefined` while it is down or still starting. */
   get running(): RunningNode | undefined {
     return this.#running;
   }
@@ -124,7 +124,7 @@ export class Machine {
     this.#process?.wakeUp();
   }
 
-  /** Ends the node, and keeps it from being started again until `putBack`. */
+  /** Kills the node, and prevents restarts until `putBack()`. With `isDark`, the machine loses power. */
   takeOut(isDark: boolean): void {
     this.end(isDark);
     this.#isOut = true;
@@ -186,7 +186,7 @@ export class Machine {
     this.#running = { process, storage, service };
   }
 
-  /** A violated guarantee fails the run, without throwing inside the node that showed it. */
+  /** Runs a check. A violation fails the run directly, because the node under test could catch an exception. */
   #guarded(process: SimulatedProcess, judge: () => void): void {
     if (this.#process !== process) return;
     try {

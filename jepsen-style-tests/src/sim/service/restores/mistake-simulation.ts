@@ -13,8 +13,8 @@ import { MEMBERS, Site } from './site.ts';
 const MISTAKES_PER_RUN = 3;
 
 /**
- * Runs three machines whose operator makes mistakes, and repairs each by the documented remedies. One client knows all
- * endpoints. Each of the others knows one, as behind a load balancer.
+ * Simulates three machines whose operator makes recovery mistakes, and repairs each by the documented remedy. One
+ * client knows all endpoints. Each of the other clients knows one, as behind a load balancer.
  */
 export function simulateMistakes(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed } = request;

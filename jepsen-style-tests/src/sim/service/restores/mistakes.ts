@@ -4,10 +4,10 @@ import { Violation } from '../../world/violation.ts';
 import type { Machine } from './machine.ts';
 import type { Site } from './site.ts';
 
-/** Starts with a healthy cluster. `Site.repair` follows, which applies the documented remedies. */
+/** Simulates one operator mistake on a healthy cluster. Afterwards, `Site.repair` applies the documented remedies. */
 type Mistake = (site: Site, machines: readonly [Machine, Machine, Machine], chance: Chance) => Promise<void>;
 
-/** Two clusters that can reach each other have met within this time. */
+/** Two clusters that can reach each other must detect each other within this time. */
 const MEET_SECONDS = 5;
 
 /** What an operator does wrong, by name. The machines come in random order. */
@@ -20,7 +20,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     for (const machine of machines) site.start(machine, chance.below(spreadUs));
     await site.pass(3 + MEET_SECONDS);
     const winner = await site.onlyLeader();
-    // The quarantine must hold even if the other cluster is unreachable at the next start.
+    // The losing nodes must stay quarantined after a restart, even if they cannot reach the winning cluster then.
     winner.takeOut(chance.oneIn(2));
     for (const machine of machines) if (machine !== winner) await site.restartQuarantined(machine);
     site.start(winner);
@@ -90,7 +90,8 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     await site.destroy();
     await site.recover(founder, { isSuccessor: chance.oneIn(2) });
     for (const machine of [founder, third]) site.start(machine);
-    // The new cluster is weakest while it has one voter.
+    // Only sometimes start the third node, because the old disk is most dangerous while the new cluster has few
+    // members.
     if (chance.oneIn(2)) site.start(victim);
     await site.pass(3);
     const host = chance.oneIn(2) ? victim : site.spare;

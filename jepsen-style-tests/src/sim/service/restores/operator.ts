@@ -27,9 +27,9 @@ import { Violation } from '../../world/violation.ts';
 import type { Truth } from '../truth.ts';
 import type { Machine, RunningNode } from './machine.ts';
 
-/** The operator gives up a step that takes longer, and tries something else. */
+/** The simulated operator abandons a step, such as a backup request, that takes longer than this. */
 const TIMEOUT_US = 15_000_000;
-/** A clock that goes back stays this far ahead of the time at which the last cluster began. */
+/** When the operator's clock is set back, it stays at least this far ahead of the previous cluster's bootstrap time. */
 const CLOCK_MARGIN_MS = 1_000;
 const HOUR_MS = 3_600_000;
 
@@ -47,7 +47,7 @@ export class Operator {
   readonly #backup = join(this.#directory, 'backup');
   readonly #process: SimulatedProcess;
   #hasBackup = false;
-  /** The wall clock when the last cluster began. */
+  /** The wall clock time at which the most recent cluster was bootstrapped. */
   #beganMs: number;
   #clusters = 1;
 
@@ -72,7 +72,7 @@ export class Operator {
     return this.#hasBackup;
   }
 
-  /** Replaces the backup, with everything up to the leader's last entry. Returns false if no node gives one. */
+  /** Takes a new backup that includes the leader's last entry. Resolves to false if no node can provide one. */
   async backUp(): Promise<boolean> {
     const machines = this.#chance.sample(this.#machines, this.#machines.length);
     const atLeast = this.#lastIndex();
@@ -157,7 +157,7 @@ export class Operator {
     return (living ?? []).map(({ name }) => name);
   }
 
-  /** Gives votes to members that have caught up. */
+  /** Promotes a learner that has caught up, if there is one. */
   tend(): void {
     const leader = this.#machines.find(({ isLeader }) => isLeader)?.running;
     if (leader === undefined) return;
@@ -171,15 +171,15 @@ export class Operator {
     });
   }
 
-  /** Removes the backup. */
+  /** Ends the operator's process and deletes the backup file. */
   leave(): void {
     this.#process.die();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
   /**
-   * The clock may be slightly behind. If it is far behind, the operator passes `--above` with the highest token that
-   * the applications have stored.
+   * Prepares the cluster that replaces the lost one. The operator's clock may be slightly behind. If it is far behind,
+   * the operator passes `--above` with the highest fencing token that the applications have stored.
    */
   #successorOf(source: RecoverySource): NewCluster {
     const isFarBack = source.header === undefined && this.#chance.oneIn(3);
@@ -214,7 +214,7 @@ export class Operator {
     await this.#done(beginCluster(storage, cluster));
   }
 
-  /** The clock of a process, for code that waits with promises. */
+  /** Wraps the clock of a simulated process, so that promises that its timers resolve run before time advances. */
   #clockOf({ clock }: SimulatedProcess): ServiceEnvironment['clock'] {
     return {
       nowMs: () => clock.nowMs(),

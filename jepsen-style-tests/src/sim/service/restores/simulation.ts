@@ -25,11 +25,14 @@ import { Machine, wallClockOf } from './machine.ts';
 import { Operator, truthOf } from './operator.ts';
 import { TokenJudge } from './token-judge.ts';
 
-/** Clients that were never restarted have a lock again this long after the last fault. */
+/** Every client must get a lock again within this time after the last fault. */
 const SERVED_WITHIN_US = 60 * SECOND_US;
-/** Faults end long before this. */
+/** A time far beyond the end of any run, used when no time limit for faults is given. */
 const NEVER_US = 3_600 * SECOND_US;
-/** Workloads whose locks leave no state that a backup could miss. Each client also runs the first one. */
+/**
+ * The workloads whose locks leave no lasting state that a backup could miss. Every client runs the first, and a few
+ * others.
+ */
 const LANES: readonly WorkloadName[] = [
   'exclusive',
   'fifo',
@@ -54,10 +57,10 @@ export function simulateRestores(request: SimulationRequest, print?: Print): Pro
   return runOnce(request, print, { ...profile, restless }, (parts) => new Restores(seed, parts, profile, limits));
 }
 
-/** What is left of a cluster. */
+/** The data that survives a destroyed cluster: a backup, or the disk of one node. */
 interface RecoveredState {
   readonly source: RecoverySource;
-  /** The source has everything up to this index for certain. */
+  /** The log index up to which `source` is guaranteed to have all entries. */
   readonly knownIndex: number;
 }
 
@@ -158,7 +161,7 @@ class Restores implements Run {
     this.#injector.start((drawn) => this.#faults.inject(drawn));
     this.#tend();
     for (let restores = this.#chance.between(1, 3); restores > 0; restores -= 1) {
-      // Otherwise the next cluster begins from the same backup as the last one.
+      // Sometimes skip the backup, so that two successive clusters are restored from the same one.
       if (!this.#operator.hasBackup || this.#chance.oneIn(2)) await this.#backUp();
       await this.#pass(0, 6);
       await this.#restore(await this.#destroy());
@@ -166,7 +169,7 @@ class Restores implements Run {
     }
   }
 
-  /** Ends all faults. Every client must have a lock again within a bound. */
+  /** Ends all faults, and checks that every client gets a lock again within `SERVED_WITHIN_US`. */
   async conclude(): Promise<void> {
     this.#injector.end();
     this.#internet.mendAll();
@@ -199,7 +202,7 @@ class Restores implements Run {
     this.#operator.leave();
   }
 
-  /** The backup is repeated until a node gives one. Faults continue meanwhile. */
+  /** Takes a backup, retrying until a node provides one, and checks that it is complete. Faults continue meanwhile. */
   async #backUp(): Promise<void> {
     const { index } = this.#truth;
     while (!(await this.#operator.backUp())) await this.#pass(1, 2);
@@ -217,7 +220,7 @@ class Restores implements Run {
     }
     const isLeft = this.#chance.oneIn(2);
     if (isLeft) await this.#pass(0, 4);
-    // What a node has applied is committed, and stays on its disk if the node is not cut off from power.
+    // The survivor's applied entries are committed, and stay on its disk as long as it does not lose power.
     const appliedIndex = survivor.running?.service.driver.status().appliedIndex ?? 0;
     survivor.takeOut(!isLeft);
     const source = isLeft ? await this.#operator.readMachine(survivor) : undefined;
@@ -235,7 +238,7 @@ class Restores implements Run {
       this.#tokens.clusterBegan();
       this.#jobs.restored(knownIndex);
       this.#truths.push(this.#newTruth(cluster));
-      // This client knows no earlier cluster, and asks for locks at once.
+      // Start a new client that knows no earlier cluster, and therefore requests locks immediately.
       const client = this.#newJobClient(`j${this.#jobClients.length + 1}`);
       this.#jobClients.push(client);
       client.start();
@@ -243,7 +246,7 @@ class Restores implements Run {
     this.#counters.add(`fault: ${CLUSTER_RESTORED}`);
   }
 
-  /** The simulated operator repairs the membership throughout the run. */
+  /** Promotes learners that have caught up, once a second throughout the run. */
   #tend(): void {
     this.#operator.tend();
     this.#world.in(SECOND_US, () => this.#tend());
@@ -257,7 +260,10 @@ class Restores implements Run {
     return this.#truths.at(-1) as Truth;
   }
 
-  /** Clients may hold locks of any cluster. Indexes, and so session IDs, are never reused. */
+  /**
+   * Looks up a lock request in all clusters, because a client may still hold a lock of an earlier one. Session ids are
+   * log indexes, which are never reused.
+   */
   #request(session: number, handle: number): ReturnType<Truth['request']> {
     for (const truth of this.#truths) {
       const request = truth.request(session, handle);

@@ -13,7 +13,10 @@ import { OneHistory } from './one-history.ts';
 import { Operator, truthOf } from './operator.ts';
 
 export const MEMBERS: readonly NodeId[] = ['n1', 'n2', 'n3'].map(nodeId);
-/** Clusters begin at least a second apart, which is a million indexes, and no run has half as many entries. */
+/**
+ * Log indexes that differ by less than this belong to the same cluster. Clusters are bootstrapped at least a second
+ * apart, which is a million indexes, and no run has half as many entries.
+ */
 const CLUSTER_INDEXES = 500_000;
 const REPAIR_SECONDS = 40;
 const ELECTION_US = 5 * SECOND_US;
@@ -37,7 +40,7 @@ export class Site {
   readonly #ttlMs: number;
   readonly #operator: Operator;
   readonly #newTruth: () => Truth;
-  /** The checker of each cluster's log, by the first index that was seen of it. */
+  /** The checker for each cluster's log, keyed by the first index that was seen in that log. */
   readonly #truths = new Map<number, Truth>();
 
   constructor({ world, trace, counters }: RunParts, profile: ServiceProfile, chance: Chance) {
@@ -91,7 +94,7 @@ export class Site {
     if (!(await this.#operator.backUp())) throw new Violation('liveness', 'a healthy cluster gives no backup');
   }
 
-  /** Takes a backup, loses all disks, and waits until all leases have ended. */
+  /** Takes a backup, then destroys all disks and waits until all leases have expired. */
   async destroy(): Promise<void> {
     await this.backUp();
     for (const machine of this.machines) {
@@ -143,8 +146,8 @@ export class Site {
   }
 
   /**
-   * Checks that the cluster that leads now keeps its nodes and continues granting, with no election unless the network
-   * loses segments.
+   * Checks that the current leader's cluster keeps its nodes and continues to grant locks for `seconds`. An election is
+   * allowed only if the network loses packets.
    */
   async staysHealthy(seconds: number): Promise<void> {
     const leader = await this.onlyLeader();
@@ -161,7 +164,7 @@ export class Site {
   }
 
   /**
-   * Applies the documented remedies until all machines are voters of one cluster that grants: empties every node of
+   * Applies the documented remedies until all machines are voters of one cluster that grants locks: wipes every node of
    * another cluster, and adds, replaces and promotes members.
    */
   async repair(): Promise<void> {

@@ -20,7 +20,7 @@ export class TokenJudge {
     return this.#highest;
   }
 
-  /** Another cluster has begun. */
+  /** Records that a new cluster has replaced the old one. Its tokens must exceed all tokens seen so far. */
   clusterBegan(): void {
     this.#floor = this.#highest;
   }
@@ -35,7 +35,7 @@ export class TokenJudge {
     this.#notifiedUs.set(client, this.#world.nowUs);
   }
 
-  /** Takes the report of a client that keeps a history. */
+  /** Checks the fencing token in a client's report of a successful acquire or upgrade. Ignores other reports. */
   take(client: string, report: WorkerReport): void {
     if (report.type !== 'line' || report.line.result !== 'ok' || report.line.token === null) return;
     if (report.line.op === 'acquire' || report.line.op === 'upgrade') this.told(client, report.line.token);
