@@ -139,7 +139,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '9. Acknowledged operations are durable': {
     'jepsen-style-tests/test/acceptance/synced-writes.test.ts': [
-      'with one worker, each operation is synced on two nodes before it is acknowledged',
+      'each of a client’s sequential operations is synced to disk on two of three nodes before it is acknowledged',
     ],
     'jepsen-style-tests/test/acceptance/copies.slow.test.ts': [
       'nodes started from copied data directories never serve, whether the originals keep running, freeze or restart',

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 
-/** Parsers for the values of options. Each throws commander's InvalidArgumentError with what was expected. */
+/** Parses a number above 0. Like all option parsers in this file, it throws commander's InvalidArgumentError. */
 
 export function positiveNumber(text: string): number {
   const value = Number(text);
@@ -8,7 +8,7 @@ export function positiveNumber(text: string): number {
   return value;
 }
 
-/** Parses a whole number, where 0 means "skip this". */
+/** Parses a whole number that may be 0. Options use 0 to skip a part of a benchmark. */
 export function count(text: string): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
   if (!Number.isSafeInteger(value) || value < 0) throw new InvalidArgumentError('a whole number is expected.');

@@ -12,7 +12,9 @@ export interface CompareOptions {
   readonly w3?: W3Options;
 }
 
-/** Runs the chosen workloads against all systems that can be started here. The systems take turns within one run. */
+/**
+ * Runs the chosen workloads against every lock service that is installed. The services' measurements are interleaved.
+ */
 export async function compare(
   context: Context,
   systems: readonly LockSystem[],

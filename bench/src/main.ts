@@ -52,7 +52,7 @@ interface LoadOptions extends CommonOptions, TimingOptions {
   readonly loadNodeOptions?: string;
 }
 
-/** Options that belong to every command. */
+/** Adds the options that every benchmark command has. */
 function withCommon(command: Command): Command {
   return command
     .addOption(
@@ -74,7 +74,7 @@ function withTiming(command: Command, seconds = 4): Command {
     .option('--nodes <n>', 'nodes of the lockd cluster', wholeNumber, 3);
 }
 
-/** Options of commands that compare calls in paired rounds. */
+/** Adds the options of benchmarks that compare several locking APIs in interleaved rounds. */
 function withRounds(command: Command, workers: string): Command {
   return withCommon(command)
     .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 5)
@@ -93,7 +93,7 @@ function dimensionNamed(name: string): Dimension {
   return found;
 }
 
-/** Options of commands that put load on systems. */
+/** Adds the options of the throughput, contention and failover benchmarks. */
 function withLoad(command: Command, workers: string): Command {
   return withTiming(withCommon(command), 5)
     .option('--workers <list>', 'concurrent workers of the uncontended load', wholeNumbers, wholeNumbers(workers))
@@ -339,7 +339,7 @@ withCommon(program.command('micro'))
   });
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  // `exit` handlers stop the servers and remove their data.
+  // Exit explicitly on a signal, so that the `exit` handlers stop the servers and remove their data.
   process.once(signal, () => process.exit(signal === 'SIGINT' ? 130 : 143));
 }
 

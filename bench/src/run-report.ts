@@ -5,7 +5,7 @@ import type { Findings, Report } from './report/report.ts';
 import { saveReport } from './report/save.ts';
 import type { Context } from './scenarios/context.ts';
 
-/** Options that every command of the bench has. */
+/** Options that every benchmark command has. */
 export interface CommonOptions {
   readonly output: 'text' | 'json';
   readonly save?: string;
@@ -14,8 +14,8 @@ export interface CommonOptions {
 }
 
 /**
- * Runs a scenario in its own directory, and removes the directory afterwards. Prints the report on stdout and progress
- * on stderr. Saves the report if the options ask for it.
+ * Runs a benchmark with a temporary directory, which is removed afterwards. Prints the report on stdout and progress on
+ * stderr. With `options.save`, also saves the report.
  */
 export async function runReport(
   options: CommonOptions,

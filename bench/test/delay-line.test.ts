@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { DelayLine, MAX_BYTES_UNDER_WAY, type PreciseClock } from '../src/relay/delay-line.ts';
 
-/** A manual clock. */
+/** A fake clock that advances only through `moveTo`. */
 class TestTime implements PreciseClock {
   #nowMs = 0;
   #due: { readonly dueMs: number; readonly callback: () => void }[] = [];
@@ -21,7 +21,7 @@ class TestTime implements PreciseClock {
     const due = this.#due.filter(({ dueMs }) => dueMs <= nowMs);
     this.#due = this.#due.filter(({ dueMs }) => dueMs > nowMs);
     for (const { callback } of due) callback();
-    // A stream emits 'end' one turn after its last bytes.
+    // Yield twice, because a stream emits 'end' one event loop iteration after its last bytes.
     await turn();
     await turn();
   }
@@ -36,7 +36,7 @@ function lineWith(time: TestTime, openMs = 0): { readonly from: PassThrough; rea
   return { from, heard };
 }
 
-test('DelayLine delivers each write in order after the delay, and then the end of the stream', async () => {
+test('the benchmark’s latency relay delivers writes in order after the configured delay, followed by the end of the stream', async () => {
   const time = new TestTime();
   const { from, heard } = lineWith(time);
   from.write('first');
@@ -51,7 +51,7 @@ test('DelayLine delivers each write in order after the delay, and then the end o
   expect(heard).toEqual(['first', 'second', 'end']);
 });
 
-test('DelayLine starts the delay of an early write only when the connection is open', async () => {
+test('the benchmark’s latency relay counts the delay from the connection’s opening for bytes written before it opened', async () => {
   const time = new TestTime();
   const { from, heard } = lineWith(time, 10);
   from.write('early');
@@ -61,7 +61,7 @@ test('DelayLine starts the delay of an early write only when the connection is o
   expect(heard).toEqual(['early']);
 });
 
-test('DelayLine pauses the sender while too many bytes are in flight', async () => {
+test('the benchmark’s latency relay pauses the sender while too many bytes are in flight', async () => {
   const time = new TestTime();
   const { from } = lineWith(time);
   from.write(Buffer.alloc(MAX_BYTES_UNDER_WAY));

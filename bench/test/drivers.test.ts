@@ -39,11 +39,11 @@ describe('RESP', () => {
     [':7\r\n', 7],
     ['$-1\r\n', null],
     ['$2\r\nab\r\n', 'ab'],
-  ])('the Redis reply %j is parsed', (text, value) => {
+  ])('the Redis reply parser decodes %j to its value and end offset', (text, value) => {
     expect(parseReply(`xx${text}`, 2)).toEqual({ value, end: text.length + 2 });
   });
 
-  test('parseReply returns an Error for an error reply, undefined for a partial reply, and throws for an array', () => {
+  test('the Redis reply parser returns an Error for an error reply, returns undefined for a partial reply, and throws for an array', () => {
     expect(parseReply('-ERR no\r\n', 0)?.value).toEqual(new Error('redis: ERR no'));
     expect(parseReply('$5\r\nabc', 0)).toBeUndefined();
     expect(parseReply('+OK', 0)).toBeUndefined();
@@ -59,8 +59,8 @@ describe('the ZooKeeper wire format', () => {
     expect([reader.int(), reader.int(), reader.string()]).toEqual([7, 1, '/a']);
   });
 
-  test('a ZooKeeper connect response decodes to the session, timeout and password of the request', () => {
-    // The response has the same fields as the request, except for the last zxid.
+  test('the ZooKeeper driver decodes the session ID, timeout and password from a connect response', () => {
+    // Build a response by removing the `lastZxidSeen` field from a request. The other fields are the same.
     const frame = connectFrame({ timeoutMs: 15_000, session: 0x1234n, password: Buffer.from('secret') });
     const response = Buffer.concat([frame.subarray(4, 8), frame.subarray(16)]);
     expect(readConnectResponse(response)).toEqual({

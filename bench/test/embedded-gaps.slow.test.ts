@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createScratch } from '../src/processes/scratch.ts';
 import { runEmbeddedGaps } from '../src/scenarios/embedded-gaps.ts';
 
-test('no guarantee is violated under load while embedded instances are deployed and scaled', async () => {
+test('lock holders never overlap and fencing tokens increase while embedded instances are redeployed and scaled under load', async () => {
   const scratch = createScratch(undefined, false);
   onTestFinished(() => scratch.remove());
   const options = { short: true, only: ['without surge', 'scale 3 → 1 → 3'] };

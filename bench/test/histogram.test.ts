@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Histogram } from '../src/measure/histogram.ts';
 
-/** The value at a rank, from all values: what the histogram approximates. */
+/** Computes the exact percentile from all values, as the reference for the histogram's approximation. */
 function exactPercentile(values: readonly number[], percent: number): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.max(1, Math.ceil((percent / 100) * sorted.length)) - 1] as number;
@@ -20,12 +20,12 @@ const values = fc.array(fc.oneof(fc.nat(300), fc.nat(1_000_000), fc.integer({ mi
 });
 
 describe('the latency histogram', () => {
-  test('the histogram is exact for values below 256', () => {
+  test('the latency histogram reports exact percentiles for values below 256', () => {
     const histogram = histogramOf(Array.from({ length: 256 }, (_, value) => value));
     expect([histogram.percentile(50), histogram.percentile(99), histogram.max]).toEqual([127, 253, 255]);
   });
 
-  test('the histogram gives any percentile to within one part in 128', () => {
+  test('the latency histogram reports any percentile with a relative error of at most 1/128', () => {
     fc.assert(
       fc.property(values, fc.double({ min: 0, max: 100, noNaN: true }), (recorded, percent) => {
         const exact = exactPercentile(recorded, percent);

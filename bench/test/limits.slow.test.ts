@@ -5,7 +5,7 @@ import { runLimit } from '../src/scenarios/limits.ts';
 
 const HEAP_MIB = 128;
 
-test('with a 128 MiB heap, a client that takes too many locks is refused, another keeps its lock, and the node restarts', async () => {
+test('a node with a 128 MiB heap refuses a client that takes too many locks, restarts successfully, and preserves another client’s lock', async () => {
   const scratch = createScratch(undefined, false);
   try {
     const limit = LIMIT_CASES.find(({ name }) => name === 'locks with full metadata')!;

@@ -10,7 +10,7 @@ import { jainFairness } from '../src/measure/statistics.ts';
 import { pause } from '../src/processes/children.ts';
 
 const cycles = { type: 'cycles', prefix: 'test', workers: 4, warmUpMs: 10, measureMs: 60 } as const;
-/** Each acquire takes a millisecond. Without that, virtual time would not advance. */
+/** Creates an in-memory driver whose acquires take 1 ms. With instant acquires, the fake timers would never advance. */
 const memory = (): LockDriver => createMemoryDriver(1);
 
 beforeEach(() => void vi.useFakeTimers());
@@ -24,7 +24,7 @@ async function finished<Result>(work: Promise<Result>): Promise<Result> {
   return result;
 }
 
-/** A service that stops answering `fromMs` after its first request, for `forMs`. */
+/** Creates a fake lock service that stalls for `forMs`, starting `fromMs` after its first request. */
 function stallingDriver(fromMs: number, forMs: number): LockDriver {
   let begun: number | undefined;
   return {
@@ -41,7 +41,7 @@ function stallingDriver(fromMs: number, forMs: number): LockDriver {
 }
 
 describe('closed-loop load', () => {
-  test('a closed-loop run reports the start and end of its measurement, and counts cycles', async () => {
+  test('the load generator signals the start and end of its measurement, and counts completed acquire-release cycles', async () => {
     const phases: string[] = [];
     const result = await finished(runCycles(memory(), cycles, (phase) => phases.push(phase)));
     expect(phases).toEqual(['measuring', 'measured']);
@@ -50,7 +50,7 @@ describe('closed-loop load', () => {
     expect(result.errors).toEqual({});
   });
 
-  test('a closed-loop run records an acquire that began during the measurement and ended after it', async () => {
+  test('the load generator records the latency of an acquire that starts during the measurement and ends after it', async () => {
     let answer = (): void => undefined;
     const nextAnswer = (): Promise<void> =>
       new Promise((resolve) => {
@@ -74,7 +74,7 @@ describe('closed-loop load', () => {
     expect(result.cycles).toBe(cycles.workers);
   });
 
-  test('a closed-loop run counts errors by code, and continues', async () => {
+  test('the load generator counts failed acquires by error code instead of aborting', async () => {
     const refusing: LockDriver = {
       acquire: () => Promise.reject(Object.assign(new Error('no'), { code: 'LOCKD_OVERLOADED' })),
       release: async () => undefined,
@@ -87,7 +87,7 @@ describe('closed-loop load', () => {
 });
 
 describe('open-loop load', () => {
-  test('an open-loop run starts cycles at the configured rate', async () => {
+  test('the load generator in fixed-rate mode starts acquires at the configured rate', async () => {
     const result = await finished(
       runCycles(memory(), { ...cycles, measureMs: 200, ratePerSecond: 1000 }, () => undefined),
     );
@@ -95,7 +95,7 @@ describe('open-loop load', () => {
     expect(Histogram.fromData(result.acquire).count).toBeLessThan(220);
   });
 
-  test('a stall delays every request that was due during it in an open loop, but only one in a closed loop', async () => {
+  test('a server stall raises the latency of many requests under fixed-rate load, but of few when each request waits for the previous one', async () => {
     const workload = { ...cycles, workers: 1, warmUpMs: 0, measureMs: 400 };
     const closed = await finished(runCycles(stallingDriver(100, 200), workload, () => undefined));
     const open = await finished(
@@ -112,7 +112,7 @@ describe('open-loop load', () => {
   });
 });
 
-test('the contended workload reports high fairness for a service with a FIFO queue', async () => {
+test('the lock contention benchmark reports high fairness for a service with a FIFO queue', async () => {
   const workload = { type: 'contended', prefix: 'test', workers: 8, warmUpMs: 10, measureMs: 100 } as const;
   const result = await finished(runContended(memory(), workload, () => undefined));
   expect(result.cycles).toBeGreaterThan(8);
@@ -121,7 +121,7 @@ test('the contended workload reports high fairness for a service with a FIFO que
   expect(Histogram.fromData(result.handOff as NonNullable<typeof result.handOff>).count).toBeGreaterThan(0);
 });
 
-test('GapMonitor reports the longest time without a grant since the last mark', async () => {
+test('the failover benchmark’s monitor reports the longest time without a grant since it was last reset', async () => {
   const watch = new GapMonitor(stallingDriver(100, 400), {
     type: 'watch-gaps',
     prefix: 'test',
@@ -139,7 +139,7 @@ test('GapMonitor reports the longest time without a grant since the last mark', 
   await finished(watch.finish());
 });
 
-test('the hold workload keeps its locks until releaseAll, which releases each once', async () => {
+test('the held-locks benchmark keeps its locks until releaseAll(), which releases each lock exactly once', async () => {
   const holding = new Holding(memory());
   const held = await finished(holding.hold({ type: 'hold', prefix: 'test', count: 100, inFlight: 7 }));
   expect(held.cycles).toBe(100);

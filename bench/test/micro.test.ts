@@ -8,10 +8,10 @@ import { microCases } from '../src/scenarios/micro.ts';
 const directory = mkdtempSync(join(tmpdir(), 'lockd-bench-micro-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
 
-// Checks that the benchmarks still run. No test here asserts on their speed.
+// These tests only check that the micro-benchmarks still run. They do not assert on speed.
 describe('each micro-benchmark', () => {
   test.each(microCases(directory).map((each) => [each.name, each] as const))(
-    'the micro-benchmark "%s" runs',
+    'the micro-benchmark "%s" runs and reports a time per operation',
     async (_, each) => {
       const [result] = await runMicro([each], { operations: 70, samples: 2 });
       expect(result?.operations).toBeGreaterThanOrEqual(2);
@@ -21,7 +21,7 @@ describe('each micro-benchmark', () => {
 });
 
 describe('the micro-benchmark runner', () => {
-  test('the runner interleaves the samples of its cases, after one warm-up run each', async () => {
+  test('the micro-benchmark runner warms up each benchmark once, and then interleaves their samples', async () => {
     const order: string[] = [];
     const named = (name: string): MicroCase => ({
       name,
@@ -41,7 +41,7 @@ describe('the micro-benchmark runner', () => {
     ]);
   });
 
-  test('the runner closes a case that throws', async () => {
+  test('the micro-benchmark runner cleans up a benchmark that throws', async () => {
     let closed = false;
     const failing: MicroCase = {
       name: 'failing',

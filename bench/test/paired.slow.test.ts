@@ -9,7 +9,10 @@ import { countErrors } from '../src/scenarios/measure.ts';
 import type { Row } from '../src/scenarios/paired.ts';
 import { runWithLock } from '../src/scenarios/with-lock.ts';
 
-/** Each row needs one cycle in its measured time, so that time must outlast a stall of the machine. */
+/**
+ * Settings for a short run. Each measurement must complete at least one acquire and release, so `measureMs` must
+ * outlast a stall of a busy machine.
+ */
 const BRIEF = { workers: [2], repeats: 1, warmUpMs: 50, measureMs: 3500 };
 const ROOT = join(import.meta.dirname, '..', '..');
 
@@ -19,14 +22,14 @@ function contextOfTest() {
   return { scratch, log: () => undefined };
 }
 
-/** Returns the names of the rows that have completed cycles without an error. */
+/** Returns the names of the measured APIs that acquired and released locks in every sample, without errors. */
 function working(data: unknown) {
   const { rows } = data as { rows: Row[] };
   const works = ({ samples }: Row) => samples.every(({ cycles }) => cycles > 0) && countErrors(samples) === 0;
   return rows.filter(works).map(({ name }) => name);
 }
 
-test('the with-lock benchmark completes cycles for every lockd variant', async () => {
+test('the with-lock benchmark acquires and releases locks without errors on standalone and embedded lockd, and with proper-lockfile', async () => {
   const { data } = await runWithLock(contextOfTest(), {
     ...BRIEF,
     quietMs: 0,
@@ -43,22 +46,22 @@ test('the with-lock benchmark completes cycles for every lockd variant', async (
   ]);
 }, 600_000);
 
-test('the http benchmark completes cycles against the HTTP API', async () => {
+test('the http benchmark acquires and releases locks through the HTTP API without errors', async () => {
   const { data } = await runHttp(contextOfTest(), BRIEF);
   expect(working(data)).toContain('lockd /v1/acquire');
 }, 600_000);
 
-test('the access benchmark completes cycles with and without an access file', async () => {
+test('the access control benchmark acquires and releases locks without errors, with and without an access file', async () => {
   const { data } = await runAccess(contextOfTest(), BRIEF);
   expect(working(data)).toEqual(['no access file', '100 credentials', 'no access file, second cluster']);
 }, 600_000);
 
-test('--against measures both calls in both builds', async () => {
+test('the benchmark option --against measures acquire() and withLock() in both of the compared builds', async () => {
   const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 1 });
   expect(working(data)).toHaveLength(4);
 }, 600_000);
 
-test('the counts benchmark finds one call in the client, and log writes in every node', async () => {
+test('the call-counting benchmark reports one withLock() call per operation in the client, and thread-pool jobs on the leader and followers', async () => {
   const { data } = await runCounts(contextOfTest(), { seconds: 3.5, top: 5000 });
   const { totals, mostCalled } = data as Record<'totals' | 'mostCalled', Record<string, Record<string, number>>>;
   expect(Object.entries(mostCalled).find(([name]) => name.endsWith(' withLock'))?.[1]['client']).toBeCloseTo(1, 0);

@@ -5,7 +5,7 @@ import { createScratch } from '../src/processes/scratch.ts';
 import { pipelineSystem } from '../src/systems/pipeline-system.ts';
 
 describe('the baseline pipeline server', () => {
-  test('the baseline pipeline grants a lock in FIFO order, and its processes exit on stop', async () => {
+  test('the benchmark’s minimal baseline server grants a lock in FIFO order, and its processes exit when it is stopped', async () => {
     const scratch = createScratch(undefined, false);
     const system = await pipelineSystem.start(scratch);
     try {
@@ -22,7 +22,7 @@ describe('the baseline pipeline server', () => {
         grants.push(worker);
         await driver.release(worker, handle);
       });
-      // Answered after the two above have been queued: requests of one connection keep their order.
+      // Requests on one connection are processed in order, so these round trips ensure that both waiters are queued.
       for (const worker of [1, 2]) await driver.release(worker, await driver.acquire(worker, `other ${worker}`));
       expect(grants).toEqual([]);
       await driver.release(0, first);

@@ -5,15 +5,15 @@ describe('/proc/<pid>/stat', () => {
   const line = (command: string): string =>
     `4711 (${command}) S 1 4711 4711 0 -1 4194560 1000 0 0 0 250 50 0 0 20 0 11 0 12345 1000000000 2560 18446744073709551615 1 1 0 0 0 0 0`;
 
-  test('parseProcStat returns the sum of user and system time, and the resident size', () => {
+  test('the /proc/<pid>/stat parser returns the sum of user and system CPU time, and the resident memory', () => {
     expect(parseProcStat(line('node'), 100, 4096)).toEqual({ cpuSeconds: 3, rssBytes: 2560 * 4096 });
   });
 
-  test('parseProcStat accepts a command name with spaces and parentheses', () => {
+  test('the /proc/<pid>/stat parser accepts a command name with spaces and parentheses', () => {
     expect(parseProcStat(line('a (b) c) S 9'), 100, 4096)).toEqual(parseProcStat(line('node'), 100, 4096));
   });
 
-  test('parseProcStat rejects a line with too few fields', () => {
+  test('the /proc/<pid>/stat parser rejects a line with too few fields', () => {
     expect(() => parseProcStat('4711 (node) S 1', 100, 4096)).toThrow('not a line');
   });
 });
@@ -24,11 +24,11 @@ describe('ps', () => {
     ['12:34.00 10\n', 754, 10 * 1024],
     ['01:02:03 1\n', 3723, 1024],
     ['2-00:00:01 1\n', 172_801, 1024],
-  ])('parsePs reads CPU time and resident size from %j', (output, cpuSeconds, rssBytes) => {
+  ])('the parser for ps output reads CPU time and resident memory from %j', (output, cpuSeconds, rssBytes) => {
     expect(parsePs(output)).toEqual({ cpuSeconds, rssBytes });
   });
 
-  test('parsePs rejects empty output', () => {
+  test('the parser for ps output rejects an empty string', () => {
     expect(() => parsePs('')).toThrow('unexpected output of ps');
   });
 });
@@ -44,7 +44,7 @@ describe('a running process', () => {
     expect(after?.rssBytes).toBeGreaterThan(1024 * 1024);
   });
 
-  test('a process that does not exist has undefined usage', () => {
+  test('reading the CPU and memory usage of a nonexistent process returns undefined', () => {
     expect(readProcessUsage(2 ** 22 + 7)).toBeUndefined();
     expect(cpuBetween(undefined, readProcessUsage(process.pid))).toBeUndefined();
   });

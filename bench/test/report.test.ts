@@ -62,16 +62,16 @@ describe('number formatting', () => {
     [0, '0'],
     [undefined, '–'],
     [Number.NaN, '–'],
-  ])('%s is shown as %s', (value, text) => {
+  ])('a benchmark report formats the number %s as %s', (value, text) => {
     expect(formatNumber(value)).toBe(text);
   });
 
-  test('a missing count, duration or ratio is shown as a dash', () => {
+  test('a benchmark report shows a missing count, duration or ratio as a dash', () => {
     expect([formatCount(undefined), formatMillis(undefined), formatRatio(undefined)]).toEqual(['–', '–', '–']);
   });
 });
 
-test('a table is rendered as aligned Markdown, with pipes in cells escaped', () => {
+test('a benchmark table is rendered as aligned Markdown, with pipes in cells escaped', () => {
   expect(tableToMarkdown(report.tables[0] as Report['tables'][number])).toBe(
     ['### A table', '', '| what   | value |', '| ------ | ----: |', '| a\\|b   |     1 |', '| longer |    23 |'].join(
       '\n',
@@ -79,7 +79,7 @@ test('a table is rendered as aligned Markdown, with pipes in cells escaped', () 
   );
 });
 
-test('a report names machine, commit, versions and notes', () => {
+test('a Markdown benchmark report includes the machine, the commit, the service versions and the notes', () => {
   const text = reportToMarkdown(report, ['a.svg']);
   for (const part of [
     '2 cores (a processor)',
@@ -93,19 +93,19 @@ test('a report names machine, commit, versions and notes', () => {
 });
 
 describe('a chart', () => {
-  test('a chart is a self-contained SVG with escaped text', () => {
+  test('a benchmark chart is rendered as a self-contained SVG with escaped text', () => {
     const svg = chartToSvg(report.charts[0] as Report['charts'][number]);
     expect(svg).toMatch(/^<svg xmlns="http:\/\/www\.w3\.org\/2000\/svg"/);
     expect(svg).toContain('A &lt;chart&gt;');
     expect(svg).not.toMatch(/<script|href/);
   });
 
-  test('a chart has no bar for a missing value', () => {
+  test('a benchmark chart draws no bar for a missing value', () => {
     const bars = chartToSvg(report.charts[0] as Report['charts'][number]).match(/<rect[^>]*><title>/g) ?? [];
     expect(bars).toHaveLength(1);
   });
 
-  test('bar heights are proportional to their values on a linear scale', () => {
+  test('a benchmark chart with a linear scale draws bar heights proportional to their values', () => {
     const heights = [
       ...chartToSvg({
         ...report.charts[0],
@@ -125,20 +125,20 @@ describe('saveReport', () => {
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  test('saveReport writes the Markdown, the unrounded JSON and the chart', () => {
+  test('saving a benchmark report writes a Markdown file, a JSON file with the unrounded data, and an SVG chart', () => {
     expect(saveReport(report, 'peers', directory)).toEqual(['peers.md', 'peers.json', 'peers.svg']);
     expect(readdirSync(directory).sort()).toEqual(['peers.json', 'peers.md', 'peers.svg']);
     expect(JSON.parse(readFileSync(join(directory, 'peers.json'), 'utf8'))).toEqual(JSON.parse(JSON.stringify(report)));
     expect(readFileSync(join(directory, 'peers.md'), 'utf8')).toContain('](peers.svg)');
   });
 
-  test('saveReport rejects a name that is empty, hidden or a path', () => {
+  test('saving a benchmark report throws if the file name is empty, begins with a dot or is a path', () => {
     for (const name of ['../peers', 'a/b', '', '.hidden'])
       expect(() => saveReport(report, name, directory)).toThrow(RangeError);
   });
 });
 
-test('the throughput table relates every system to lockd at the same number of workers, and counts CPU by process', () => {
+test('the benchmark’s throughput tables show lockd’s speed relative to each other service, and the CPU time per process role', () => {
   const acquire = { count: 1, mean: 1000, p50: 1000, p99: 2000, p999: 3000, max: 4000 };
   const sample = (cyclesPerSecond: number) => ({
     cyclesPerSecond,
@@ -159,6 +159,6 @@ test('the throughput table relates every system to lockd at the same number of w
   const [rates, cpu] = w1Tables(cells, { repeats: 3, warmUpMs: 1, measureMs: 5000, workers: [1] });
   expect(rates?.rows[0]?.slice(0, 5)).toEqual(['lockd', '1', '1,000', '30 %', '1.00']);
   expect(rates?.rows[1]?.[8]).toBe('2.00×');
-  // 2, 1 and 1 seconds over 5,000 cycles (the median sample).
+  // The median sample has 5,000 cycles, with 2 CPU seconds on the leader and 1 on each follower.
   expect(cpu?.rows[0]?.slice(2, 6)).toEqual(['0.400', '0.200', '0.800', '0.100']);
 });

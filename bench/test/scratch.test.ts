@@ -8,7 +8,7 @@ vi.mock('node:fs', async (original) => {
   return { ...fs, rmSync: vi.fn<typeof rmSync>(fs.rmSync) };
 });
 
-test('removing the scratch directory is retried after ENOTEMPTY', () => {
+test('the benchmark retries removing its temporary directory after ENOTEMPTY', () => {
   const scratch = createScratch(undefined, false);
   scratch.make('server');
   vi.mocked(rmSync).mockImplementationOnce(() => {

@@ -11,7 +11,7 @@ describe('the median', () => {
     expect(median(values)).toBe(expected);
   });
 
-  test('the median of an empty array throws', () => {
+  test('median() throws for an empty array', () => {
     expect(() => median([])).toThrow(RangeError);
   });
 
@@ -22,7 +22,7 @@ describe('the median', () => {
   });
 });
 
-test('the spread is the range of the values as a percentage of their median', () => {
+test('spreadPercent() returns the range of the values as a percentage of their median', () => {
   expect(spreadPercent([90, 100, 120])).toBe(30);
 });
 

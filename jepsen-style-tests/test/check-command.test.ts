@@ -29,26 +29,26 @@ function check(...files: readonly string[]): {
 }
 
 describe('--check', () => {
-  test('--check exits with 0 for a valid history, and with 1 if a check fails', () => {
+  test('the Jepsen-style harness’s --check exits with 0 for a valid history, and with 1 for a history with a violation', () => {
     expect(check(good).code).toBe(0);
     const { code, out } = check(good, bad);
     expect(code).toBe(1);
     expect(out.match(/had k at the same time/g)).toHaveLength(1);
   });
 
-  test('--check checks every history file in a directory', () => {
+  test('the Jepsen-style harness’s --check verifies every history file in a directory', () => {
     const { code, out } = check(own('known-good'));
     expect(code).toBe(0);
     expect(out.match(/\.jsonl$/gm)?.length).toBeGreaterThan(10);
   });
 
-  test('--check exits with 2 for an empty history, instead of passing it', () => {
+  test('the Jepsen-style harness’s --check exits with 2 for an empty history, instead of passing it', () => {
     const { code, out } = check(file('empty.jsonl', ''));
     expect(code).toBe(2);
     expect(out).toContain('there is nothing to judge');
   });
 
-  test('--check reports the file and line that it cannot parse, and still checks the other files', () => {
+  test('the Jepsen-style harness’s --check reports the file and line that it cannot parse, and still checks the other files', () => {
     const cut = file('cut.jsonl', '{"client":"c1","op":"acq');
     const { code, out, err } = check(cut, join(directory, 'absent.jsonl'), bad);
     expect(code).toBe(1);
@@ -56,7 +56,7 @@ describe('--check', () => {
     expect(err).toMatch(/^could not be read: .*cut\.jsonl:1: not JSON .*\n.*no such file.*absent\.jsonl'\n$/);
   });
 
-  test('--check finishes with the right exit code if its standard output is closed', async () => {
+  test('the Jepsen-style harness’s --check still exits with the right code if its standard output is closed early', async () => {
     const child = spawn(process.execPath, [main, '--check', good, good, bad], { stdio: ['ignore', 'pipe', 'pipe'] });
     child.stdout.once('data', () => child.stdout.destroy());
     let err = '';

@@ -12,7 +12,7 @@ const filesOf = (name: string): string[] => readdirSync(folder(name)).filter((fi
 
 describe('known-bad histories are rejected, each by the check its file is named after', () => {
   for (const file of filesOf('known-bad')) {
-    test(`the history ${file} fails the check that its name begins with`, async () => {
+    test(`the known-bad lock history ${file} fails the consistency check that the file is named after`, async () => {
       const expected = (file.split('--')[0] as string).replaceAll('-', ' ');
       const verdicts = checkHistory(await readHistory(`${folder('known-bad')}/${file}`));
       const verdict = verdicts.find(({ check }) => check.replaceAll(',', '') === expected);
@@ -25,14 +25,14 @@ describe('known-bad histories are rejected, each by the check its file is named 
 
 describe('known-good histories pass every check', () => {
   for (const file of filesOf('known-good')) {
-    test(`the history ${file} passes every check`, async () => {
+    test(`the known-good lock history ${file} passes every consistency check`, async () => {
       const verdicts = checkHistory(await readHistory(`${folder('known-good')}/${file}`));
       expect(verdicts.filter(({ outcome }) => outcome !== 'pass' && outcome !== 'nothing')).toEqual([]);
     });
   }
 });
 
-test('verdicts do not depend on the order of the lines in a file', async () => {
+test('the history checkers give the same results if the lines of a history file are reversed', async () => {
   const outcomes = (lines: readonly HistoryLine[]): unknown[] =>
     checkHistory(lines).map(({ check, outcome, judged }) => `${check}: ${outcome} (${judged})`);
   for (const name of ['known-bad', 'known-good'])
@@ -42,7 +42,7 @@ test('verdicts do not depend on the order of the lines in a file', async () => {
     }
 });
 
-test('a decreasing token fails only the token monotonicity check, not the lease check', async () => {
+test('a history with a decreasing fencing token fails the token monotonicity check and no other check', async () => {
   for (const file of ['token-went-back', 'token-of-a-waiter-went-back']) {
     const verdicts = checkHistory(await readHistory(`${folder('known-bad')}/token-monotonicity--${file}.jsonl`));
     expect(verdicts.filter(({ outcome }) => outcome === 'fail').map(({ check }) => check)).toEqual([
@@ -51,7 +51,7 @@ test('a decreasing token fails only the token monotonicity check, not the lease 
   }
 });
 
-test('the counterexample for a FIFO violation includes the end of each hold', async () => {
+test('the checker’s counterexample for a FIFO violation includes the release or expiry of each grant involved', async () => {
   const verdicts = checkHistory(
     await readHistory(`${folder('known-bad')}/first-come-first-served--later-one-first.jsonl`),
   );
@@ -64,7 +64,7 @@ test('the counterexample for a FIFO violation includes the end of each hold', as
   ]);
 });
 
-test('a linearizability failure describes a minimal counterexample in sentences', async () => {
+test('the linearizability checker describes a violation with a minimal counterexample, in plain sentences', async () => {
   const [verdict] = checkHistory(
     await readHistory(`${folder('known-bad')}/linearizability--two-holders-among-many.jsonl`),
   );
@@ -79,7 +79,7 @@ test('a linearizability failure describes a minimal counterexample in sentences'
   ]);
 });
 
-test('a linearizability failure names the response that no order of operations explains', async () => {
+test('the linearizability checker reports the response that no order of the operations can explain', async () => {
   const [verdict] = checkHistory(
     await readHistory(`${folder('known-bad')}/linearizability--stale-read-says-free.jsonl`),
   );
@@ -103,7 +103,7 @@ function lineOf(owner: string, call: number, returned: number, more: Partial<His
   };
 }
 
-test('the counterexample names the two overlapping holders, not a later waiter', () => {
+test('the linearizability checker’s counterexample names the two overlapping lock holders, not a later waiter', () => {
   const [verdict] = checkHistory([
     lineOf('c3/1', 10, 11, {}),
     lineOf('c1/1', 12, 20, {}),
@@ -115,7 +115,7 @@ test('the counterexample names the two overlapping holders, not a later waiter',
   expect(verdict?.summary).toContain('c3/1 (token 10) and c1/1 (token 12) had k at the same time');
 });
 
-test('the counterexample omits an unrelated earlier holder when a later release fails', () => {
+test('the linearizability checker’s counterexample for two overlapping holders omits an earlier holder that released correctly', () => {
   const [verdict] = checkHistory([
     lineOf('c0/1', 1, 2, {}),
     lineOf('c0/1', 3, 4, { op: 'release', token: null }),
@@ -127,7 +127,7 @@ test('the counterexample omits an unrelated earlier holder when a later release 
   expect(verdict?.failures[0]?.window.map(({ owner }) => owner)).not.toContain('c0/1');
 });
 
-test('the counterexample for two holders does not blame a correctly refused upgrade', () => {
+test('the linearizability checker reports two overlapping holders, not a correctly refused shared-to-exclusive upgrade in the same history', () => {
   const shared = { mode: 'shared', token: 5 } as const;
   const [verdict] = checkHistory([
     lineOf('c0/1', 1, 2, shared),
@@ -190,8 +190,7 @@ function longHistory(operations: number, keys: number, clients: number, seed: nu
     } else if (dice < 0.3) lines.push(line({ op: 'acquire', owner, result: 'fail', holder: lock.holder }));
     else if (dice > 0.98 && now > lock.sinceNs + 5_000_000) lock.holder = undefined;
     else if (dice > 0.6) {
-      // Any client may release: the check is about the lock's state, not about permissions. The call must follow the
-      // grant.
+      // The release may come from any client, because the checker models lock state and not ownership.
       lines.push(
         line({
           op: 'release',
@@ -211,7 +210,7 @@ describe('large histories', () => {
     [8, 24],
     [500, 40],
   ] as const) {
-    test(`100,000 operations on ${keys} names by ${clients} clients are checked within 20 s of CPU time`, () => {
+    test(`the linearizability checker verifies 100,000 operations on ${keys} locks by ${clients} clients within 20 s of CPU time`, () => {
       const lines = longHistory(100_000, keys, clients, 7);
       const before = process.cpuUsage();
       const verdict = checkLinearizability(lines);
@@ -221,7 +220,7 @@ describe('large histories', () => {
     }, 240_000);
   }
 
-  test('one false grant among 100,000 operations is detected, with a counterexample of under 12 lines', () => {
+  test('the linearizability checker finds one invalid grant among 100,000 operations, with a counterexample of under 12 operations', () => {
     const lines = longHistory(100_000, 4, 16, 8);
     const grants = lines.filter((line) => line.op === 'acquire' && line.result === 'ok');
     const honest = grants[grants.length >> 1] as HistoryLine;
@@ -245,7 +244,7 @@ describe('large histories', () => {
     expect(verdict.failures[0]?.window.length).toBeLessThan(12);
   }, 240_000);
 
-  test('a check that exceeds its step budget returns "undecided"', () => {
+  test('the linearizability checker returns "undecided" if its search exceeds the step limit', () => {
     const verdict = checkLinearizability(longHistory(2000, 1, 12, 9), { maxSteps: 100 });
     expect(verdict.outcome).toBe('undecided');
     expect(verdict.summary).toContain('100 steps');

@@ -11,7 +11,7 @@ const TABLE = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->whe
    2: 0100007F:D431 0100007F:1B58 01 00000000:00000000 00:00000000 00000000     0        0 13 1 0 20 4 0 10 -1
    3: 0100007F:D433 0100007F:1B58 06 00000000:00000000 03:00000000 00000000     0        0 0 3 0`;
 
-test('socketOf finds the inode of the connecting end in /proc/net/tcp, and ignores closed sockets', () => {
+test('the test proxy finds a connecting socket’s inode in /proc/net/tcp, and ignores closed sockets', () => {
   expect(socketOf(TABLE, 0xd431, 7000)).toBe('13');
   expect(socketOf(TABLE, 0xd433, 7000)).toBeUndefined();
   expect(socketOf(TABLE, 0xd435, 7000)).toBeUndefined();
@@ -35,7 +35,7 @@ async function echoServer(): Promise<{ readonly port: number; close(): void }> {
 }
 
 test.skipIf(!canIdentifyDialers())(
-  'a shared proxy port attributes each connection to the process that opened it, and resets unknown ones',
+  'the fault-injection proxy attributes each connection to the node process that opened it, and resets connections from unknown processes',
   async () => {
     const network = new Network(new Random(1));
     const echo = await echoServer();

@@ -12,7 +12,7 @@ import type { FaultContext } from '../src/nemesis/fault.ts';
 const directory = mkdtempSync(join(tmpdir(), 'lockd-clock-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test('FakeClock writes its offset in the file format of libfaketime', () => {
+test('the harness’s fake clock writes its offset in the file format of libfaketime', () => {
   const file = join(directory, 'offsets');
   const clock = new FakeClock('/lib.so', file);
   const read = (): string => readFileSync(file, 'utf8');
@@ -28,7 +28,7 @@ test('clock faults report that they are unavailable if libfaketime is not instal
   for (const fault of CLOCK_FAULTS) expect(fault.unavailable?.(context)).toContain('libfaketime is not installed');
 });
 
-test('a FakeClock jump moves a process’s wall clock, but not its monotonic clock', async () => {
+test('a clock jump injected with libfaketime moves a process’s wall clock, but not its monotonic clock', async () => {
   const library = fakeTimeLibrary();
   // Without libfaketime the clock faults are skipped, so there is nothing to test.
   if (library === undefined) return;

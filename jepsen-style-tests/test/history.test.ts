@@ -22,7 +22,7 @@ const line: HistoryLine = {
 };
 
 describe('a history file', () => {
-  test('a history larger than the write buffer is read back complete and in order', async () => {
+  test('an operation history that is larger than the write buffer is read back from its file complete and in order', async () => {
     const path = join(directory, 'history-long.jsonl');
     const writer = new HistoryWriter(path, { maxBufferedBytes: 100_000 });
     for (let token = 1; token <= 5000; token++) await writer.write({ ...line, token, queued: 15, mode: 'shared' });
@@ -43,7 +43,7 @@ describe('a history file', () => {
     ]);
   });
 
-  test('a history with nanosecond timestamps above 2^53 is read in the right order', async () => {
+  test('reading a history file preserves the order of nanosecond timestamps above 2^53', async () => {
     const path = join(directory, 'history-old-clock.jsonl');
     const sinceNs = 1_765_000_000_000_000_000;
     const at = (call: number): object => ({ ...line, call: sinceNs + call * 1e6, return: sinceNs + call * 1e6 + 5e5 });
@@ -52,7 +52,7 @@ describe('a history file', () => {
     expect(first?.return).toBeLessThan(second?.call as number);
   });
 
-  test('reading an invalid history reports the file, the line and the cause', async () => {
+  test('reading an invalid history file throws an error with the file name, the line number and the cause', async () => {
     const path = join(directory, 'history-bad.jsonl');
     writeFileSync(path, `${JSON.stringify(line)}\n\n${JSON.stringify({ ...line, result: 'maybe' })}\n`);
     await expect(readHistory(path)).rejects.toThrow(/history-bad\.jsonl:3: "result" must be one of ok, fail, unknown/);
@@ -77,7 +77,7 @@ describe('history line validation', () => {
     ],
   ];
   for (const [name, value, message] of cases) {
-    test(`a history line ${name} is rejected`, () => {
+    test(`the history file parser rejects a line ${name}`, () => {
       expect(() => parseHistoryLine(typeof value === 'string' ? value : JSON.stringify(value), 'h:1')).toThrow(message);
     });
   }

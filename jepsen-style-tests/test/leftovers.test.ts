@@ -33,7 +33,7 @@ function isListening(port: number): Promise<boolean> {
 }
 
 test.skipIf(!isBuilt)(
-  'an operations test that is interrupted by SIGINT removes its data directories',
+  'the harness’s membership test removes its data directories when it is interrupted by SIGINT',
   async () => {
     const run = spawn(process.execPath, [built('operations/main'), 'membership'], {
       env: { ...process.env, TMPDIR: folder },
@@ -50,7 +50,7 @@ test.skipIf(!isBuilt)(
 );
 
 test.skipIf(!isBuilt)(
-  'a node exits when the harness that started it is killed',
+  'a node process exits when the test harness that started it is killed',
   async () => {
     const [peerPort, clientPort] = (await freePorts(2, new Random(process.pid))) as [number, number];
     const peer = `127.0.0.1:${peerPort}`;

@@ -6,7 +6,7 @@ import { naiveIsLinearizable } from './support/naive-checker.ts';
 
 const owners = ['a/1', 'b/1', 'c/1', 'd/1'];
 
-/** Generates an arbitrary history line. Most histories of such lines are not linearizable, but many are. */
+/** Generates one random operation of a lock history. Histories built from these include both valid and invalid ones. */
 function arbitraryLine(kindOfLock: 'exclusive' | 'shared' | 'permit' | 'convert' | 'steal'): fc.Arbitrary<HistoryLine> {
   const mode = kindOfLock === 'convert' ? 'shared' : kindOfLock === 'steal' ? 'exclusive' : kindOfLock;
   const more: HistoryLine['op'][] = kindOfLock === 'convert' ? ['upgrade', 'upgrade', 'downgrade'] : [];
@@ -135,7 +135,7 @@ const nearlyTrueHistory = fc
 
 describe('the linearizability checker compared with a brute-force checker', () => {
   for (const mode of ['exclusive', 'shared', 'permit', 'convert', 'steal'] as const) {
-    test(`the checker agrees with the brute-force checker on small random histories (${mode})`, () => {
+    test(`the linearizability checker agrees with a brute-force checker on small random histories (lock kind: ${mode})`, () => {
       let valid = 0;
       fc.assert(
         fc.property(fc.array(arbitraryLine(mode), { maxLength: 7 }), (lines) => {
@@ -145,12 +145,12 @@ describe('the linearizability checker compared with a brute-force checker', () =
         }),
         { numRuns: 1500 },
       );
-      // Both verdicts must occur often.
+      // Check that the generator produced enough linearizable histories for the comparison to be meaningful.
       expect(valid).toBeGreaterThan(150);
     });
   }
 
-  test('the checker agrees with the brute-force checker on valid histories, and on those with one shifted operation', () => {
+  test('the linearizability checker agrees with a brute-force checker on valid histories, and on histories with one operation shifted in time', () => {
     let valid = 0;
     let runs = 0;
     fc.assert(

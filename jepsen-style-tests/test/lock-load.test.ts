@@ -21,10 +21,13 @@ function generousClients(count: number): LockClient[] {
 test.each([
   ['failover', () => new LockLoad(generousClients(2), { workers: 4, names: 2 })],
   ['membership', () => new OperationsLoad(generousClients(3))],
-])('the workload of the %s tests detects two holders of one lock', async (_what, start) => {
-  const load = start();
-  const { violations } = load.ledger;
-  await waitFor(() => violations.length > 0, 20_000, 5);
-  await load.stop();
-  expect(violations[0]).toMatch(/was granted load:\d \(token \d+\) while w\S+ held it/);
-});
+])(
+  'the load generator of the %s tests reports a violation if a lock is granted to two holders',
+  async (_what, start) => {
+    const load = start();
+    const { violations } = load.ledger;
+    await waitFor(() => violations.length > 0, 20_000, 5);
+    await load.stop();
+    expect(violations[0]).toMatch(/was granted load:\d \(token \d+\) while w\S+ held it/);
+  },
+);

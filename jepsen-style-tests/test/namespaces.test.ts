@@ -14,18 +14,18 @@ import { Random } from '../src/random.ts';
 
 const ECHO = `require('node:net').createServer((s) => { s.on('error', () => {}); s.pipe(s); }).listen(9000, process.argv[1])`;
 
-test('packet faults report why they are unavailable without network namespaces', () => {
+test('packet-level faults report why they cannot be injected if network namespaces are unavailable', () => {
   for (const fault of PACKET_FAULTS) {
     expect(fault.unavailable?.({ packets: 'network namespaces need root' } as FaultContext)).toContain('need root');
   }
 });
 
-test('namespaces count as unavailable if one can be created but `ip netns exec` fails', () => {
+test('the harness treats network namespaces as unavailable if it can create one but `ip netns exec` fails', () => {
   if (namespaceProblem() !== undefined) return;
   const folder = mkdtempSync(join(tmpdir(), 'lockd-ip-'));
   const path = process.env['PATH'];
   try {
-    // Simulates a container that may not mount the files of a network namespace.
+    // This fake `ip` command fails on `netns exec`, as in a container that is not allowed to mount a namespace's files.
     const script = `#!/bin/sh\ncase "$*" in "netns exec"*) exit 1 ;; esac\nPATH='${path}' exec ip "$@"\n`;
     writeFileSync(join(folder, 'ip'), script, { mode: 0o755 });
     process.env['PATH'] = `${folder}:${path}`;
@@ -36,7 +36,7 @@ test('namespaces count as unavailable if one can be created but `ip netns exec` 
   }
 });
 
-test('dropping a node’s packets blocks one direction, and TCP delivers the data after healing', async () => {
+test('the packet-drop fault blocks a node’s traffic in one direction, and TCP delivers the data once the fault ends', async () => {
   // Without network namespaces the fault is skipped, so there is nothing to test.
   if (namespaceProblem() !== undefined) return;
   const networks = new Namespaces(['n1', 'n2'], new Random(process.pid));

@@ -53,7 +53,7 @@ async function pair(): Promise<{ readonly near: End; readonly far: End }> {
 const soon = (condition: () => boolean): Promise<true | undefined> => waitFor(condition, 20_000, 5);
 
 describe('a proxied TCP link', () => {
-  test('a healthy link passes bytes both ways', async () => {
+  test('the fault-injection proxy forwards bytes in both directions if no fault is active', async () => {
     const { near, far } = await pair();
     near.socket.write('ping');
     await soon(() => far.text === 'ping');
@@ -62,7 +62,7 @@ describe('a proxied TCP link', () => {
     expect(network.counters('a', 'b').passedBytes).toBe(4);
   });
 
-  test('a link that is silenced in one direction holds bytes back, and delivers them when it heals', async () => {
+  test('the fault-injection proxy buffers the bytes of a blocked direction, and delivers them when the link heals', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'silence' });
     near.socket.write('late');
@@ -75,7 +75,7 @@ describe('a proxied TCP link', () => {
     expect(await soon(() => far.text === 'late')).toBe(true);
   });
 
-  test('a silenced link that heals with a reset drops the bytes that it held back', async () => {
+  test('the fault-injection proxy discards its buffered bytes if a blocked link heals with a connection reset', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'silence' });
     near.socket.write('lost');
@@ -85,7 +85,7 @@ describe('a proxied TCP link', () => {
     expect(far.text).toBe('');
   });
 
-  test('a link in reset mode resets both ends, and refuses new connections', async () => {
+  test('the fault-injection proxy in reset mode resets both ends of a connection, and refuses new connections', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'reset' });
     network.set('b', 'a', { mode: 'reset' });
@@ -96,7 +96,7 @@ describe('a proxied TCP link', () => {
     expect((await pair()).near.over).toBeUndefined();
   });
 
-  test('a link with delay and jitter preserves the order of bytes', async () => {
+  test('the fault-injection proxy preserves the order of bytes when it adds delay and jitter', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { delayMs: 40, jitterMs: 40 });
     const start = monotonicNs();
@@ -109,7 +109,7 @@ describe('a proxied TCP link', () => {
     expect((monotonicNs() - start) / 1e6).toBeGreaterThan(40);
   });
 
-  test('a link that is cut within a frame delivers only the first bytes of the frame', async () => {
+  test('the fault-injection proxy can cut a connection mid-frame, so that only the frame’s first bytes arrive', async () => {
     const { near, far } = await pair();
     expect(network.cutWithinFrame('a', 'b', 3)).toBe(1);
     near.socket.write('frame');
@@ -117,7 +117,7 @@ describe('a proxied TCP link', () => {
     expect(far.text).toBe('fra');
   });
 
-  test('a half-open link resets one end, and leaves the other open until it heals', async () => {
+  test('the fault-injection proxy simulates a half-open connection by resetting one end, and leaving the other open until the link heals', async () => {
     const { near, far } = await pair();
     network.halfOpen('a', 'b');
     expect(await soon(() => near.over === 'ECONNRESET')).toBe(true);
@@ -128,7 +128,7 @@ describe('a proxied TCP link', () => {
     expect(await soon(() => far.over !== undefined)).toBe(true);
   });
 
-  test('no connection is established across a silenced link until it heals', async () => {
+  test('the fault-injection proxy forwards no new connection across a blocked link until the link heals', async () => {
     network.set('b', 'a', { mode: 'silence' });
     const near = new End(connect(port, '127.0.0.1'));
     await sleep(50);
@@ -138,7 +138,7 @@ describe('a proxied TCP link', () => {
     expect((await pair()).near.over).toBeUndefined();
   });
 
-  test('a link resets the connection if its target is not listening', async () => {
+  test('the fault-injection proxy resets a connection if the target server is not listening', async () => {
     target.close();
     const near = new End(connect(port, '127.0.0.1'));
     expect(await soon(() => near.over === 'ECONNRESET')).toBe(true);

@@ -25,9 +25,9 @@ function run(args: readonly string[]): Promise<{ readonly code: number | null; r
   });
 }
 
-// Needs the build: the run starts nodes and clients as processes of their own.
+// This test needs the built packages, because the harness starts nodes and clients as separate processes.
 test.skipIf(!existsSync(main))(
-  'a short run with real processes passes, and writes histories and a report',
+  'a short Jepsen-style run against real node processes passes, and writes history files and an HTML report',
   async () => {
     const { code, text } = await run([
       ...['--seconds', '15', '--seed', '20261123', '--clients', '2', '--out', out],
@@ -48,7 +48,7 @@ test.skipIf(!existsSync(main))(
 );
 
 test.skipIf(!existsSync(main))(
-  'the positive control detects frozen holders that use lost etcd locks, or reports that etcd is missing',
+  'run against etcd as a control, the harness detects paused clients that use expired locks, or reports that etcd is not installed',
   { timeout: 240_000 },
   async () => {
     const { code, text } = await run([
@@ -72,11 +72,11 @@ test.skipIf(!existsSync(main))(
 );
 
 describe('a bug planted in real nodes', () => {
-  test('the harness detects a planted bug that puts a waiter at the front of the queue', async () => {
+  test('the Jepsen-style harness detects an injected bug that puts a new waiter at the front of the queue', async () => {
     const [planted] = PLANTED_IN_NODES;
     const { code, text } = await run([
       ...['--planted', String(planted?.name), '--seconds', '5', '--seed', '1', '--out', join(out, 'planted')],
-      // With fewer clients, two of them rarely wait at the same time.
+      // The bug shows only if two clients wait at the same time, which is rare with fewer than five clients.
       ...['--workload', 'fifo', '--clients', '5'],
     ]);
     expect(text).toContain(`FAIL  ${planted?.check}`);
@@ -84,7 +84,7 @@ describe('a bug planted in real nodes', () => {
   }, 240_000);
 });
 
-test('the positive control fails if it detects no violation, or has too few samples', () => {
+test('the harness’s control run against etcd fails if it misses the expected violation, or has too few samples', () => {
   const verdict = (check: string, outcome: Verdict['outcome']): Verdict => ({
     check,
     outcome,
@@ -105,9 +105,12 @@ test('the positive control fails if it detects no violation, or has too few samp
   });
 });
 
-test.skipIf(!existsSync(main))('--check rejects a history with two holders', async () => {
-  const bad = fileURLToPath(new URL('./known-bad/linearizability--two-holders.jsonl', import.meta.url));
-  const { code, text } = await run(['--check', bad]);
-  expect(code).toBe(1);
-  expect(text).toContain('had k at the same time');
-});
+test.skipIf(!existsSync(main))(
+  'the Jepsen-style harness’s --check rejects a history in which a lock has two holders',
+  async () => {
+    const bad = fileURLToPath(new URL('./known-bad/linearizability--two-holders.jsonl', import.meta.url));
+    const { code, text } = await run(['--check', bad]);
+    expect(code).toBe(1);
+    expect(text).toContain('had k at the same time');
+  },
+);

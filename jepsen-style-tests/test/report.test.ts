@@ -7,13 +7,13 @@ import { sampleRun } from './support/sample-run.ts';
 describe('the HTML report', () => {
   const page = renderReport(sampleRun(600, 30, { isBroken: true }));
 
-  test('the report is a single page without external resources', () => {
+  test('the Jepsen-style HTML report is a single page without external resources', () => {
     expect(page).not.toMatch(/(?:src|href)\s*=\s*["']?(?:https?:)?\/\//);
     expect(page).not.toMatch(/@import|url\(/);
     expect(page.match(/<script/g)).toHaveLength(2);
   });
 
-  test('the report shows the verdict, seed and command, and the counterexample as a chart and as text', () => {
+  test('the Jepsen-style HTML report shows the result, seed and command, and a counterexample as both a chart and text', () => {
     expect(page).toContain('FAILED');
     expect(page).toContain('20261123');
     expect(page).toContain('npm run jepsen -- --seconds 30 --nodes 3 --seed 20261123');
@@ -21,7 +21,7 @@ describe('the HTML report', () => {
     expect(page).toContain('<svg class="window"');
   });
 
-  test('the report lists failures first, and its text and chart both count time from the first request', () => {
+  test('the Jepsen-style HTML report lists failures first, and uses the same time origin in its text and its chart', () => {
     expect(page.indexOf('What went wrong')).toBeLessThan(page.indexOf('<h2>Verdicts'));
     const data = JSON.parse(/id="data">([\s\S]*?)<\/script>/.exec(page)?.[1] ?? '') as { holds: number[][] };
     const token = /had exclusive:1 at the same time[\s\S]*?got exclusive:1 with token (\d+), between ([\d.]+) s/.exec(
@@ -31,7 +31,7 @@ describe('the HTML report', () => {
     expect(hold?.[2]).toBeCloseTo(Number(token?.[2]) * 1000, 0);
   });
 
-  test('the report shows the first violation of each check, and collapses the others', () => {
+  test('the Jepsen-style HTML report shows the first violation of each check, and collapses the others', () => {
     const run = sampleRun(60, 10, { isBroken: true });
     const [verdict] = run.verdicts.filter(({ outcome }) => outcome === 'fail');
     const failures = Array.from({ length: 3 }, () => verdict?.failures[0] as Failure);
@@ -40,7 +40,7 @@ describe('the HTML report', () => {
     expect(folded.indexOf('2 more of')).toBeGreaterThan(folded.indexOf('<article class="failure">'));
   });
 
-  test('the report names the bug that was planted in the nodes', () => {
+  test('the Jepsen-style HTML report names the bug that was deliberately injected into the nodes', () => {
     const run = sampleRun(60, 10, { isBroken: true });
     const planted = renderReport({ ...run, options: { ...run.options, planted: 'lease-cut-short' } });
     expect(planted).toContain(
@@ -49,7 +49,7 @@ describe('the HTML report', () => {
     expect(page).not.toContain('planted in the nodes');
   });
 
-  test('the report’s embedded script and JSON data both parse', () => {
+  test('the script and JSON data embedded in the Jepsen-style HTML report are syntactically valid', () => {
     const scripts = [...page.matchAll(/<script(?: type="application\/json" id="data")?>([\s\S]*?)<\/script>/g)].map(
       (match) => match[1] as string,
     );
@@ -59,7 +59,7 @@ describe('the HTML report', () => {
     expect(() => new Script(scripts[1] as string)).not.toThrow();
   });
 
-  test('the report escapes HTML in lock names and in the command', () => {
+  test('the Jepsen-style HTML report escapes HTML in lock names and in the command line', () => {
     const run = sampleRun(60, 10, { isBroken: false });
     const evil = '</script><script>alert(1)</script>';
     const lines = run.collector.lines.map((line) => ({ ...line, key: evil }));
@@ -67,7 +67,7 @@ describe('the HTML report', () => {
     expect(broken).not.toContain(evil);
   });
 
-  test('the report of 100,000 operations is smaller than 15 MB', () => {
+  test('the Jepsen-style HTML report for 100,000 operations is smaller than 15 MB', () => {
     const large = renderReport({ ...sampleRun(45_000, 600, { isBroken: false }), verdicts: [] });
     expect(large.length).toBeLessThan(15e6);
   });

@@ -23,7 +23,7 @@ import { WORKLOADS } from '../src/workload/messages.ts';
 
 const s = 1e9;
 
-test('a run refuses an output directory that is not empty, and names its content', () => {
+test('the Jepsen-style harness refuses an output directory that is not empty, and names what it contains', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-run-'));
   try {
     expect(emptyDirectory(directory)).toBe(directory);
@@ -51,7 +51,7 @@ describe('the schedule of faults', () => {
     expect(take(7, 40)).not.toEqual(take(8, 40));
   });
 
-  test('the fault schedule includes each fault once per round', () => {
+  test('each round of the fault injection schedule includes every selected fault exactly once', () => {
     const faults = chooseFaults(['all']).filter(({ track }) => track === 'server');
     const kinds: string[] = [];
     for (const { fault } of scheduleOf(faults, 1, 'server')) {
@@ -63,7 +63,7 @@ describe('the schedule of faults', () => {
     }
   });
 
-  test('a fault that had no effect is retried once in its round', () => {
+  test('the fault injection schedule retries a fault once if it had no effect', () => {
     const faults = chooseFaults(['kill-leader', 'bridge']);
     const schedule = scheduleOf(faults, 1, 'server');
     const kinds: string[] = [];
@@ -80,7 +80,7 @@ describe('the schedule of faults', () => {
     ]);
   });
 
-  test('faults are selected by kind or group, and an unknown name throws', () => {
+  test('the harness selects faults to inject by name or group, and throws for an unknown name', () => {
     expect(chooseFaults(['kill-leader']).map(({ kind }) => kind)).toEqual(['kill-leader']);
     expect(chooseFaults(['none'])).toEqual([]);
     expect(new Set([...chooseFaults(['all']), ...chooseFaults(['all'], true)])).toEqual(new Set(ALL_FAULTS));
@@ -101,7 +101,7 @@ describe('minimum activity for a valid run', () => {
   });
   const five = (kind: string): FaultRecord[] => Array.from({ length: 5 }, () => record(kind, true));
 
-  test('a ten-minute run needs 20,000 operations and five successful injections of each fault', () => {
+  test('a ten-minute Jepsen-style run is conclusive only with 20,000 operations and five effective injections of each fault', () => {
     expect(isEnough(600, 20_000, faults, [...five('kill-leader'), ...five('bridge')])).toEqual({
       isEnough: true,
       missing: [],
@@ -111,17 +111,17 @@ describe('minimum activity for a valid run', () => {
     ]);
   });
 
-  test('a run with a subset of the workloads needs proportionally fewer operations', () => {
+  test('a Jepsen-style run with only some of the workloads needs proportionally fewer operations to be conclusive', () => {
     expect(isEnough(600, 2000, faults, [...five('kill-leader'), ...five('bridge')], 0.1).isEnough).toBe(true);
   });
 
-  test('a fault that was injected but had no effect does not count toward the minimum', () => {
+  test('an injected fault that had no effect does not count toward the minimum number of faults for a Jepsen-style run', () => {
     const records = [...five('kill-leader'), ...five('bridge').slice(1), record('bridge', false)];
     expect(isEnough(600, 20_000, faults, records).missing).toEqual(['bridge worked 4 times of at least 5']);
     expect(isEnough(30, 20_000, faults, [record('bridge', false)]).missing).toEqual(['no fault worked at all']);
   });
 
-  test('checks of rare events need a minimum of cases, if the run’s workloads and length can produce them', () => {
+  test('a Jepsen-style run must check a minimum number of expiries and steals, unless it is too short or lacks the workloads for them', () => {
     const judged = (ends: number, thefts: number): readonly Verdict[] =>
       [['expiry upper bound', ends] as const, ['stolen and told', thefts] as const].map(([check, count]) => ({
         check,
@@ -141,7 +141,7 @@ describe('minimum activity for a valid run', () => {
   });
 });
 
-test('a client fault waits for a running client if there is none at the moment', async () => {
+test('the kill-client fault waits for a client process to start if none is running', async () => {
   const ending = new AbortController();
   const victim = { name: 'c5', pid: 1, killAndReplace: () => Promise.resolve() } as Partial<Victim> as Victim;
   let looks = 0;
@@ -163,7 +163,7 @@ test('a client fault waits for a running client if there is none at the moment',
   expect(told).toEqual(['c5 true']);
 });
 
-test('the freeze fault moves on to the next holder if the first had already finished its write', async () => {
+test('the fault that pauses a lock holder mid-write tries the next holder if the first had already finished its write', async () => {
   const calls: string[] = [];
   const victims = ['c1', 'c2'].map((name): Victim => {
     const pause = (): Promise<boolean> => Promise.resolve(calls.push(`${name} stops`) > 0);
@@ -185,14 +185,14 @@ test('the freeze fault moves on to the next holder if the first had already fini
 });
 
 describe('command-line arguments', () => {
-  test('the options of a run are parsed', () => {
+  test('the Jepsen-style harness parses --seconds, --nodes, --seed and --out', () => {
     expect(parseCommand(['--', '--seconds', '600', '--nodes', '5', '--seed', '9', '--out', 'x'], 1)).toMatchObject({
       type: 'run',
       options: { seconds: 600, nodes: 5, seed: 9, out: 'x', ttlMs: 2500 },
     });
   });
 
-  test('invalid options of a run throw a usage error that names the problem', () => {
+  test('the Jepsen-style harness rejects invalid command-line options with a usage error that names the problem', () => {
     expect(() => parseCommand(['--nodes', 'many'], 1)).toThrow(UsageError);
     expect(() => parseCommand(['--workload', 'mining'], 1)).toThrow(/unknown workload mining/);
     expect(() => parseCommand(['--workload', ''], 1)).toThrow(/--workload needs at least one name/);
@@ -202,7 +202,7 @@ describe('command-line arguments', () => {
     expect(() => parseCommand(['--fault', 'kill'], 1)).toThrow(/^Unknown option '--fault'$/);
   });
 
-  test('--embedded selects only the faults and options that embedded instances support', () => {
+  test('the Jepsen-style harness with --embedded accepts only the faults and options that embedded instances support', () => {
     expect(parseCommand(['--embedded'], 1)).toMatchObject({ options: { isEmbedded: true, workloads: WORKLOADS } });
     expect(chooseFaults(['members'], true).map(({ kind }) => kind)).toEqual(['deploy', 'kill-and-wipe']);
     expect(() => parseCommand(['--faults', 'deploy'], 1)).toThrow('the fault deploy needs --embedded');
@@ -210,7 +210,7 @@ describe('command-line arguments', () => {
     expect(() => parseCommand(['--embedded', '--election-timeout', '99'], 1)).toThrow('does not work with --embedded');
   });
 
-  test('the arguments of the operations tests are parsed', () => {
+  test('the command for the membership, snapshot and disk damage tests parses the test name, lock count, --seed and --keep', () => {
     expect(parseOperations([], 7)).toEqual({ test: 'membership', locks: 1_000_000, seed: 7, isKept: false });
     expect(parseOperations(['damage', '--', '--seed=5', '--keep'], 7)).toMatchObject({ seed: 5, isKept: true });
     expect(parseOperations(['snapshots', '5000'], 7)).toMatchObject({ test: 'snapshots', locks: 5000 });
@@ -223,9 +223,12 @@ describe('command-line arguments', () => {
     [['damage', '5'], 'unexpected argument 5'],
     [['damage', '--seed', 'x'], '--seed is a whole number from 0 to 9007199254740991'],
     [['--sed', '5'], "Unknown option '--sed'"],
-  ])('the operations tests reject the arguments %j with a usage error', (args, message) => {
-    expect(() => parseOperations(args, 7)).toThrow(new UsageError(message));
-  });
+  ])(
+    'the command for the membership, snapshot and disk damage tests rejects the arguments %j with a usage error',
+    (args, message) => {
+      expect(() => parseOperations(args, 7)).toThrow(new UsageError(message));
+    },
+  );
 });
 
 describe('a client that was killed', () => {
@@ -241,7 +244,7 @@ describe('a client that was killed', () => {
     holder: null,
   };
 
-  test('when a client is killed, its pending requests are recorded as unknown and its locks as expiring', async () => {
+  test('when a client is killed, the history records its pending requests with an unknown outcome, and a possible expiry for its locks', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'lockd-collector-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const collector = new Collector(folder);
@@ -279,14 +282,14 @@ describe('verdicts of a run', () => {
     return new Map(verdicts.map(({ check, outcome }) => [check, outcome]));
   };
 
-  test('the fenced set check fails if an element is lost', () => {
+  test('the harness fails a run if a set that is protected by fencing tokens loses an added element', () => {
     const run = (stored: string[]): Map<string, string> =>
       facts((c) => c.added.set('fenced', ['a', 'b']), { stored: new Map([['fenced', stored]]) });
     expect(run(['a', 'b']).get('fenced set')).toBe('pass');
     expect(run(['a']).get('fenced set')).toBe('fail');
   });
 
-  test('the unfenced set check fails if no element is lost although holders were frozen', () => {
+  test('the harness fails a run if a set without fencing tokens loses no element although lock holders were paused mid-write', () => {
     const run = (stored: string[], frozen: number): string | undefined =>
       facts((c) => c.added.set('unfenced', ['a', 'b']), {
         stored: new Map([['unfenced', stored]]),
@@ -297,7 +300,7 @@ describe('verdicts of a run', () => {
     expect(run(['a', 'b'], 0)).toBe('nothing');
   });
 
-  test('the once check fails if a job runs again after it was completed', () => {
+  test('the harness fails a run if a once() job runs again after it was completed', () => {
     const first = { client: 'c1', key: 'job', start: 1, end: 2, completed: 3 };
     expect(
       facts((c) => c.onceRuns.push(first, { client: 'c2', key: 'job', start: 4, end: 5, completed: null })).get('once'),
@@ -309,7 +312,7 @@ describe('verdicts of a run', () => {
     ).toBe('pass');
   });
 
-  test('a run fails if locks are left over, a client makes no progress, or a node exits unexpectedly', () => {
+  test('the harness fails a run if locks remain held at the end, a client makes no progress, or a node exits unexpectedly', () => {
     expect(facts(() => {}, { leftovers: ['x is held by c1/1, 0 wait'] }).get('nothing is left behind')).toBe('fail');
     expect(facts(() => {}, { leftovers: undefined }).get('nothing is left behind')).toBe('fail');
     expect(facts(() => {}, { silentClients: ['c3'] }).get('progress')).toBe('fail');
@@ -357,23 +360,23 @@ describe('the expiry bound for a dead holder’s lock', () => {
   ];
   const options = { ttlNs: 2.5 * s, leadersSinceNs: [], exemptions: [] };
 
-  test('the expiry check fails if a dead holder’s lock is not free within the session TTL', () => {
+  test('the lock expiry checker fails if a dead holder’s lock is freed too long after its session TTL has passed', () => {
     expect(checkExpiryBound(history(5 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history(7 * s), options).outcome).toBe('fail');
   });
 
-  test('the expiry check counts a lock’s own lease from its grant', () => {
+  test('the lock expiry checker measures a lock’s own lease from the time of its grant', () => {
     const [grant, ...rest] = history(7 * s) as [HistoryLine, ...HistoryLine[]];
     const late = { ...grant, return: 3 * s, lease: 3 * s };
     expect(checkExpiryBound([late, ...rest], options).outcome).toBe('pass');
     expect(checkExpiryBound([{ ...late, lease: 1 * s }, ...rest], options).outcome).toBe('fail');
   });
 
-  test('the expiry check restarts the TTL when a new leader is elected', () => {
+  test('the lock expiry checker restarts the session TTL when a new leader is elected', () => {
     expect(checkExpiryBound(history(7 * s), { ...options, leadersSinceNs: [3.5 * s] }).outcome).toBe('pass');
   });
 
-  test('the expiry check allows a limited extra delay after a node fault', () => {
+  test('the lock expiry checker tolerates a limited extra delay after a node fault', () => {
     const exemptions = [{ fromNs: 5 * s, toNs: 6 * s }];
     expect(checkExpiryBound(history(10 * s), { ...options, exemptions }).outcome).toBe('pass');
     expect(checkExpiryBound(history(12 * s), { ...options, exemptions }).outcome).toBe('fail');
@@ -394,7 +397,7 @@ describe('bounds for lock options and steals', () => {
     ...fields,
   });
   const options = { ttlNs: 2.5 * s, leadersSinceNs: [], exemptions: [] };
-  /** c1 gets the lock at 1.1 s, and c2 waits from 1.3 s on. */
+  /** Builds a history in which client c1 gets the lock at 1.1 s, and c2 waits for it from 1.3 s until `grantedAtNs`. */
   const history = (first: Partial<HistoryLine>, end: readonly HistoryLine[], grantedAtNs: number): HistoryLine[] => [
     line({ token: 5, return: 1.1 * s, result: 'ok', ...first }),
     ...end,
@@ -417,7 +420,7 @@ describe('bounds for lock options and steals', () => {
     line({ op: 'expire', call: 30 * s }),
   ];
 
-  test('the expiry check fails if a hold outlasts maxHold, counted from the latest leader change', () => {
+  test('the lock expiry checker fails if a lock is held for longer than maxHold, counted from the latest leader change', () => {
     expect(checkExpiryBound(history({ maxHold: 1 * s }, lost, 4 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history({ maxHold: 1 * s }, lost, 4.2 * s), options).outcome).toBe('fail');
     expect(
@@ -425,26 +428,26 @@ describe('bounds for lock options and steals', () => {
     ).toBe('pass');
   });
 
-  test('the expiry check fails if a name stays reserved for longer than minHold', () => {
+  test('the lock expiry checker fails if a released lock stays unavailable for longer than its minHold', () => {
     expect(checkExpiryBound(history({ minHold: 1 * s }, givenBack, 4 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history({ minHold: 1 * s }, givenBack, 4.2 * s), options).outcome).toBe('fail');
     expect(checkExpiryBound(history({}, givenBack, 4.2 * s), options).outcome).toBe('nothing');
   });
 
-  test('the expiry check adds lockDelay to the deadline that ended the grant', () => {
+  test('the lock expiry checker allows an expired lock to stay unavailable for its lockDelay, but no longer', () => {
     const grant = { lease: 1 * s, lockDelay: 2 * s };
     expect(checkExpiryBound(history(grant, lost, 6 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history(grant, lost, 6.2 * s), options).outcome).toBe('fail');
   });
 
-  test('the expiry check allows for an extension whose response was lost', () => {
+  test('the lock expiry checker accepts a later expiry if the holder sent a lease extension whose response was lost', () => {
     const [release, expire] = lost as [HistoryLine, HistoryLine];
     const extended = [release, { ...expire, latest: 3 * s }];
     expect(checkExpiryBound(history({ lease: 1 * s }, lost, 4.5 * s), options).outcome).toBe('fail');
     expect(checkExpiryBound(history({ lease: 1 * s }, extended, 4.5 * s), options).outcome).toBe('pass');
   });
 
-  test('a fault that affects only an unrelated client does not relax the expiry bound', () => {
+  test('the lock expiry checker does not relax its deadline for a fault that affects only an unrelated client', () => {
     const exemption = { fromNs: 2 * s, toNs: 3 * s };
     const run = (client: string): string =>
       checkExpiryBound(history({ maxHold: 1 * s }, lost, 5 * s), { ...options, exemptions: [{ ...exemption, client }] })
@@ -453,7 +456,7 @@ describe('bounds for lock options and steals', () => {
     expect(run('c2')).toBe('nothing');
   });
 
-  test('the steal check fails if the former holder is notified too late, allowing for faults', () => {
+  test('the history checker fails if the holder of a stolen lock is notified too late, with extra time allowed for injected faults', () => {
     const robbed = (lastHeld: number): HistoryLine[] => [
       line({ token: 5, return: 1.1 * s, result: 'ok' }),
       line({ op: 'expire', call: 9 * s, told: lastHeld + 1e6, lastHeld }),
@@ -470,7 +473,7 @@ describe('bounds for lock options and steals', () => {
     expect(checkStolenTold(robbed(8 * s), { ...told, exemptions: [exemption] }).outcome).toBe('fail');
   });
 
-  test('the steal check skips a holder that released its lock, or had lost it before the steal', () => {
+  test('the check that holders are notified of a stolen lock skips a holder that released the lock, or had already lost it', () => {
     const thief = line({
       client: 'c2',
       owner: 'c2/1',
@@ -507,7 +510,7 @@ describe('a steal', () => {
     ...more,
   });
 
-  test('a steal adds a possible release for each grant held at that time, and for no later grant', () => {
+  test('the history checker models stealing a lock as a possible release by its current holder, but not by earlier or later holders', () => {
     const releases = thefts([
       acquire('c1/1', 1, 0),
       { ...acquire('c1/1', 1, 20), op: 'release', token: null },

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { TransportTap } from '../src/workload/transport-tap.ts';
 
 describe('TransportTap, which observes the SDK’s connections', () => {
-  test('the tap counts a disconnect once, as soon as close() is called', () => {
+  test('the harness’s connection observer counts a disconnect once, as soon as close() is called', () => {
     const { tap, connection, handler } = tapped();
     connection.close();
     expect(tap.disconnects).toBe(1);
@@ -12,7 +12,7 @@ describe('TransportTap, which observes the SDK’s connections', () => {
     expect(tap.disconnects).toBe(1);
   });
 
-  test('the tap sets connectedUntilNs to the send time of the latest answered request', () => {
+  test('the harness’s connection observer considers a client connected until the send time of its latest answered request', () => {
     const { tap, connection, handler, time } = tapped();
     const release = (seq: number): void => {
       connection.send(jsonCodec.encode([['release', 7, seq, 0, 1]]));
@@ -30,7 +30,7 @@ describe('TransportTap, which observes the SDK’s connections', () => {
     expect(tap.connectedUntilNs).toBe(20);
   });
 
-  test('the tap distinguishes the open requests of two clients that use the same request ID', () => {
+  test('the harness’s connection observer tracks session expiry separately for two clients that open sessions with the same request ID', () => {
     const { tap, open, time } = tapped();
     const [first, second] = [open(), open()];
     time.ns = 10;

@@ -2,8 +2,8 @@ import type { ConnectOptions, DriverSpec, LockDriver, SectionDriver } from './dr
 import { createMemoryDriver } from './memory-driver.ts';
 
 /**
- * Connects the driver that a spec names. Each driver is loaded only when it is used, so that no load generator carries
- * the code of another one.
+ * Connects the lock service driver that `spec` names. Drivers are imported on demand, so that a load generator loads
+ * only the driver that it uses.
  */
 export async function connectDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
   switch (spec.type) {
@@ -30,7 +30,7 @@ export async function connectDriver(spec: DriverSpec, options: ConnectOptions): 
   }
 }
 
-/** Like `connectDriver`, but also connects the drivers that run whole critical sections. */
+/** Like `connectDriver`, but also supports drivers that acquire and release in a single call, such as `withLock`. */
 export async function connectAnyDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver | SectionDriver> {
   switch (spec.type) {
     case 'with-lock':

@@ -1,7 +1,7 @@
 import type { ConnectOptions as ClientOptions } from '@lockd/client';
 import type { EmbedOptions } from 'lockd';
 
-/** Names a driver and what it connects to. It is sent to the load generator's process. */
+/** Selects a lock service driver and its endpoints. The benchmark sends this object to the load generator's process. */
 export interface DriverSpec {
   readonly type:
     | 'lockd'
@@ -22,11 +22,11 @@ export interface DriverSpec {
     | 'proper-lockfile';
   readonly endpoints: readonly string[];
   /**
-   * Direct addresses of some servers, by the address that they advertise. Only for lockd, whose clients follow
-   * advertised addresses.
+   * Maps a server's advertised address to its direct address, to bypass the relay that adds latency. Only lockd needs
+   * the map, because its clients connect to advertised addresses.
    */
   readonly shortcuts?: Readonly<Record<string, string>>;
-  /** The directory of another build of lockd, whose SDK is used. */
+  /** The directory of another built checkout of lockd. If set, the driver uses the SDK of that checkout. */
   readonly checkout?: string;
   readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials'>;
   readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir'>;
@@ -46,8 +46,8 @@ export interface ConnectOptions {
 }
 
 /**
- * The minimal interface to a lock service. A cycle costs two promises and no closures, so that the load generator stays
- * cheap compared with the service. `worker` counts from 0 and selects the connection.
+ * The minimal interface to a lock service. One acquire and release costs two promises and no closures, so that the load
+ * generator stays cheap compared with the service. `worker` is a zero-based index that selects the connection.
  */
 export interface LockDriver<Handle = unknown> {
   /** Waits until the lock is held. Rejects if the service refuses, or after the driver's limit of 30 s. */
@@ -56,7 +56,10 @@ export interface LockDriver<Handle = unknown> {
   close(): Promise<void>;
 }
 
-/** A library call that acquires a lock, runs an empty body and releases the lock. Only for the workload `cycles`. */
+/**
+ * A driver whose `run` acquires a lock, runs an empty critical section and releases the lock in one library call. Only
+ * the `cycles` workload supports such drivers.
+ */
 export interface SectionDriver {
   run(worker: number, name: string): Promise<void>;
   close(): Promise<void>;

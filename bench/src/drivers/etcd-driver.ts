@@ -51,8 +51,8 @@ export async function connectEtcd(spec: DriverSpec, options: ConnectOptions): Pr
   const leases = await Promise.all(connections.map((_, index) => grant(index)));
   const driver: LockDriver<string> = {
     async acquire(worker, name) {
-      // The comparison is "version EQUAL 0". EQUAL and VERSION are both 0 and need not be written, so key and version
-      // remain. The version must be written although it is 0: without it there is no comparison.
+      // The transaction's condition is "the key's version equals 0". The enum values EQUAL and VERSION are protobuf
+      // defaults, so they are omitted. The version 0 must be encoded explicitly: without it there is no comparison.
       const compare = Buffer.concat([new ProtobufWriter().bytes(3, name).finish(), VERSION_ZERO]);
       const put = new ProtobufWriter()
         .bytes(1, name)

@@ -1,9 +1,9 @@
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 
 /**
- * Unary gRPC calls over one HTTP/2 connection without TLS, with Node's own http2. It does less than a full gRPC library
- * (no interceptors, deadlines or metadata), so it needs less CPU. That favours the other system. If the connection
- * breaks, the next call opens a new one to the next of `endpoints`.
+ * Makes unary gRPC calls over one HTTP/2 connection without TLS, using `node:http2`. It has no interceptors, deadlines
+ * or metadata, so it needs less CPU than a full gRPC library, which favors etcd in comparisons. If the connection
+ * breaks, the next call connects to the next of `endpoints`.
  */
 export class GrpcConnection {
   readonly #endpoints: readonly string[];
@@ -59,7 +59,7 @@ export class GrpcConnection {
     if (current !== undefined && !current.closed && !current.destroyed) return current;
     const endpoint = this.#endpoints[this.#turn++ % this.#endpoints.length] as string;
     const session = connect(endpoint);
-    // Pending calls are rejected through their own streams.
+    // Session errors can be ignored here, because each pending call is rejected through its own HTTP/2 stream.
     session.on('error', () => session.destroy());
     session.on('goaway', () => session.destroy());
     this.#session = session;

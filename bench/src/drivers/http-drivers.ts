@@ -1,4 +1,4 @@
-/** Locks over JSON and HTTP/1.1. Each worker has one persistent connection, to the leader. */
+/** Drivers for the HTTP/1.1 JSON APIs of lockd and etcd. Each worker has one persistent connection to the leader. */
 import { randomUUID } from 'node:crypto';
 import { Agent, request } from 'node:http';
 import type { ConnectOptions, DriverSpec, LockDriver } from './driver.ts';

@@ -14,7 +14,7 @@ export function loadSdk({ checkout }: DriverSpec): Promise<Sdk> {
   return import(pathToFileURL(join(checkout, 'packages', 'client', 'dist', 'index.js')).href) as Promise<Sdk>;
 }
 
-/** Uses the SDK as users do. Each of `connections` is one client with its own session. */
+/** Connects a driver that uses lockd's public SDK. It creates `options.connections` clients, with one session each. */
 export async function connectLockd(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
   const { connect, webSocketTransport } = await loadSdk(spec);
   const transport = spec.shortcuts === undefined ? undefined : withShortcuts(webSocketTransport(), spec.shortcuts);

@@ -2,8 +2,8 @@ import { pause } from '../processes/children.ts';
 import type { LockDriver } from './driver.ts';
 
 /**
- * Locks in the memory of this process, first come, first served. The tests of the bench use it, and it shows what the
- * load generator costs without a service (`--systems memory`). `delayMs` is the shortest time that an acquire takes.
+ * Creates a driver with first-come, first-served locks in this process's memory. Tests use it, and `--systems memory`
+ * uses it to measure the load generator's own overhead. `delayMs` is the minimum duration of an acquire.
  */
 export function createMemoryDriver(delayMs = 0): LockDriver<string> {
   const queues = new Map<string, (() => void)[]>();
@@ -15,8 +15,8 @@ export function createMemoryDriver(delayMs = 0): LockDriver<string> {
       else await new Promise<void>((resolve) => queue.push(resolve));
       return name;
     },
-    // Each release takes a turn of the event loop, as with a real service. Otherwise one worker would keep the thread
-    // for itself.
+    // Each release yields to the event loop, as it would with a real service. Otherwise one worker's loop would starve
+    // the other workers and all timers.
     async release(_worker, name) {
       await new Promise((resolve) => setImmediate(resolve));
       const next = queues.get(name)?.shift();

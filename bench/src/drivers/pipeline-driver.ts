@@ -3,7 +3,7 @@ import { WebSocket } from 'ws';
 import type { PipelineRequest } from '../pipeline/wire.ts';
 import type { ConnectOptions, DriverSpec, LockDriver } from './driver.ts';
 
-/** Sends all requests that one turn makes over this connection in one frame. */
+/** A connection to the baseline server. It sends all requests of one event loop iteration in a single frame. */
 class PipelineConnection {
   readonly #socket: WebSocket;
   readonly #waiting = new Map<number, () => void>();
@@ -25,7 +25,7 @@ class PipelineConnection {
       const id = ++this.#last;
       this.#waiting.set(id, resolve);
       this.#asked.push([id, wants, name]);
-      // The frame is sent after the promises that this turn has resolved.
+      // Defer the send, so that requests from other pending promise callbacks go into the same frame.
       if (this.#asked.length === 1) process.nextTick(() => this.#send());
     });
   }

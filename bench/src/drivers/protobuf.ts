@@ -1,4 +1,4 @@
-/** The part of Protocol Buffers that etcd's lock calls need: varints, bytes and nested messages. */
+/** Encodes the subset of Protocol Buffers that etcd's lock calls need: varints, bytes and nested messages. */
 
 export class ProtobufWriter {
   readonly #parts: Buffer[] = [];
@@ -25,8 +25,8 @@ export class ProtobufWriter {
 }
 
 /**
- * Reads the top-level fields of a message: varints as bigint, others as Buffer. Of a repeated field it keeps the last
- * value. Throws if it cannot read the message.
+ * Reads the top-level fields of a protobuf message: varints as bigint, length-delimited fields as Buffer. For a
+ * repeated field, the last value wins. Throws on a malformed varint or an unsupported wire type.
  */
 export function readProtobuf(message: Buffer): ReadonlyMap<number, bigint | Buffer> {
   const fields = new Map<number, bigint | Buffer>();

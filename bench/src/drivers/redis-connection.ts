@@ -8,9 +8,9 @@ interface Pending {
 }
 
 /**
- * One connection that speaks RESP 2 with the replies that a lock needs: simple and bulk strings, integers and errors.
- * All requests of a turn leave in one write. It does less than a client library, so it needs less CPU. That favours
- * Redis.
+ * A minimal Redis connection (RESP 2) that parses simple strings, bulk strings, integers and errors. It sends all
+ * requests of one event loop iteration in a single write. It needs less CPU than a client library, which favors Redis
+ * in comparisons.
  */
 export class RedisConnection {
   readonly #socket: Socket;
@@ -67,7 +67,7 @@ export class RedisConnection {
       else request?.resolve(reply.value);
     }
     this.#received = this.#received.slice(offset);
-    // Advance a head index, because `shift` on an array of hundreds of requests would cost more than the requests.
+    // Answered requests are removed in bulk, because one `shift` per reply would cost more than the request itself.
     if (this.#head === this.#pending.length) {
       this.#pending.length = 0;
       this.#head = 0;
@@ -85,8 +85,8 @@ export function encodeCommand(parts: readonly string[]): string {
 }
 
 /**
- * Reads the reply that begins at `offset`. Returns `undefined` if it is not complete. Throws on a type of reply that no
- * lock command gets.
+ * Parses the Redis reply that begins at `offset`. Returns `undefined` if the reply is incomplete. Throws on reply types
+ * that lock commands never return, such as arrays.
  */
 export function parseReply(
   text: string,

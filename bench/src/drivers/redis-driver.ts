@@ -6,7 +6,7 @@ import { RedisConnection } from './redis-connection.ts';
 const RELEASE_SCRIPT = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const RELEASE_SHA = createHash('sha1').update(RELEASE_SCRIPT).digest('hex');
 const TIMEOUT_MS = 30_000;
-/** Mean pause of a worker that finds the lock taken. */
+/** Mean delay before a worker retries a lock that is held. */
 const RETRY_MS = 2;
 
 interface RedisHandle {
@@ -21,19 +21,18 @@ async function open(url: string): Promise<RedisConnection> {
 }
 
 /**
- * How many values this process has set. All drivers count together: a release compares the value, so with equal ones
- * they would free each other's locks.
+ * Makes the value of each Redis lock key unique. All drivers in this process share the counter: a release deletes the
+ * key if its value matches, so drivers with equal values would release each other's locks.
  */
 let valueCount = 0;
 
 /**
- * Redis over its own protocol. All requests of a turn leave in one write.
+ * Connects a driver for one of two Redis lock algorithms:
  *
- * - `redis`: SET NX PX on one server, and a release that first compares the value.
- * - `redlock`: the same on all servers at once. The lock is held if a majority has it. Otherwise it is undone and tried
- *   again.
+ * - `redis`: SET NX PX on one server. A release deletes the key only if it still has the holder's value.
+ * - `redlock`: the same commands on all servers at once. Without a majority, the driver releases the keys and retries.
  *
- * Neither has a queue. A worker that finds the lock taken tries again after a random pause.
+ * Redis has no queue of waiters, so a worker retries a held lock after a random delay.
  */
 export async function connectRedis(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
   const servers = spec.type === 'redis' ? spec.endpoints.slice(0, 1) : spec.endpoints;

@@ -1,4 +1,4 @@
-/** Critical sections with an empty body, written as applications write them. Each driver has one client. */
+/** Drivers that run an empty critical section through a library's usual API. Each driver has one client. */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { LockClient } from '@lockd/client';
@@ -9,7 +9,7 @@ const require = createRequire(import.meta.url);
 
 const body = async (): Promise<void> => {};
 
-/** `withLock`, with a client of a standalone cluster. */
+/** Connects a driver that calls `withLock` on a client of a standalone lockd cluster. */
 export async function connectWithLock(spec: DriverSpec, options: ConnectOptions): Promise<SectionDriver> {
   const { connect } = await loadSdk(spec);
   return withLockOf(
@@ -17,7 +17,7 @@ export async function connectWithLock(spec: DriverSpec, options: ConnectOptions)
   );
 }
 
-/** `withLock`, with the client that `embed` returns. This process hosts a node. */
+/** Connects a driver that calls `withLock` on the client that `embed()` returns, so this process also runs a node. */
 export async function connectEmbedded(spec: DriverSpec, options: ConnectOptions): Promise<SectionDriver> {
   const { embed } = await import('lockd');
   const client = await embed({ peers: spec.endpoints.join(','), sessionTtl: options.ttlMs, ...spec.embedOptions });
@@ -28,7 +28,7 @@ function withLockOf(client: LockClient): SectionDriver {
   return { run: (_worker, name) => client.withLock(name, body), close: () => client.close() };
 }
 
-/** The part of the `redlock` package that is used. Version 5 exports no types to Node's module resolution. */
+/** The methods of the `redlock` package that are used here. Node's module resolution cannot find version 5's types. */
 interface Redlock {
   using(names: readonly string[], durationMs: number, routine: () => Promise<void>): Promise<void>;
   acquire(names: readonly string[], durationMs: number): Promise<{ release(): Promise<unknown> }>;
@@ -41,7 +41,10 @@ function createRedlock(clients: readonly object[]): Redlock {
   return new library.default(clients);
 }
 
-/** `redlock.using` on all Redis servers. The type `redlock-unawaited` does not wait for the release. */
+/**
+ * Connects a driver that calls `redlock.using` across all Redis servers. The driver type `redlock-unawaited` calls
+ * `redlock.acquire` instead, and does not await the release.
+ */
 export async function connectRedlock(spec: DriverSpec, { ttlMs }: ConnectOptions): Promise<SectionDriver> {
   const { Redis } = await import('ioredis');
   const clients = spec.endpoints.map((url) => new Redis(url, { enableAutoPipelining: true }));
@@ -60,7 +63,7 @@ export async function connectRedlock(spec: DriverSpec, { ttlMs }: ConnectOptions
   };
 }
 
-/** `redlock.using` on lockd, through `lockd/redis`. */
+/** Connects a driver that calls `redlock.using` on a lockd cluster, through lockd's Redis adapter. */
 export async function connectRedlockOnLockd(spec: DriverSpec, { ttlMs }: ConnectOptions): Promise<SectionDriver> {
   const [{ connect }, { redisForLocks }] = await Promise.all([loadSdk(spec), import('@lockd/client/redis')]);
   const client = await connect({ endpoints: [...spec.endpoints] });
@@ -73,7 +76,7 @@ interface Lockfile {
   lock(file: string, options: { readonly realpath: boolean; readonly stale: number }): Promise<() => Promise<void>>;
 }
 
-/** `lock` of `proper-lockfile`, and its release. The only endpoint is the directory for the lock files. */
+/** Creates a driver that locks files with `proper-lockfile`. `endpoints[0]` is the directory for the lock files. */
 export function connectLockfile(
   { endpoints: [directory = '.'] }: DriverSpec,
   { ttlMs }: ConnectOptions,

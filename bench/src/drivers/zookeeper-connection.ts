@@ -20,7 +20,7 @@ interface Pending {
   readonly reject: (error: Error) => void;
 }
 
-/** A refusal by a server. `code` is ZooKeeper's: −101 for no node, −110 for an existing node, and so on. */
+/** An error response from ZooKeeper. `code` is ZooKeeper's error code, such as −101 (no such znode). */
 export class ZooKeeperError extends Error {
   readonly code: number;
 
@@ -31,8 +31,8 @@ export class ZooKeeperError extends Error {
 }
 
 /**
- * One session with ZooKeeper. All requests of a turn leave in one write. If the connection breaks, open requests are
- * rejected, and the session continues at the next of `endpoints`.
+ * One ZooKeeper session. It sends all requests of one event loop iteration in a single write. If the connection breaks,
+ * pending requests are rejected, and the session resumes on the next of `endpoints`.
  */
 export class ZooKeeperConnection {
   readonly #endpoints: readonly string[];
@@ -67,7 +67,7 @@ export class ZooKeeperConnection {
     return (await this.#request((xid) => getChildrenFrame(xid, path))).strings();
   }
 
-  /** Resolves when the node is known to be gone. */
+  /** Resolves when the znode at `path` does not exist, or when its watch fires. The caller must then check again. */
   async gone(path: string): Promise<void> {
     const fired = new Promise<void>((resolve) => {
       const waiting = this.#watches.get(path);
@@ -144,7 +144,7 @@ export class ZooKeeperConnection {
         this.#connected = undefined;
         reject(error);
         for (const request of this.#pending.splice(0)) request.reject(error);
-        // The watches ended with the connection, so every waiter must check its node again.
+        // ZooKeeper watches end with the connection, so wake every waiter to check its znode again.
         for (const path of this.#watches.keys()) this.#fire(path);
         if (!this.#closed && !welcomed) this.#session = 0n;
       });

@@ -5,12 +5,12 @@ import { CREATE_FLAGS, ERROR } from './zookeeper-wire.ts';
 const ROOT = '/lockd-bench';
 
 /**
- * ZooKeeper over its own protocol.
+ * Connects a driver that speaks ZooKeeper's wire protocol.
  *
- * Uncontended: creates an ephemeral node and deletes it. That is two writes and no reads.
+ * Uncontended: creates an ephemeral znode and deletes it, which takes two writes and no reads.
  *
- * Contended: the recipe of ZooKeeper's documentation, with an ephemeral sequential node, a list of the children and a
- * watch on the node before.
+ * Contended: follows the lock recipe in ZooKeeper's documentation. It creates an ephemeral sequential znode, lists the
+ * siblings, and watches the preceding znode.
  */
 export async function connectZooKeeper(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
   const connections = Array.from(

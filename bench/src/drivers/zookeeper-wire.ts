@@ -1,11 +1,9 @@
-/**
- * The part of ZooKeeper's wire format (jute) that a lock needs: big-endian integers, and strings after their length.
- */
+/** The subset of ZooKeeper's wire format (jute) that locks need: big-endian integers and length-prefixed strings. */
 
 export const OPCODE = { create: 1, delete: 2, exists: 3, getChildren: 8, ping: 11, close: -11 } as const;
 export const ERROR = { ok: 0, noNode: -101, nodeExists: -110 } as const;
 export const CREATE_FLAGS = { persistent: 0, ephemeral: 1, ephemeralSequential: 3 } as const;
-/** Every permission for everyone. */
+/** ZooKeeper's open ACL, which gives all permissions to every client. */
 const OPEN_ACL = { permissions: 31, scheme: 'world', id: 'anyone' } as const;
 
 export class JuteWriter {
@@ -40,7 +38,7 @@ export class JuteWriter {
     return this.bytes(Buffer.from(value));
   }
 
-  /** The frame, which begins with four bytes of length. */
+  /** Returns the written values as one frame, with a four-byte length prefix. */
   frame(): Buffer {
     const body = Buffer.concat(this.#parts);
     const length = Buffer.allocUnsafe(4);
@@ -49,7 +47,7 @@ export class JuteWriter {
   }
 }
 
-/** Reads values in order. Throws a RangeError beyond the end. */
+/** Reads the values of a ZooKeeper message in order. Reading an integer past the end throws a RangeError. */
 export class JuteReader {
   readonly #bytes: Buffer;
   #offset = 0;
@@ -68,7 +66,7 @@ export class JuteReader {
     return this.#bytes.readBigInt64BE(this.#offset - 8);
   }
 
-  /** A length of −1 means an absent buffer. It is read as an empty one. */
+  /** Reads a length-prefixed buffer. A null buffer (length −1) is returned as an empty buffer. */
   bytes(): Buffer {
     const length = Math.max(0, this.int());
     this.#offset += length;
@@ -86,7 +84,7 @@ export class JuteReader {
 
 export interface ConnectRequest {
   readonly timeoutMs: number;
-  /** The session to continue. 0 opens a new one. */
+  /** The ID of the ZooKeeper session to resume, or 0 to open a new session. */
   readonly session: bigint;
   readonly password: Buffer;
 }

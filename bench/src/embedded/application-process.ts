@@ -1,6 +1,7 @@
 /**
- * One process of an application. SIGINT closes its client and ends it. On SIGUSR2 it stops using the shared name, so
- * that it can be killed without blocking that name. The witness also verifies its lock on SIGINT.
+ * Entry point of an application process in the `embedded-gaps` benchmark. On SIGINT, the process closes its client and
+ * exits. If it holds a lock for the whole run (`isWitness`), it first verifies that lock. On SIGUSR2, it stops using
+ * the lock that all processes share, so that it can be killed without blocking the others.
  */
 import { readFileSync } from 'node:fs';
 import type * as sdk from '@lockd/client';
@@ -11,7 +12,7 @@ import type { ApplicationSettings } from './application.ts';
 import { ANCHOR_NAME, historyWriter, SHARED_NAME } from './history.ts';
 
 const HOLD_MS = 1;
-/** Pause between two cycles of one name. Gaps include it. */
+/** Pause between releasing a lock and acquiring it again. The measured gaps between grants include this pause. */
 const PAUSE_MS = 20;
 
 const settings = JSON.parse(process.env['BENCH_APPLICATION'] ?? '') as ApplicationSettings;
@@ -36,7 +37,7 @@ async function open(): Promise<LockClient> {
   const log = createLogger({ level: 'info', format: 'human', write: (line) => process.stderr.write(line) });
   const peers = peersFile === undefined ? 'this-machine' : list;
   const locks = await embed({ peers, secret, host: '127.0.0.1', port, dataDir, log });
-  // Before `lockd init`, the bench waits for the first instances.
+  // Wait until the cluster is ready. The first instances start before the benchmark runs `lockd init`.
   while ((await locks.cluster.settled()) !== 'ready') await pause(100);
   return locks;
 }
@@ -80,7 +81,7 @@ async function main(): Promise<void> {
   process.on('SIGUSR2', () => {
     isWithdrawn = true;
   });
-  // An idle embedded client does not keep its process alive.
+  // This timer keeps the process alive, which an idle `embed()` client does not do.
   setInterval(() => {}, 3_600_000);
   console.log('ready');
   process.send?.('ready');

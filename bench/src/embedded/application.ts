@@ -5,19 +5,19 @@ import { createHistory, longestGapMs, readHistory, sharedNowMs, violationsIn } f
 
 export const APPLICATION_PROGRAM: string = join(import.meta.dirname, '../../dist/embedded/application-process.js');
 export const DEADLINE_MS = 60_000;
-/** Load before and after an event. */
+/** How long the load runs before and after a measured event, such as a deploy. */
 const MARGIN_MS = 1000;
 
 export interface ApplicationSettings {
   readonly history: string;
-  /** The result of `bundleLibrary`. */
+  /** The URL of the directory with the bundled lockd package, from `bundleLibrary`. */
   readonly library: string;
-  /** Whether the process calls `embed`, and not `connect`. */
+  /** Whether the process calls `embed()` instead of `connect()`. */
   readonly isEmbedded: boolean;
   readonly isLoaded: boolean;
-  /** Whether it is the witness: the process that holds one lock throughout. */
+  /** Whether the process holds one lock for the whole run, to verify that the lock is never lost. */
   readonly isWitness: boolean;
-  /** A file with the addresses of the instances. Undefined for `'this-machine'`. */
+  /** The path of a file that lists the instances' addresses. If undefined, `embed()` uses `peers: 'this-machine'`. */
   readonly peersFile?: string;
   readonly secret?: string;
   readonly port?: number;
@@ -27,8 +27,8 @@ export interface ApplicationSettings {
 type OwnSettings = Omit<ApplicationSettings, 'history' | 'library'>;
 
 /**
- * Bundles lockd as it is published, and resolves to the URL of the directory with its entry points. The separate modules
- * of a checkout need more memory, and twice the CPU time to start.
+ * Bundles lockd as for publishing, and resolves to the URL of the directory with the entry points. The benchmark uses
+ * the bundle because a checkout's unbundled modules need more memory, and twice the CPU time to start.
  */
 export async function bundleLibrary(): Promise<string> {
   const script = new URL('../../../scripts/package/prepare.mjs', import.meta.url).href;
@@ -41,7 +41,7 @@ export interface Gap {
   readonly grants: number;
 }
 
-/** The processes of an application, and their common history. */
+/** Runs the processes of a test application, which all record their grants and releases in one history file. */
 export class Application {
   readonly directory: string;
   readonly history: string;
@@ -67,13 +67,13 @@ export class Application {
     return child;
   }
 
-  /** Waits until the process can get locks, as a readiness probe on `cluster.settled()` does. */
+  /** Waits until the child process reports that it can acquire locks. Rejects if the process exits first. */
   async ready(child: Child): Promise<void> {
     await waitUntil(`process ${child.pid}`, () => child.stdout !== '' || !child.isRunning, DEADLINE_MS, 10);
     if (!child.isRunning) throw new Error(`a process has ended:\n${tailOf(child.logFile)}`);
   }
 
-  /** Sends `kill -9` to a process, once that neither holds nor awaits the shared name. */
+  /** Tells a process to stop using the lock that all processes share, waits until it has, and then sends SIGKILL. */
   async kill(pid: number): Promise<void> {
     process.kill(pid, 'SIGUSR2');
     const isWithdrawn = (): boolean => readHistory(this.history, 'withdrawn').some((event) => event.pid === pid);
@@ -81,14 +81,17 @@ export class Application {
     process.kill(pid, 'SIGKILL');
   }
 
-  /** Measures an event, and ends the witness. Rejects if a guarantee was violated at any time. */
+  /**
+   * Runs `event`, such as a deploy, and returns the longest gap between grants. Then stops `witness`, the process that
+   * holds a lock for the whole run. Rejects if the history shows a violated guarantee.
+   */
   async measure(witness: Child, event: () => Promise<void>): Promise<Gap> {
     await this.ready(witness);
     await pause(MARGIN_MS);
     const sinceMs = sharedNowMs();
     await event();
     await pause(MARGIN_MS);
-    // The witness completes its cycles before it exits, so a gap that is still open is recorded in the history.
+    // The witness process finishes its pending acquires before it exits, so an ongoing gap in grants is recorded too.
     witness.child.kill('SIGINT');
     const isDone = (): boolean => !witness.isRunning || readHistory(this.history, 'verified').length > 0;
     await waitUntil('the witness to verify its lock', isDone, DEADLINE_MS, 200);

@@ -14,9 +14,12 @@ export interface Instance {
   readonly address: string;
 }
 
-/** Embedded instances that each start with a new address and an empty data directory, and their orchestrator. */
+/**
+ * Starts and stops embedded instances like an orchestrator. Each instance gets a new address and an empty data
+ * directory.
+ */
 export class Fleet {
-  /** The instances that discovery returns, oldest first. */
+  /** The instances that are listed in the peer discovery file, oldest first. */
   instances: readonly Instance[] = [];
   readonly #application: Application;
   readonly #isLoaded: boolean;
@@ -47,12 +50,12 @@ export class Fleet {
     await Promise.all(this.instances.map(({ child }) => this.#application.ready(child)));
   }
 
-  /** Starts a process that uses the instances through the SDK alone. */
+  /** Starts an application process that connects to the instances with `connect()`, and runs no node. */
   startClient(isWitness: boolean): Child {
     return this.#application.start({ ...this.#shared, isEmbedded: false, isLoaded: this.#isLoaded, isWitness });
   }
 
-  /** Signals these instances at once, and waits until they have closed their clients and exited. */
+  /** Sends SIGINT to all given instances at once, and waits until they have exited. */
   async stop(instances: readonly Instance[]): Promise<void> {
     for (const { child } of instances) child.child.kill('SIGINT');
     for (const { child } of instances) {
@@ -76,7 +79,7 @@ export class Fleet {
     });
   }
 
-  /** Waits until three running instances vote. */
+  /** Waits until three of the running instances are Raft voters. */
   threeVoters(): Promise<void> {
     const isComplete = async (): Promise<boolean> => (await this.withRole('leader', 'follower')).length === 3;
     return waitUntil('three voters', isComplete, DEADLINE_MS);
@@ -88,7 +91,7 @@ export class Fleet {
 
   async #start(): Promise<void> {
     if (this.#ports.length === 0) {
-      // The second half of the block is for the peer ports.
+      // Reserve twice as many ports as are used for clients, because each instance also listens on a peer port.
       const first = await reservePorts(2 * PEER_PORT_OFFSET);
       this.#ports = Array.from({ length: PEER_PORT_OFFSET }, (_, offset) => first + offset);
     }

@@ -1,16 +1,16 @@
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 
-/** The name that all processes compete for. Each also has a name of its own. */
+/** The lock name that all application processes compete for. Each process also uses a private lock name. */
 export const SHARED_NAME = 'shared';
-/** The name that the witness holds throughout. */
+/** The name of the lock that one process (the witness) holds for the whole run, to verify that it is never lost. */
 export const ANCHOR_NAME = 'anchor';
 
 type Event =
   /** `grant` is written after a lock was granted, and `release` before it is released. */
   | { readonly type: 'grant' | 'release'; readonly name: string; readonly token: number }
-  /** The process no longer uses the shared name. */
+  /** The process has stopped using the lock that all processes compete for. */
   | { readonly type: 'withdrawn' }
-  /** The witness has checked that it still has its lock, and that the cluster agrees. */
+  /** The process that holds a lock for the whole run has confirmed with the cluster that it is still the holder. */
   | { readonly type: 'verified' }
   | { readonly type: 'error'; readonly message: string };
 
@@ -21,7 +21,10 @@ export function sharedNowMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000;
 }
 
-/** Returns a function that appends an event. All processes append to one file, so its order is that of real time. */
+/**
+ * Returns a function that appends an event to the history file. All processes append to the same file, so its lines are
+ * in real-time order.
+ */
 export function historyWriter(file: string): (event: Event) => void {
   const descriptor = openSync(file, 'a');
   return (event) => writeSync(descriptor, `${JSON.stringify({ ...event, pid: process.pid, atMs: sharedNowMs() })}\n`);
@@ -31,7 +34,7 @@ export function createHistory(file: string): void {
   closeSync(openSync(file, 'w'));
 }
 
-/** Returns the complete lines, or only those of one type. */
+/** Returns the events in a history file, optionally only those of one type. Ignores an incomplete last line. */
 export function readHistory(file: string, type?: Event['type']): HistoryEvent[] {
   const lines = readFileSync(file, 'utf8').split('\n').slice(0, -1);
   const start = `{"type":"${type}"`;
@@ -40,7 +43,9 @@ export function readHistory(file: string, type?: Event['type']): HistoryEvent[] 
   );
 }
 
-/** Returns the overlaps, the tokens that did not rise, and the errors of the processes. */
+/**
+ * Returns a message for each overlap of two holders, each fencing token that did not increase, and each process error.
+ */
 export function violationsIn(history: readonly HistoryEvent[]): string[] {
   const violations: string[] = [];
   const latest = new Map<string, { readonly token: number; isHeld: boolean }>();
@@ -61,7 +66,7 @@ export function violationsIn(history: readonly HistoryEvent[]): string[] {
   return violations;
 }
 
-/** Returns the longest time between two grants of one name that ends after `sinceMs`. */
+/** Returns the longest gap between consecutive grants of the same lock, among the gaps that end after `sinceMs`. */
 export function longestGapMs(history: readonly HistoryEvent[], sinceMs: number): number {
   const grantedMs = new Map<string, number>();
   let longestMs = 0;

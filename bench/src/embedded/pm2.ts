@@ -7,14 +7,14 @@ import { APPLICATION_PROGRAM, DEADLINE_MS } from './application.ts';
 
 const NAME = 'application';
 
-/** Whether `pm2` is on the PATH. Running it would start a daemon. */
+/** Whether `pm2` is on the PATH. The check does not run `pm2`, because that would start its daemon. */
 export function hasPm2(): boolean {
   return spawnSync('sh', ['-c', 'command -v pm2']).status === 0;
 }
 
 /** A PM2 daemon that runs only the application, with the settings of `deploy/ecosystem.config.cjs`. */
 export class Pm2 {
-  /** Not in the scratch directory, because the paths of its sockets must be short. */
+  /** PM2's home directory. It is directly in the temporary directory, because Unix socket paths must be short. */
   readonly #home = mkdtempSync(join(tmpdir(), 'pm2-'));
   /** The last two variables turn off PM2's check for updates. */
   readonly #env = { ...process.env, PM2_HOME: this.#home, PM2_DISCRETE_MODE: '1', PM2_DISABLE_VERSION_CHECK: '1' };

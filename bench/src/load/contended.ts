@@ -5,7 +5,10 @@ import { ErrorCounts } from './errors.ts';
 import { MeasuredTime, type PhaseListener } from './measured-time.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
 
-/** `workers` take turns at one name. All of them run in this process, so one clock measures each hand-off. */
+/**
+ * Runs workers that all compete for one lock. They run in this process, so a single clock can time each hand-off from a
+ * release to the next grant.
+ */
 export async function runContended(
   driver: LockDriver,
   workload: Extract<Workload, { type: 'contended' }>,

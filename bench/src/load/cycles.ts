@@ -52,13 +52,13 @@ async function runClosedLoop(
   const workers = Array.from({ length: workload.workers }, (_, worker) => work(worker));
 
   const seconds = await time.pass(workload, onPhase);
-  // Requests that are still open count for the latencies. Otherwise a stall at the end would not show.
+  // Wait for pending requests, so that their latencies are recorded. Otherwise a stall at the end would be missed.
   await Promise.all(workers);
   return { cycles, seconds, acquire: acquire.toData(), errors: errors.toRecord() };
 }
 
 const TICK_MS = 1;
-/** At most this many cycles may be open if the service cannot keep up with the rate. Further ones count as failed. */
+/** The limit on unfinished acquire-release cycles in a fixed-rate run. Cycles beyond the limit count as failed. */
 const MAX_UNDER_WAY = 100_000;
 
 async function runOpenLoop(
@@ -87,8 +87,8 @@ async function runOpenLoop(
   };
 
   /**
-   * Begins the cycles of `durationMs`, in groups for each millisecond. A late cycle still begins, and its latency
-   * counts from the instant that was planned.
+   * Starts acquire-release cycles at the fixed rate for `durationMs`, in one batch per millisecond. A cycle that is
+   * late still starts, and its latency counts from its scheduled time.
    */
   const schedule = async (durationMs: number): Promise<void> => {
     const begun = performance.now();

@@ -1,6 +1,6 @@
 /**
- * Counts failures by their stable code, or by message if they have none. The number of different entries is bounded, so
- * that many texts cannot fill the memory.
+ * Counts errors by their `code`, or by message if they have no code. The number of distinct keys is limited, so that
+ * varying messages cannot exhaust memory.
  */
 export class ErrorCounts {
   readonly #counts = new Map<string, number>();

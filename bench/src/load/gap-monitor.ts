@@ -3,7 +3,9 @@ import { pause } from '../processes/children.ts';
 import { ErrorCounts } from './errors.ts';
 import type { GapReport, Workload } from './workload.ts';
 
-/** Runs cycles without end while faults are injected, and measures how long nobody was granted anything. */
+/**
+ * Acquires and releases locks continuously while faults are injected, and measures the longest time without a grant.
+ */
 export class GapMonitor {
   readonly #driver: LockDriver;
   readonly #workload: Extract<Workload, { type: 'watch-gaps' }>;
@@ -20,7 +22,7 @@ export class GapMonitor {
     this.#workers = Array.from({ length: workload.workers }, (_, worker) => this.#work(worker));
   }
 
-  /** Starts a new measurement. The gap that is open now still counts from the last grant. */
+  /** Resets the statistics. An ongoing gap between grants still counts from the last grant before the reset. */
   mark(): void {
     this.#longestGapMs = 0;
     this.#grants = 0;
@@ -49,7 +51,7 @@ export class GapMonitor {
     }
   }
 
-  /** Runs one cycle, and gives up after `timeoutMs`. If the lock is granted later, it is released in the background. */
+  /** Acquires and releases one lock, and gives up after `timeoutMs`. A later grant is released in the background. */
   #cycle(worker: number, name: string): Promise<'granted' | 'failed'> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => resolve('failed'), this.#workload.timeoutMs);

@@ -55,8 +55,8 @@ export class Holding {
   }
 
   /**
-   * Takes a name and lets `count` waiters queue behind it. Nobody awaits the waiters' promises: they end with the
-   * process.
+   * Acquires one lock, and queues `count` more requests for it. Those requests are never awaited: they stay queued
+   * until the process exits.
    */
   async queue(workload: Extract<Workload, { type: 'queue' }>): Promise<WorkloadResult> {
     const errors = new ErrorCounts();
@@ -65,7 +65,7 @@ export class Holding {
     this.#handles.push(await this.#driver.acquire(0, name));
     for (let waiter = 0; waiter < workload.count; waiter++) {
       this.#driver.acquire(waiter, name).catch((error: unknown) => errors.add(error));
-      // Sends the requests in groups, because a client may have only a limited number without an answer.
+      // Pause after each batch of requests, because a client may have only a limited number of unanswered requests.
       if (waiter % 500 === 499) await pause(20);
     }
     await pause(500);

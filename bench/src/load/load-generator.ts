@@ -4,7 +4,7 @@ import type { ConnectOptions, DriverSpec } from '../drivers/driver.ts';
 import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './messages.ts';
 import type { GapReport, Workload, WorkloadResult } from './workload.ts';
 
-/** The path of the compiled file, also if tests run this one from source: the process needs JavaScript. */
+/** Points into `dist` even if tests run this module from source, because the child process needs JavaScript. */
 const ENTRY = join(import.meta.dirname, '..', '..', 'dist', 'load', 'load-process.js');
 
 interface Waiting {
@@ -38,8 +38,8 @@ export class LoadGenerator {
   }
 
   /**
-   * Runs a workload. `onPhase` is called when the measured time begins and ends. `watch-gaps` resolves at once and
-   * continues.
+   * Runs a workload in the load generator's process. `onPhase` is called when the measurement starts and when it ends.
+   * For the `watch-gaps` workload, the promise resolves at once, and the load runs until `finish()`.
    */
   async run(workload: Workload, onPhase?: (phase: 'measuring' | 'measured') => void): Promise<WorkloadResult> {
     this.#onPhase = onPhase;
@@ -58,7 +58,7 @@ export class LoadGenerator {
     await this.#ask({ type: 'finish' });
   }
 
-  /** Closes the connections and ends the process, by SIGKILL after 5 s. */
+  /** Closes the load generator's connections and waits for its process to exit. Sends SIGKILL after 5 s. */
   async stop(): Promise<void> {
     const timer = setTimeout(() => this.#child.kill('SIGKILL'), 5000);
     const ended = new Promise((resolve) => this.#child.once('exit', resolve));

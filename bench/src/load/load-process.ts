@@ -1,6 +1,6 @@
 /**
- * Entry point of the load generator. It is a separate process, so that its CPU time is counted apart from that of the
- * bench and the servers. It receives requests from the bench over Node's IPC, and ends with the bench.
+ * Entry point of the load generator. It is a separate process, so that its CPU time can be measured separately. It
+ * receives requests from the benchmark's main process over IPC, and exits when that process disconnects.
  */
 import { connectAnyDriver } from '../drivers/connect.ts';
 import type { LockDriver, SectionDriver } from '../drivers/driver.ts';
@@ -81,5 +81,5 @@ process.on('message', ({ id, request }: RequestMessage) => {
   );
 });
 process.on('disconnect', () => process.exit(0));
-// Some workloads inject faults. The requests that fail as a result are counted where they are awaited.
+// Ignore unhandled rejections: injected faults make requests fail, and the workloads count those failures themselves.
 process.on('unhandledRejection', () => undefined);

@@ -1,18 +1,18 @@
 import { pause } from '../processes/children.ts';
 
-/** Called when the measured time begins and ends, so that the CPU time can be read then. */
+/** Called when the measurement starts and when it ends, so that the listener can read the CPU time at both points. */
 export type PhaseListener = (phase: 'measuring' | 'measured') => void;
 
-/** The warm-up and the measured time of a load. */
+/** Tracks the phases of a workload: the warm-up, the measurement, and the end. */
 export class MeasuredTime {
-  /** Whether the measured time is running. */
+  /** True after the warm-up, until the measurement ends. */
   isMeasuring = false;
-  /** Whether the load is over. Workers then finish what they have begun and begin nothing more. */
+  /** True after the measurement. Workers then finish their current operation and stop. */
   isOver = false;
 
   /**
-   * Lets the warm-up and the measured time pass. Resolves to the length of the measured time in seconds. `elapse` waits
-   * for a time, and may work meanwhile.
+   * Waits through the warm-up and then the measurement, and resolves to the measurement's length in seconds. `elapse`
+   * does the waiting for each phase, and may generate load meanwhile.
    */
   async pass(
     timing: { readonly warmUpMs: number; readonly measureMs: number },

@@ -1,11 +1,11 @@
 import type { ConnectOptions, DriverSpec } from '../drivers/driver.ts';
 import type { GapReport, Workload, WorkloadResult } from './workload.ts';
 
-/** Requests of the bench to the load generator's process. Each is answered once, with its id. */
+/** An IPC request to the load generator's process. Each request gets one response with the same ID. */
 export type LoadRequest =
   | { readonly type: 'connect'; readonly spec: DriverSpec; readonly options: ConnectOptions }
   | { readonly type: 'run'; readonly workload: Workload }
-  /** Only for `watch-gaps`: `mark` starts a new measurement, `report` returns it, and `finish` ends the workload. */
+  /** Controls the `watch-gaps` workload: `mark` resets its statistics, `report` returns them, and `finish` stops it. */
   | { readonly type: 'mark' | 'report' | 'finish' }
   | { readonly type: 'close' };
 

@@ -3,14 +3,14 @@ import { LIMITS, OPERATION, type RawMessage, REPLY, TYPE } from '@lockd/client/p
 import type { RawClient } from '@lockd/testkit/raw-client';
 import { connectRaw } from './raw-sessions.ts';
 
-/** Long enough that no session needs a renewal during a measurement. */
+/** The session TTL. It is long enough that no session needs a renewal during a measurement. */
 const TTL_MS = 3_600_000;
 const OPERATIONS_PER_FRAME = 1000;
 const FRAME_BYTES = 3_000_000;
-/** Replies that have the session and the `seq` at the same positions as their operation. */
+/** The reply types that carry the session ID and sequence number at the same array positions as the request does. */
 const ANSWERS: ReadonlySet<string> = new Set(['ok', 'error', 'granted', 'waiting', 'ended']);
 
-/** A message of a session without its session, `seq` and `acked`. */
+/** A protocol request without its header fields: session ID, sequence number (`seq`) and acknowledgment (`acked`). */
 export type Operation = readonly [type: string, ...args: unknown[]];
 
 export interface ProtocolSession {
@@ -19,11 +19,14 @@ export interface ProtocolSession {
   connection: RawClient;
   epoch: number;
   seq: number;
-  /** If false, the node must keep the answers of all operations. */
+  /** Whether the session acknowledges responses. If false, the node must retain every response for possible retries. */
   acknowledges: boolean;
 }
 
-/** A client that speaks the protocol itself, so that it can send full frames for many sessions. Calls must not overlap. */
+/**
+ * A client that uses the wire protocol directly instead of the SDK, so that it can send large batches of requests for
+ * many sessions. Calls must not overlap.
+ */
 export class ProtocolClient {
   /** Code and message of the first error that ended a call early. */
   refusal: string | undefined;
@@ -34,7 +37,7 @@ export class ProtocolClient {
     this.#endpoint = endpoint;
   }
 
-  /** Opens up to `count` sessions on new connections. Returns fewer if the node refuses. */
+  /** Opens `count` sessions on new connections. Returns fewer if the node refuses to open more. */
   async open(count: number, metadata: object | null = null): Promise<ProtocolSession[]> {
     const opened: ProtocolSession[] = [];
     while (opened.length < count) {
@@ -68,7 +71,10 @@ export class ProtocolClient {
     return opened;
   }
 
-  /** Sends `count` operations in full frames, or fewer if the node refuses a whole frame. Returns the `seq` of those that it accepted. */
+  /**
+   * Sends `count` operations in large frames, and stops early if the node refuses every operation of a frame. Returns
+   * the sequence numbers of the accepted operations.
+   */
   async send(session: ProtocolSession, count: number, operationAt: (place: number) => Operation): Promise<number[]> {
     const accepted: number[] = [];
     if (count === 0) return accepted;
@@ -105,7 +111,7 @@ export class ProtocolClient {
     return accepted;
   }
 
-  /** Asks for the state of the handles, as a client does after it has reconnected. */
+  /** Queries the state of lock requests by their IDs, as a reconnecting client does. `times` repeats the query. */
   async ask(session: ProtocolSession, handles: readonly number[], times: number): Promise<void> {
     const ask = ['ask', session.id, handles.slice(0, LIMITS.maxHandlesPerAsk)];
     await collect(
@@ -115,7 +121,10 @@ export class ProtocolClient {
     );
   }
 
-  /** Sends `times` reads in one frame, such as `['inspect', name]`, or those that a function returns. */
+  /**
+   * Sends `times` read requests in one frame. `read` is a request, such as `['inspect', name]`, or a function that
+   * returns the request for each position.
+   */
   async read(read: Operation | ((place: number) => Operation), times: number): Promise<void> {
     const connection = await connectRaw(this.#endpoint);
     const reads = Array.from({ length: times }, (_, place) => {
@@ -129,7 +138,7 @@ export class ProtocolClient {
     for (const group of this.#groups) connectionOf(group).close();
   }
 
-  /** Attaches all sessions on new connections, or only those that share the connection of `only`. */
+  /** Resumes all sessions on new connections. With `only`, resumes just the sessions that share its connection. */
   async reconnect(only?: ProtocolSession): Promise<void> {
     for (const group of this.#groups) {
       if (only !== undefined && !group.includes(only)) continue;
@@ -157,7 +166,7 @@ function numbered(session: ProtocolSession, answered: number, [type, ...args]: O
   return [type, session.id, ++session.seq, acked, ...args];
 }
 
-/** Sends one frame, and resolves to one answer of the given types for each message. */
+/** Sends a frame of requests, and resolves to the responses of the given types once there is one per request. */
 function collect(
   connection: RawClient,
   frame: readonly (readonly unknown[])[],

@@ -14,8 +14,8 @@ interface Connection {
 }
 
 /**
- * Opens many sessions over few connections. It speaks the protocol itself, because the SDK has one session for each
- * client, and 100,000 clients would measure the SDK. It connects to the leader.
+ * Opens many sessions over a few connections to the leader. It uses the wire protocol directly: the SDK has one session
+ * per client, so 100,000 SDK clients would mostly measure the SDK's own cost.
  */
 export class RawSessions {
   readonly #connections: Connection[] = [];
@@ -50,8 +50,8 @@ export class RawSessions {
   }
 
   /**
-   * Each connection renews all its sessions in one frame, waits for all answers, and begins again. The latency is that
-   * of a frame.
+   * Measures session renewals. Each connection repeatedly renews all its sessions in one frame and waits for all
+   * responses. Latency is recorded per frame.
    */
   async renew(
     workload: Extract<Workload, { type: 'renew-sessions' }>,
@@ -87,7 +87,10 @@ export class RawSessions {
   }
 }
 
-/** Connects with MessagePack, as the SDK does. There is no timeout, because some scenarios block a node for long. */
+/**
+ * Opens a protocol connection with MessagePack, as the SDK does. Requests have no timeout, because some benchmarks
+ * block a node for a long time.
+ */
 export function connectRaw(endpoint: string): Promise<RawClient> {
   return RawClient.connect(
     endpoint,
@@ -96,7 +99,7 @@ export function connectRaw(endpoint: string): Promise<RawClient> {
   );
 }
 
-/** Opens sessions, and adds them to `sessions`. Resolves to the refusals. */
+/** Opens `count` sessions, and adds their IDs to `sessions`. Resolves to the error messages of refused requests. */
 function openSessions({ client, sessions }: Connection, count: number, ttlMs: number): Promise<readonly string[]> {
   const failures: string[] = [];
   const requests = Array.from({ length: count }, (_, index) => [
@@ -132,7 +135,7 @@ function renewAll(connection: Connection): Promise<number> {
   );
 }
 
-/** Asks the endpoints in turn until one of them knows the leader. */
+/** Polls the endpoints until one reports a leader, and resolves to the leader's client address. */
 function findLeader(endpoints: readonly string[]): Promise<string> {
   const ask = async (): Promise<string | undefined> => {
     for (const endpoint of endpoints) {

@@ -1,13 +1,13 @@
 import type { HistogramData } from '../measure/histogram.ts';
 
 /**
- * What the load generator does. Durations are in milliseconds. All names begin with `prefix`, so that two runs do not
- * use the same names.
+ * A task for the load generator. Durations are in milliseconds. All lock names begin with `prefix`, so that two runs do
+ * not use the same locks.
  */
 export type Workload =
   | CyclesWorkload
   | {
-      /** `workers` take turns at one name. Each asks again as soon as it has released the lock. */
+      /** All workers compete for one lock. Each worker requests the lock again as soon as it has released it. */
       readonly type: 'contended';
       readonly prefix: string;
       readonly workers: number;
@@ -15,10 +15,7 @@ export type Workload =
       readonly measureMs: number;
     }
   | {
-      /**
-       * Runs cycles until `finish`, and measures the longest time in which no worker was granted anything (see
-       * `report`).
-       */
+      /** Acquires and releases locks until a `finish` request, and measures the longest time without any grant. */
       readonly type: 'watch-gaps';
       readonly prefix: string;
       readonly workers: number;
@@ -26,7 +23,9 @@ export type Workload =
       readonly timeoutMs: number;
     }
   | {
-      /** Takes `count` different names and keeps them until `release-all` or the end of the process. */
+      /**
+       * Acquires `count` different locks, and holds them until the `release-all` workload runs or the process exits.
+       */
       readonly type: 'hold';
       readonly prefix: string;
       readonly count: number;
@@ -34,17 +33,15 @@ export type Workload =
     }
   | { readonly type: 'release-all'; readonly inFlight: number }
   | {
-      /**
-       * Takes one name and lets `count` requests wait for it. Resolves after the service has had time to queue them.
-       */
+      /** Acquires one lock and sends `count` more requests for it. Ends once the service has had time to queue them. */
       readonly type: 'queue';
       readonly prefix: string;
       readonly count: number;
     }
   | {
       /**
-       * Only for lockd: opens more sessions, over as few connections as the protocol allows. Nobody renews them, so
-       * they need a long TTL.
+       * Opens `count` more lockd sessions, over as few connections as possible. The sessions are not renewed
+       * automatically, so they need a long TTL.
        */
       readonly type: 'open-sessions';
       readonly endpoints: readonly string[];
@@ -52,13 +49,13 @@ export type Workload =
       readonly ttlMs: number;
     }
   | {
-      /** Renews all sessions of `open-sessions` as fast as the answers come. */
+      /** Renews all sessions that the `open-sessions` workload has opened, as fast as the leader responds. */
       readonly type: 'renew-sessions';
       readonly warmUpMs: number;
       readonly measureMs: number;
     };
 
-/** Workers acquire and release locks. Each worker has its own names. */
+/** A workload in which each worker repeatedly acquires and releases its own locks. One such pair is a cycle. */
 export interface CyclesWorkload {
   readonly type: 'cycles';
   readonly prefix: string;
@@ -66,22 +63,27 @@ export interface CyclesWorkload {
   readonly warmUpMs: number;
   readonly measureMs: number;
   /**
-   * With a rate (open loop): this many cycles begin each second, however slow the answers are. The latency counts from
-   * the planned instant. Without a rate (closed loop): each worker begins a cycle when its last one has ended, and the
-   * latency is the time of one request.
+   * If set, this many acquire-release cycles start per second regardless of response times (open loop), and latency
+   * counts from the scheduled start. Otherwise each worker starts a cycle when its previous cycle ends (closed loop).
    */
   readonly ratePerSecond?: number;
-  /** In the closed loop, a worker begins a cycle at most this often. */
+  /** The minimum time between the starts of a worker's acquire-release cycles. Ignored if `ratePerSecond` is set. */
   readonly intervalMs?: number;
-  /** How many names a worker uses in turn. Default 8. In the open loop each cycle has its own name. */
+  /** How many lock names each worker rotates through. Default 8. With `ratePerSecond`, each acquire uses a new name. */
   readonly namesPerWorker?: number;
 }
 
 export interface WorkloadResult {
-  /** How many cycles ended within the measured time. For `contended` it counts grants, and for `hold` locks. */
+  /**
+   * How many acquire-release cycles completed during the measurement. The `contended` workload counts grants instead,
+   * and the `hold` workload counts acquired locks.
+   */
   readonly cycles: number;
   readonly seconds: number;
-  /** Latency of each acquire that began within the measured time, even if it ended later, in microseconds. For a `SectionDriver`, that of the whole call. */
+  /**
+   * Latencies in microseconds of the acquires that started during the measurement, even if they ended later. For a
+   * `SectionDriver`, the latency includes the release.
+   */
   readonly acquire: HistogramData;
   /** Only for `contended`: the time from the call of release to the next grant, in microseconds. */
   readonly handOff?: HistogramData;
@@ -91,9 +93,9 @@ export interface WorkloadResult {
   readonly errors: Readonly<Record<string, number>>;
 }
 
-/** What `watch-gaps` has measured since the last mark. */
+/** The statistics of a `GapMonitor` since its last `mark()` call. */
 export interface GapReport {
-  /** The longest time between two grants. The gap that is still open counts too. */
+  /** The longest time between two grants, or since the last grant if that is longer. */
   readonly longestGapMs: number;
   readonly msSinceLastGrant: number;
   readonly grants: number;

@@ -2,12 +2,12 @@
 const SUB_BUCKET_BITS = 7;
 const SUB_BUCKETS = 1 << SUB_BUCKET_BITS;
 const LINEAR_LIMIT = SUB_BUCKETS * 2;
-/** The largest value is about 2^40 microseconds, which are twelve days. */
+/** The largest value that can be recorded is about 2^40 microseconds, or twelve days. */
 const MAX_EXPONENT = 40;
 const MAX_TRACKABLE = 2 ** MAX_EXPONENT - 1;
 const BUCKETS = LINEAR_LIMIT + (MAX_EXPONENT - SUB_BUCKET_BITS - 1) * SUB_BUCKETS;
 
-/** A histogram as processes and result files exchange it. It has only the buckets that are not empty. */
+/** The serialized form of a histogram, for IPC and result files. It lists only the non-empty buckets. */
 export interface HistogramData {
   readonly count: number;
   readonly sum: number;
@@ -16,7 +16,7 @@ export interface HistogramData {
   readonly buckets: readonly (readonly [index: number, count: number])[];
 }
 
-/** The figures of a histogram that tables show, in its own unit. All are 0 if nothing was recorded. */
+/** The statistics that reports show for a histogram, in the unit of its values. All are 0 for an empty histogram. */
 export interface HistogramSummary {
   readonly count: number;
   readonly mean: number;
@@ -27,8 +27,8 @@ export interface HistogramSummary {
 }
 
 /**
- * Log-linear histogram of non-negative integers (here: microseconds) in constant memory. Values are exact below 256,
- * and within 0.8 % above. Minimum, maximum and sum are exact. To record a value allocates nothing.
+ * A log-linear histogram of non-negative integers, with constant memory use. Values are exact below 256, and within 0.8
+ * % above. Minimum, maximum and sum are exact. Recording a value does not allocate.
  */
 export class Histogram {
   readonly #counts = new Float64Array(BUCKETS);
@@ -81,10 +81,7 @@ export class Histogram {
     this.#max = Math.max(this.#max, other.max);
   }
 
-  /**
-   * The smallest value that at least `percent` per cent of the recorded ones do not exceed, to within a bucket. 0 if
-   * there are none.
-   */
+  /** Returns the given percentile (0 to 100), accurate to one bucket. Returns 0 for an empty histogram. */
   percentile(percent: number): number {
     if (this.#count === 0) return 0;
     const rank = Math.max(1, Math.ceil((Math.min(percent, 100) / 100) * this.#count));
@@ -92,7 +89,7 @@ export class Histogram {
     let seen = 0;
     for (let index = 0; index < BUCKETS; index++) {
       seen += this.#counts[index] as number;
-      // The upper end of a bucket may be above everything that was recorded in it.
+      // Clamp the result, because a bucket's upper bound may exceed the largest recorded value.
       if (seen >= rank) return Math.max(this.#min, Math.min(highestIn(index), this.#max));
     }
     return this.#max;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pause } from '../processes/children.ts';
 import { median } from './statistics.ts';
 
-/** The machine on which the figures were measured. They are meaningless without it. */
+/** Describes the machine that ran a benchmark. Every report includes it, because results depend on the hardware. */
 export interface Machine {
   readonly cores: number;
   readonly cpuModel: string;
@@ -13,11 +13,14 @@ export interface Machine {
   readonly kernel: string;
   readonly node: string;
   readonly fileSystem: string;
-  /** Median time to append 4 KiB and call fdatasync, in microseconds, in the directory of the servers. */
+  /** Median time to append 4 KiB and call fdatasync, in microseconds, on the disk that holds the servers' data. */
   readonly syncMicros: number;
-  /** How much of all cores other programs used just before the run. The load average would include the previous run. */
+  /**
+   * CPU usage across all cores just before the run. The load average is not used, because it would include the previous
+   * run.
+   */
   readonly busyPercent: number;
-  /** Commit of the checkout, with `+changes` if files differ from it. `unknown` outside a checkout. */
+  /** The Git commit, followed by `+changes` if there are uncommitted changes. `unknown` outside a Git checkout. */
   readonly commit: string;
 }
 
@@ -111,7 +114,8 @@ function readCommit(): string {
 }
 
 /**
- * The first line that a program prints as its version, on stdout or stderr. `undefined` if the program cannot be run.
+ * Runs a program with its version arguments, and returns the first line of stdout. Returns `undefined` if the program
+ * fails or is missing.
  */
 export function programVersion(program: string, args: readonly string[]): string | undefined {
   try {

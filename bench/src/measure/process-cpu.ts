@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
-/** What the operating system has counted for a process since its start. */
+/** The CPU and memory usage of a process, as reported by the operating system. */
 export interface ProcessUsage {
   /** User and system time of all threads, in seconds. Linux counts in ticks of 10 ms. */
   readonly cpuSeconds: number;

@@ -1,6 +1,6 @@
 import { cpuBetween, type ProcessUsage, readProcessUsage } from './process-cpu.ts';
 
-/** A process whose usage is measured, and its name in the table. */
+/** A process whose CPU and memory usage is measured, with its role and name for the report. */
 export interface AccountedProcess {
   readonly role: 'leader' | 'follower' | 'server' | 'client';
   readonly name: string;
@@ -10,13 +10,13 @@ export interface AccountedProcess {
 export interface ProcessCost {
   readonly role: AccountedProcess['role'];
   readonly name: string;
-  /** CPU seconds between `begin` and `end`. `undefined` if the process had ended. */
+  /** CPU seconds used during the measurement. `undefined` if the process has exited. */
   readonly cpuSeconds: number | undefined;
-  /** Resident memory at `end`. */
+  /** Resident memory in bytes at the end of the measurement. */
   readonly rssBytes: number | undefined;
 }
 
-/** Reads the usage of all processes when the measured time begins and ends. */
+/** Measures the CPU time that each of several processes uses between `begin()` and `end()`. */
 export class CpuAccount {
   readonly #processes: readonly AccountedProcess[];
   #before: readonly (ProcessUsage | undefined)[] = [];

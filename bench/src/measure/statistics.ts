@@ -7,17 +7,15 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] as number) + upper) / 2;
 }
 
-/**
- * The difference of the largest and the smallest value, in per cent of the median. It shows how much repeats differ.
- */
+/** Returns the range (maximum minus minimum) as a percentage of the median, to show how much repeated runs vary. */
 export function spreadPercent(values: readonly number[]): number {
   const middle = median(values);
   return middle === 0 ? 0 : ((Math.max(...values) - Math.min(...values)) / middle) * 100;
 }
 
 /**
- * Jain's fairness index of the shares of n parties. It is 1 if all got the same, and 1/n if one got everything. If
- * nobody got anything, it is 1.
+ * Returns Jain's fairness index for n shares: 1 if all shares are equal (or all are 0), and 1/n if only one share is
+ * nonzero.
  */
 export function jainFairness(shares: readonly number[]): number {
   let sum = 0;

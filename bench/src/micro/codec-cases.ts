@@ -3,7 +3,7 @@ import type { MicroCase } from './harness.ts';
 
 const MESSAGES_PER_FRAME = 64;
 
-/** The cost of encoding and decoding, with frames like those of a busy client and a busy server. */
+/** Returns micro-benchmarks that encode and decode frames of 64 acquire requests, as a busy client sends them. */
 export function codecCases(): readonly MicroCase[] {
   return [msgpackCodec, jsonCodec].flatMap((codec) => {
     const label = codec.subprotocol.split('.').at(-1) ?? codec.subprotocol;

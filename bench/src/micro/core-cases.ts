@@ -16,12 +16,12 @@ import { DEFAULT_RAFT_OPTIONS, seededRandom } from '@lockd/raft/testing';
 import type { MicroCase } from './harness.ts';
 
 const ENTRY_BYTES = 64;
-/** The log is compacted after this many turns. Otherwise a long run would measure its own memory. */
+/** The Raft log is compacted after this many batches of entries. Otherwise its growth would distort a long run. */
 const COMPACT_EVERY_TURNS = 500;
 
 /**
- * Whole turns of three nodes without IO: propose, replicate, make durable, commit and apply. The figure is the work of
- * the leader and both followers together.
+ * Returns micro-benchmarks of three Raft nodes without I/O: propose, replicate, persist, commit and apply. The measured
+ * time is that of the leader and both followers together.
  */
 export function coreCases(): readonly MicroCase[] {
   return [1, 64].map((entriesPerTurn) => ({
@@ -79,7 +79,7 @@ class CoreGroup {
     if (!this.#leader.status().isReady) throw new Error('raft core: no leader');
   }
 
-  /** Proposes entries and lets all nodes work. Throws if the leader has not committed and applied them. */
+  /** Proposes `count` entries and runs the nodes until idle. Throws unless the leader has applied all the entries. */
   commit(count: number): void {
     const run = commandRun(count);
     const result = this.#leader.propose(run.bytes, run.start, run.ends, this.#nowMs);
@@ -93,13 +93,13 @@ class CoreGroup {
     for (const node of this.#nodes.values()) {
       const { appliedIndex, configuration } = node.status();
       const metadata = { index: appliedIndex, term: node.termAt(appliedIndex) ?? term(1), configuration };
-      // The last 1000 entries stay, so that a follower that lacks a message needs no snapshot.
+      // Keep the last 1000 entries, so that a follower that is slightly behind needs no snapshot.
       const compactTo = Math.max(0, appliedIndex - 1000) as LogIndex;
       node.step({ type: 'snapshot-created', metadata, compactTo }, this.#nowMs);
     }
   }
 
-  /** Lets all nodes work until nothing is left to do. Every write and apply is answered at once. */
+  /** Runs all Raft nodes until none has pending work. Writes and applies are reported as complete at once. */
   #pump(): void {
     for (let isBusy = true; isBusy; ) {
       isBusy = false;

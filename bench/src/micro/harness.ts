@@ -2,29 +2,29 @@ import { median } from '../measure/statistics.ts';
 
 /** A hot code path that is measured in isolation, in this process. */
 export interface MicroCase {
-  /** Names the code and one operation of it, such as `codec: encode a frame of 64 acquires, per message`. */
+  /** Names the measured code and its unit of work, such as `codec: encode a frame of 64 acquires, per message`. */
   readonly name: string;
-  /** A slow case does only this fraction of the operations: 100 means a hundredth. Default 1. */
+  /** Divides the number of operations for a slow micro-benchmark: 100 runs a hundredth of them. Default 1. */
   readonly operationsDivisor?: number;
-  /** Prepares the data of the case. Called once, before the time is measured. */
+  /** Sets up the micro-benchmark. Called once, before the measurement. */
   prepare(): MicroRun | Promise<MicroRun>;
 }
 
 export interface MicroRun {
-  /** Does `operations` operations or a few more, and returns how many. It must check their results. */
+  /** Runs at least `operations` operations, and returns the actual number. Implementations must verify the results. */
   run(operations: number): number | Promise<number>;
   close?(): void | Promise<void>;
 }
 
 export interface MicroOptions {
-  /** Operations in each sample. The same number runs first without being measured. */
+  /** Operations per sample. An unmeasured warm-up runs the same number first. */
   readonly operations: number;
   readonly samples: number;
 }
 
 export interface MicroResult {
   readonly name: string;
-  /** Median and minimum of the samples, in nanoseconds for one operation. */
+  /** The median time per operation across the samples, in nanoseconds. `nanosMin` is the minimum. */
   readonly nanosMedian: number;
   readonly nanosMin: number;
   readonly operations: number;
@@ -38,7 +38,7 @@ interface Prepared {
   operations: number;
 }
 
-/** Runs the cases. Their samples take turns, so that a short disturbance of the machine affects all of them. */
+/** Runs the micro-benchmarks with their samples interleaved, so that brief machine noise affects all of them alike. */
 export async function runMicro(cases: readonly MicroCase[], options: MicroOptions): Promise<readonly MicroResult[]> {
   const prepared: Prepared[] = [];
   try {

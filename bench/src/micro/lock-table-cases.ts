@@ -4,8 +4,8 @@ import { pathToFileURL } from 'node:url';
 import { OP } from 'lockd/service';
 import type { MicroCase } from './harness.ts';
 
-// The lock table is not a public part of the package. So it is loaded from the build by its path, and only the part
-// that is used here is declared.
+// The `lockd` package does not export its lock table (the Raft state machine). This file therefore imports the built
+// modules by path, and declares the types that it needs.
 interface LockTable {
   applyEntry(bytes: Uint8Array, index: number, term: number, sink: object): void;
   counters(): { readonly held: number; readonly waiting: number; readonly unreadableCommands: number };
@@ -27,8 +27,8 @@ const load = async <Module>(file: string): Promise<Module> =>
 const WAIT_MS = 30_000;
 
 /**
- * Applies entries as every node does, with their decoding. The entries must also be encoded, which is measured by
- * itself in the first case.
+ * Returns micro-benchmarks that decode log entries and apply them to the lock table, as every node does. Their times
+ * include encoding the entries, which the first benchmark measures separately.
  */
 export function lockTableCases(): readonly MicroCase[] {
   return [
@@ -66,8 +66,7 @@ export function lockTableCases(): readonly MicroCase[] {
         return {
           run(operations) {
             for (let done = 0; done < operations; done++) {
-              // The lock is granted in the order of requests, so the holders follow each other in the order of
-              // `sessions`.
+              // Grants are first come, first served, so the current holder is always the next entry of `sessions`.
               const session = sessions[turn++ % sessions.length] as (typeof sessions)[number];
               table.apply(table.encode.release(session.id, ++session.seq, handles.shift() as number));
               wait(session);
@@ -113,7 +112,8 @@ interface Encoders {
 
 async function encoders(): Promise<Encoders> {
   const { encodeCommand } = await load<CommandModule>('commands/command.js');
-  // Epoch 1 is the connection that opened the session. Each operation acknowledges everything before it.
+  // The constant 1 is the session's connection epoch, which never changes here. `seq - 1` acknowledges all earlier
+  // responses.
   return {
     acquire: (session, seq, name) => encodeCommand([OP.acquire, session, 1, seq, seq - 1, name, WAIT_MS]),
     release: (session, seq, handle) => encodeCommand([OP.release, session, 1, seq, seq - 1, handle]),
@@ -126,7 +126,7 @@ interface OpenTable {
   /** Opens a session and returns its id. */
   open(): number;
   apply(entry: Uint8Array): void;
-  /** Throws unless exactly this many locks are held and waited for. */
+  /** Throws unless the lock table has exactly `held` held locks and `waiting` waiting requests. */
   check(held: number, waiting: number): void;
 }
 

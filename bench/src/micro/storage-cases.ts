@@ -6,13 +6,13 @@ import type { MicroCase } from './harness.ts';
 const ENTRY_BYTES = 200;
 
 /**
- * Writes to the real log as a node does: LevelDB with sync, one group commit after the other. The figure is for one
+ * Returns micro-benchmarks that append to the real Raft log in LevelDB, one synced batch at a time. Times are per
  * entry.
  */
 export function storageCases(directory: string): readonly MicroCase[] {
   return [1, 64].map((entriesPerWrite) => ({
     name: `storage: synced append to the log, ${entriesPerWrite} ${entriesPerWrite === 1 ? 'entry' : 'entries'} of ${ENTRY_BYTES} B a write, per entry`,
-    // Each write is a sync, so a hundredth of the operations takes as long as the other cases.
+    // Each write waits for a disk sync, so run fewer operations to take about as long as the other micro-benchmarks.
     operationsDivisor: entriesPerWrite === 1 ? 100 : 5,
     async prepare() {
       const storage = levelStorage(join(directory, `log-${entriesPerWrite}`), realClock);

@@ -10,22 +10,22 @@ interface Asked {
   readonly request: PipelineRequest;
 }
 
-/** Requests that are written together. */
+/** A batch of client requests that is written and replicated as one record. */
 interface Round {
   readonly asked: readonly Asked[];
-  /** How many nodes have the round on disk. */
+  /** How many nodes have synced this batch to disk. */
   durable: number;
 }
 
 /**
- * Collects requests of clients and writes them together, here and on the followers. It answers when two of the three
- * nodes have them on disk.
+ * The leader of the minimal baseline server. It batches client requests, writes each batch locally and on the
+ * followers, and responds when two of the three nodes have synced the batch.
  */
 export class Leader {
   readonly #followers: readonly WebSocket[];
   readonly #write: (record: Uint8Array) => Promise<void>;
   readonly #rounds = new Map<number, Round>();
-  /** For each name: the request that holds the lock, then those that wait for it. */
+  /** The queue of each lock: the holder's request, followed by the waiting requests. */
   readonly #queues = new Map<string, Asked[]>();
   #asked: Asked[] = [];
   #lastRound = 0;

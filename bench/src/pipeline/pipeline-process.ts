@@ -1,7 +1,7 @@
 /**
- * Entry point of one node of the bare pipeline, which replicates and syncs requests like lockd but does nothing
- * else. The arguments are its port, the directory of its database and, only for the leader, the ports of the followers.
- * It prints a line when it serves.
+ * Entry point of one node of the baseline server, which replicates and syncs requests like lockd but does nothing else.
+ * The arguments are the port, the database directory and, for the leader only, the followers' ports. The process prints
+ * a line when it is listening.
  */
 import { Level } from 'level';
 import { WebSocketServer } from 'ws';
@@ -38,7 +38,7 @@ server.on('connection', (socket) => {
       const frames = waiting;
       waiting = [];
       await write(Buffer.concat(frames));
-      // The number of the last round also acknowledges all earlier ones.
+      // Reply with the number of the last batch written (its first four bytes), which acknowledges earlier batches too.
       socket.send((frames.at(-1) as Buffer).subarray(0, 4));
     }
     isWriting = false;

@@ -1,5 +1,7 @@
-/** A worker's request: 1 to take a lock, 0 to release it. */
+/** A request to the baseline server. `wants` is 1 to acquire the lock, and 0 to release it. */
 export type PipelineRequest = readonly [id: number, wants: 0 | 1, name: string];
 
-/** A frame to the leader has the requests of one turn. The answer has the ids of those that are done. */
+/**
+ * The requests that a client sends in one event loop iteration. The leader responds with the IDs of completed requests.
+ */
 export type PipelineFrame = readonly PipelineRequest[];

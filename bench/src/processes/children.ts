@@ -2,11 +2,11 @@ import type { SpawnOptions } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { Subprocess, until } from '@lockd/testkit';
 
-/** A server process that the bench has started. */
+/** A child process of the benchmark, with the path of its log file. */
 export type Child = Subprocess & { readonly logFile: string };
 
 export interface ChildOptions {
-  /** The file for stderr, and for stdout too without `readStdout`. */
+  /** The file that receives stderr. It also receives stdout unless `readStdout` is set. */
   readonly logFile: string;
   readonly readStdout?: boolean;
   readonly env?: Readonly<Record<string, string>>;

@@ -10,13 +10,13 @@ export interface Scratch {
   remove(): void;
 }
 
-/** How long a server may keep writing after this process has killed it or its parent. */
+/** How long removing a directory is retried, because a killed server may keep writing to it for a while. */
 const WRITING_MS = 5000;
 const PAUSE_MS = 100;
 
 /**
- * Removes a directory in which dying processes may still create files. `rmSync` with `maxRetries` alone does not remove
- * new files.
+ * Removes a directory in which exiting processes may still create files. The `maxRetries` option of `rmSync` is not
+ * enough, because its retries do not remove files that were created meanwhile.
  */
 function removeWhileWritten(directory: string): void {
   const pause = new Int32Array(new SharedArrayBuffer(4));

@@ -1,6 +1,6 @@
 /**
- * The thread that sleeps for `Alarm`. It can sleep for fractions of a millisecond, because it has no event loop to wait
- * for.
+ * The worker thread of the `Alarm` timer. It sleeps with `Atomics.wait`, which has sub-millisecond precision, and sends
+ * a message to the main thread when the timer is due.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { AlarmMemory } from './alarm.ts';

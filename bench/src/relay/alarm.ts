@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { PreciseClock } from './delay-line.ts';
 
-/** What the two threads share. Only the main thread writes. */
+/** The memory that the main thread shares with the timer's worker thread. Only the main thread writes to it. */
 export interface AlarmMemory {
-  /** Rises with each change of `dueMs`. The worker waits for that. */
+  /** A counter that is incremented whenever `dueMs` changes. The worker thread waits on it with `Atomics.wait`. */
   readonly changes: Int32Array<SharedArrayBuffer>;
   /** When the worker should wake the main thread, in milliseconds since 1970. Infinity if never. */
   readonly dueMs: Float64Array<SharedArrayBuffer>;
@@ -19,7 +19,7 @@ export class Alarm implements PreciseClock {
     changes: new Int32Array(new SharedArrayBuffer(4)),
     dueMs: new Float64Array(new SharedArrayBuffer(8)).fill(Number.POSITIVE_INFINITY),
   };
-  /** In the order of their times. */
+  /** The scheduled callbacks, sorted by due time. */
   #calls: { readonly dueMs: number; readonly callback: () => void }[] = [];
 
   constructor() {

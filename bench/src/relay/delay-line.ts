@@ -3,11 +3,11 @@ import type { Duplex } from 'node:stream';
 /** A clock that is exact to fractions of a millisecond. */
 export interface PreciseClock {
   nowMs(): number;
-  /** Calls `callback` at this time or shortly afterwards. */
+  /** Calls `callback` at the time `dueMs`, or shortly afterwards. */
   at(dueMs: number, callback: () => void): void;
 }
 
-/** The stream to read is paused while this many bytes are in progress, like a sender whose window is full. */
+/** The source stream is paused while this many bytes are in flight, like a TCP sender whose window is full. */
 export const MAX_BYTES_UNDER_WAY: number = 4 * 1024 * 1024;
 
 interface Underway {
@@ -16,7 +16,7 @@ interface Underway {
   readonly item: Buffer | 'end' | 'reset';
 }
 
-/** One direction of a connection. Everything arrives in order, `delayMs` after it was sent. */
+/** Delays one direction of a connection: bytes from `from` reach `to` in order, `delayMs` after they were sent. */
 export class DelayLine {
   readonly #clock: PreciseClock;
   readonly #from: Duplex;
@@ -25,10 +25,10 @@ export class DelayLine {
   readonly #openMs: number;
   #underWay: Underway[] = [];
   #bytes = 0;
-  /** Whether the clock, or the receiver's `drain`, will call `#deliver`. */
+  /** Whether a `#deliver` call is already scheduled, by a timer or by the destination's `drain` event. */
   #isAwaited = false;
 
-  /** Nothing counts as sent before `openMs`. */
+  /** `openMs` is the time at which the connection opens. The delay of earlier writes starts at that time. */
   constructor(clock: PreciseClock, from: Duplex, to: Duplex, delayMs: number, openMs: number) {
     this.#clock = clock;
     this.#from = from;
@@ -70,7 +70,7 @@ export class DelayLine {
     this.#awaitNext();
   }
 
-  /** Returns false if the receiver has no more room. The rest then waits for it. */
+  /** Writes to the destination. On backpressure, returns false and resumes delivery at the next `drain` event. */
   #pass(bytes: Buffer): boolean {
     this.#bytes -= bytes.length;
     if (this.#bytes < MAX_BYTES_UNDER_WAY / 2 && this.#from.isPaused()) this.#from.resume();

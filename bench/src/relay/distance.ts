@@ -2,11 +2,11 @@ import { join } from 'node:path';
 import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
 
-/** The path of the compiled file, also if tests run this one from source. */
+/** Points into `dist` even if tests run this module from source, because the child process needs JavaScript. */
 const ENTRY = join(import.meta.dirname, '..', '..', 'dist', 'relay', 'relay-process.js');
 const START_DEADLINE_MS = 10_000;
 
-/** Adds network latency in front of loopback ports. */
+/** Simulates network latency by starting TCP relays that delay the traffic to loopback ports. */
 export class Distance {
   readonly roundTripMs: number;
   /** Where the relays write their logs. */

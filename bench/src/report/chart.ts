@@ -1,21 +1,21 @@
-/** A bar chart with a group of bars for each label, and one bar for each series. */
+/** A bar chart with one group of bars per label. Each group has one bar per series. */
 export interface Chart {
   readonly title: string;
   /** What the bars measure, with the unit. */
   readonly unit: string;
   readonly labels: readonly string[];
-  /** One value for each label. `undefined` if nothing was measured: then there is no bar. */
+  /** Each series has one value per label. An `undefined` value was not measured, and gets no bar. */
   readonly series: readonly { readonly name: string; readonly values: readonly (number | undefined)[] }[];
-  /** `log` if the values differ by more than a factor of a hundred. */
+  /** The scale of the value axis. Use `log` if the values differ by a factor of more than 100. */
   readonly scale: 'linear' | 'log';
 }
 
-// The palette of Okabe and Ito. Colour-blind readers can also tell its colours apart.
+// The Okabe-Ito palette, whose colors remain distinguishable for color-blind readers.
 const COLORS = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00', '#999999'];
 const WIDTH = 860;
 const PLOT = { left: 70, right: 20, top: 70, height: 300 } as const;
 
-/** Draws a chart as one SVG file, without scripts, fonts or anything from outside. */
+/** Renders a chart as a self-contained SVG document, without scripts or external resources. */
 export function chartToSvg(chart: Chart): string {
   const values = chart.series.flatMap((series) => series.values).filter((value) => value !== undefined && value > 0);
   const largest = Math.max(1, ...(values as number[]));

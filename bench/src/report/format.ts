@@ -1,6 +1,6 @@
 import { ABSENT } from './report.ts';
 
-/** A number as tables show it: three significant digits, and separated thousands. `undefined` becomes a dash. */
+/** Formats a number with at least `digits` significant digits and thousands separators. `undefined` becomes a dash. */
 export function formatNumber(value: number | undefined, digits = 3): string {
   if (value === undefined || !Number.isFinite(value)) return ABSENT;
   if (value === 0) return '0';

@@ -4,13 +4,13 @@ import type { Chart } from './chart.ts';
 export interface Table {
   readonly title: string;
   readonly columns: readonly string[];
-  /** One text for each column. A figure that was not measured is a dash, never a guess. */
+  /** Each row has one cell per column. A value that was not measured is shown as a dash. */
   readonly rows: readonly (readonly string[])[];
-  /** What a reader must know to read the columns. */
+  /** Explanations that are printed below the table. */
   readonly notes?: readonly string[];
 }
 
-/** The result of one run of the bench, for the terminal, for `-o json` and for bench/results. */
+/** The result of one benchmark run. It is printed as Markdown or JSON, and can be saved in bench/results. */
 export interface Report {
   readonly title: string;
   readonly machine: Machine;
@@ -21,11 +21,11 @@ export interface Report {
   readonly tables: readonly Table[];
   readonly charts: readonly Chart[];
   readonly notes: readonly string[];
-  /** The figures before rounding. Each scenario has its own shape. */
+  /** The unrounded measurements. Their structure depends on the benchmark. */
   readonly data: unknown;
 }
 
-/** What a scenario returns. The rest of the report is the same for all scenarios. */
+/** The parts of a report that a benchmark returns. `runReport` adds the machine, date and duration. */
 export type Findings = Pick<Report, 'title' | 'systems' | 'tables' | 'charts' | 'notes' | 'data'>;
 
 export const ABSENT = '–';

@@ -1,4 +1,4 @@
-/** The cost of access control: a cluster with an access file beside two without one. */
+/** Measures the cost of access control, by comparing a cluster that has an access file with two that have none. */
 import { createHash, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -45,7 +45,10 @@ export function runAccess(context: Context, options: PairedOptions): Promise<Fin
   });
 }
 
-/** The load uses the last credential, and the last of its prefixes. */
+/**
+ * Writes an access file, and returns its path and the auth token of its last credential. The benchmark's locks match
+ * the last prefix of that credential.
+ */
 function writeAccessFile(directory: string): LockdOptions['access'] {
   const tokens = Array.from({ length: CREDENTIALS }, () => randomBytes(32).toString('hex'));
   const entries = tokens.map((token, index) => [

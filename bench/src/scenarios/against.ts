@@ -1,4 +1,4 @@
-/** This checkout beside another build of lockd. Each build runs its own nodes and its own SDK. */
+/** Compares the throughput of this checkout with another build of lockd. Each build runs its own nodes and SDK. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -21,7 +21,7 @@ const THIS_CHECKOUT = 'this checkout';
 
 const run = promisify(execFile);
 
-/** `other` is a commit, or the directory of a checkout that is built. */
+/** Runs the comparison. `other` is a Git commit, or the directory of a built checkout. */
 export async function runAgainst(
   context: Context,
   other: string,
@@ -56,7 +56,7 @@ export async function runAgainst(
   };
 }
 
-/** Builds a commit in the scratch directory, and returns its path. */
+/** Checks out and builds a Git commit in a temporary directory, and returns that directory. */
 async function build(context: Context, revision: string): Promise<string> {
   const verify = ['rev-parse', '--verify', '--end-of-options', `${revision}^{commit}`];
   const { stdout } = await run('git', verify, { cwd: ROOT }).catch(() => {

@@ -8,8 +8,8 @@ export interface ClusterSizeOptions extends W1Options {
 }
 
 /**
- * Runs the uncontended load on clusters of several sizes, one after the other, because on one machine they would share
- * its cores.
+ * Measures uncontended throughput on clusters of several sizes. The clusters run one at a time, so that they do not
+ * compete for CPU.
  */
 export async function runClusterSize(context: Context, options: ClusterSizeOptions): Promise<Findings> {
   const cells: W1Cell[] = [];

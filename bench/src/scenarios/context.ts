@@ -1,25 +1,25 @@
 import type { Scratch } from '../processes/scratch.ts';
 import type { LockSystem, RunningSystem } from '../systems/system.ts';
 
-/** What every scenario receives. */
+/** The temporary directory and the progress log that every benchmark receives. */
 export interface Context {
   readonly scratch: Scratch;
   /** Prints one line of progress. */
   log(line: string): void;
 }
 
-/** How long and how often each figure is measured. */
+/** How often each measurement is repeated, and how long its warm-up and its measured period last. */
 export interface Timing {
   readonly repeats: number;
   readonly warmUpMs: number;
   readonly measureMs: number;
 }
 
-/** How many connections the load generator has in every workload. */
+/** The default number of connections that a load generator opens. */
 export const CONNECTIONS = 8;
 export const SESSION_TTL_MS = 15_000;
 
-/** Whether the system cannot be started here. Adds the reason to `skipped`. */
+/** Returns true if the lock service cannot run on this machine, and then logs the reason and adds it to `skipped`. */
 export function isLeftOut(context: Context, system: LockSystem, skipped: string[]): boolean {
   const reason = system.unavailable();
   if (reason === undefined) return false;
@@ -28,7 +28,7 @@ export function isLeftOut(context: Context, system: LockSystem, skipped: string[
   return true;
 }
 
-/** Starts all systems that can be started, before any of them is measured. `skipped` says why others are left out. */
+/** Starts every lock service that can run on this machine. `skipped` has the reason for each service that cannot. */
 export async function startSystems(
   context: Context,
   systems: readonly LockSystem[],
@@ -54,7 +54,7 @@ export async function stopSystems(systems: readonly RunningSystem[]): Promise<vo
 
 let runs = 0;
 
-/** A new prefix for names, so that no two measurements use the same name. */
+/** Returns a unique prefix for lock names, so that no two measurements use the same locks. */
 export function freshPrefix(kind: string): string {
   return `bench/${kind}/${++runs}`;
 }

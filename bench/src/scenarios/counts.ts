@@ -1,4 +1,7 @@
-/** The work of one `withLock` on a quiet cluster, in counts. Unlike times, they depend little on the machine's load. */
+/**
+ * Options of the benchmark that counts the function calls, system calls and thread-pool jobs of one `withLock` on a
+ * lightly loaded cluster. Unlike timings, these counts depend little on the machine's load.
+ */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -13,26 +16,26 @@ import { connectLoad, withCleanups } from './paired.ts';
 import { QUIET_CALLS_PER_SECOND } from './with-lock.ts';
 
 export interface CountsOptions {
-  /** Length of each period with calls, and of each idle one. */
+  /** The length of each period in which `withLock` is called, and of the idle period that it is compared with. */
   readonly seconds: number;
   /** How many of the most-called functions are listed. */
   readonly top: number;
-  /** The directory of another checkout that is built. */
+  /** The directory of another built checkout, to measure instead of this one. */
   readonly checkout?: string;
 }
 
 const ROLES = ['client', 'leader', 'followers'] as const;
 type Role = (typeof ROLES)[number];
 
-/** Counts by name, such as that of a function or a system call. */
+/** Call counts, keyed by the name of a function or system call. */
 type Tally = Readonly<Record<string, number>>;
 type Tallies = Readonly<Record<Role, Tally>>;
 
-/** Starts to count in a process. The function that it resolves with ends the counting. */
+/** Starts counting in the process `pid`. Resolves to a function that stops counting and returns the counts. */
 type Counter = (pid: number) => Promise<() => Promise<Tally>>;
 
 const WARM_UP_MS = 1000;
-/** Time for the work that follows a call, such as the write of the marker file. */
+/** How long to wait for background work after a call, such as a node's recording of its last synced write. */
 const SETTLE_MS = 100;
 const ATTACH_DEADLINE_MS = 10_000;
 
@@ -100,7 +103,7 @@ export async function runCounts(context: Context, { seconds, top, checkout }: Co
   };
 }
 
-/** Resolves with the number of calls made. */
+/** Calls `withLock` at a low rate for `measureMs`, and resolves to the number of calls. */
 async function callQuietly(load: LoadGenerator, measureMs: number): Promise<number> {
   const { cycles, errors } = await load.run({
     type: 'cycles',
@@ -115,7 +118,10 @@ async function callQuietly(load: LoadGenerator, measureMs: number): Promise<numb
   return cycles;
 }
 
-/** Counts while `makeCalls` runs, and then during an idle period of the same length. Returns the difference per call. */
+/**
+ * Runs `counter` during `makeCalls`, and then for an equally long idle period. Returns the difference divided by the
+ * number of calls, for each process role.
+ */
 async function countPerCall(
   roles: ReadonlyMap<number, Role>,
   counter: Counter,
@@ -171,7 +177,7 @@ function totalOf(tallies: Tallies): ByRole {
   return byRole((role) => Object.values(tallies[role]).reduce((sum, count) => sum + count, 0));
 }
 
-/** All names with their counts, the most frequent first. */
+/** Returns each function or system call with its counts, the most frequent first. */
 function rank(tallies: Tallies): [string, ByRole][] {
   return [...new Set(ROLES.flatMap((role) => Object.keys(tallies[role])))]
     .map((name): [string, ByRole] => [name, byRole((role) => tallies[role][name] ?? 0)])

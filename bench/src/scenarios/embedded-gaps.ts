@@ -14,17 +14,20 @@ import type { Context } from './context.ts';
 export interface EmbeddedGapsOptions {
   /** Whether to run one deploy of each kind, and to measure the idle cost only briefly. */
   readonly short?: boolean;
-  /** Runs the rows whose name contains one of these texts. */
+  /** Runs only the measurements whose name contains one of these strings. */
   readonly only?: readonly string[];
 }
 
-/** V8 compiles the code of an idle node only after minutes, and the node needs more CPU time until then. */
+/**
+ * The parameters of a full run. `restMs` is long because an idle node uses extra CPU for its first minutes, until V8
+ * has compiled its code.
+ */
 const FULL = { deploys: 20, restMs: 120_000, idleMs: 20_000 };
 const SHORT = { deploys: 1, restMs: 2000, idleMs: 3000 };
 const IDLE = 'idle cost';
 
 interface Measured extends Gap {
-  /** Time from a kill until three running instances vote. */
+  /** The time from killing an instance until the cluster has three running voters again. */
   readonly threeVotersMs?: number;
 }
 
@@ -43,7 +46,10 @@ interface IdleCost {
   readonly cpuPercent: number;
 }
 
-/** Deploys, scales and kills embedded instances under load. Rejects if a guarantee is violated, but not for a long gap. */
+/**
+ * Measures gaps between grants while embedded instances are deployed, scaled and killed under load. Rejects if a
+ * guarantee is violated. A long gap is only reported.
+ */
 export async function runEmbeddedGaps(context: Context, { short, only }: EmbeddedGapsOptions): Promise<Findings> {
   const size = short === true ? SHORT : FULL;
   const isChosen = (name: string): boolean => only?.some((text) => name.includes(text)) ?? true;
@@ -100,7 +106,7 @@ function eventsOf(deploys: number): readonly Event[] {
       run: onFleet(3, async (fleet) => {
         await fleet.add(9);
         const voters = await fleet.withRole('leader', 'follower');
-        // The newest go first, as in Kubernetes.
+        // Stop the newest instances, as Kubernetes does when it scales down.
         const others = fleet.instances.filter((instance) => !voters.includes(instance)).slice(3);
         await fleet.stop([...voters, ...others]);
         await fleet.threeVoters();
@@ -148,7 +154,10 @@ function onFleet(instances: number, event: (fleet: Fleet) => Promise<void>): Eve
   };
 }
 
-/** The event must end the process that hosts the node. The witness runs beside PM2, and may take the node over. */
+/**
+ * Defines a measurement in which PM2 runs the application. `event` must end the process that hosts the lockd node. One
+ * more process runs outside PM2 to hold a lock throughout, and may take over the node.
+ */
 function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>) => Promise<void>): Event {
   async function run(application: Application): Promise<Gap> {
     const port = await reservePorts(1);
@@ -156,14 +165,14 @@ function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>)
     const settings = { isEmbedded: true, isLoaded: true, port, dataDir };
     const pm2 = new Pm2();
     try {
-      // The first process hosts the node, and PM2 stops it first when it scales down.
+      // Start one process first, so that it hosts the node. PM2 stops that process first when it scales down.
       await pm2.start(1, application.environmentOf({ ...settings, isWitness: false }));
       await pm2.scale(3);
       const host = await hostOf(port, dataDir);
       const witness = application.start({ ...settings, isWitness: true });
       return await application.measure(witness, async () => {
         await event(pm2, () => application.kill(host));
-        // The check takes CPU time that the takeover needs.
+        // Wait before running `lockd status`, which would take CPU time from the process that takes over the node.
         await pause(1500);
         if ((await hostOf(port, dataDir)) === host) throw new Error(`${name} has not ended the host process`);
       });
@@ -174,10 +183,10 @@ function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>)
   return { name: `PM2: ${name}`, targetMs: 1500, needsPm2: true, run };
 }
 
-/** Returns the ID of the process that hosts the node of `'this-machine'`. */
+/** Returns the PID of the process that currently hosts the lockd node, in the `peers: 'this-machine'` mode. */
 async function hostOf(port: number, dataDir: string): Promise<number> {
   const args = ['status', '--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir, '-o', 'json'];
-  // The command fails during a takeover.
+  // `lockd status` fails while another process is taking over the node, so it is retried.
   const look = async (): Promise<number | undefined> => {
     const { code, stdout } = await runCli(args, process.env, { timeoutMs: DEADLINE_MS });
     return code === 0 ? (JSON.parse(stdout) as LockdStatus).nodes[0]?.pid : undefined;
@@ -185,7 +194,9 @@ async function hostOf(port: number, dataDir: string): Promise<number> {
   return await until('lockd status', look, DEADLINE_MS, 500);
 }
 
-/** Measures eight instances, of which seven are members, and a process with only the SDK. */
+/**
+ * Measures the idle CPU and memory use of eight embedded instances (seven are cluster members) and one plain client.
+ */
 async function idleCosts(application: Application, { restMs, idleMs }: typeof FULL): Promise<IdleCost[]> {
   const fleet = new Fleet(application, false);
   try {

@@ -26,8 +26,8 @@ const WORKERS = 64;
 const TTL_MS = 3_600_000;
 
 /**
- * Runs the same uncontended cycles while something else grows by 10 and by 100. The cost of one operation must not
- * depend on that.
+ * Measures uncontended acquire and release while the state (held locks, sessions and so on) grows tenfold and then a
+ * hundredfold. The cost per operation should stay constant.
  */
 export async function runGrowth(context: Context, options: GrowthOptions): Promise<Findings> {
   const steps: Step[] = [];
@@ -129,10 +129,10 @@ async function grow(
       await background.run({ type: 'queue', prefix: freshPrefix('w6'), count });
       return;
     case 'names':
-      // The measured cycles themselves use this many names.
+      // Nothing to prepare: the measured workload itself uses the larger number of lock names.
       return;
     case 'log entries': {
-      // Each cycle makes two entries.
+      // Run load until the Raft log has grown by `count` entries. Each acquire and each release adds one entry.
       const before = (await cluster.leader()).lastIndex;
       while ((await cluster.leader()).lastIndex - before < count)
         await load.run({ type: 'cycles', prefix: freshPrefix('w6'), workers: WORKERS, warmUpMs: 0, measureMs: 1000 });

@@ -17,10 +17,7 @@ export interface HeldLocksOptions {
 const TTL_MS = 600_000;
 const IN_FLIGHT = 2048;
 
-/**
- * Holds many locks at once. It measures how long it takes to get them, how much memory they need, and how a node
- * starts again with them.
- */
+/** Holds many locks at once, and measures the time to acquire them, their memory use, and the time to restart nodes. */
 export async function runHeldLocks(context: Context, options: HeldLocksOptions): Promise<Findings> {
   const first = await startLockd(context.scratch, { nodes: options.nodes, restart: true, probe: true });
   let cluster: RunningLockd = first;
@@ -143,8 +140,8 @@ interface MeasuredNode extends NodeMemory {
 
 export async function readMemories(cluster: RunningLockd): Promise<readonly MeasuredNode[]> {
   const nodes: MeasuredNode[] = [];
-  // The nodes take turns, because a full garbage collection pauses a node. The cluster tolerates one paused node of
-  // three.
+  // Measure one node at a time, because the full garbage collection pauses the node. A cluster of three tolerates only
+  // one paused node.
   for (const { name, role, pid } of await cluster.processes()) {
     const memory = await readNodeMemory(cluster.probeDirectory, pid);
     nodes.push({ name, role, ...memory, liveBytes: memory.heapUsed + memory.external });
@@ -152,7 +149,7 @@ export async function readMemories(cluster: RunningLockd): Promise<readonly Meas
   return nodes;
 }
 
-/** By how many bytes a node has grown for each of `count` items. `undefined` if it was not there `before`. */
+/** Returns a node's memory growth since `before`, in bytes per item. Returns `undefined` if `before` lacks the node. */
 export function growthPerItem(
   node: MeasuredNode,
   before: readonly MeasuredNode[],

@@ -1,4 +1,4 @@
-/** lockd's HTTP API beside etcd's JSON gateway. */
+/** Compares the throughput of lockd's HTTP API with that of etcd's JSON gateway. */
 import type { DriverSpec } from '../drivers/driver.ts';
 import type { Findings } from '../report/report.ts';
 import { etcdSystem } from '../systems/etcd-system.ts';

@@ -1,12 +1,15 @@
 import { LIMITS } from '@lockd/client/protocol';
 import type { Operation, ProtocolClient, ProtocolSession } from '../load/protocol-client.ts';
 
-/** Drives one limit of docs/limits.md to its maximum. */
+/** A benchmark case that fills a node with state, up to one of the limits in docs/limits.md. */
 export interface LimitCase {
   readonly name: string;
-  /** The documented maximum of what `grow` counts. */
+  /** The documented limit, such as the maximum number of sessions. */
   readonly maximum: number;
-  /** Creates state until it has `maximum` or the node refuses. Resolves to the count, and to the most expensive use of that state. */
+  /**
+   * Creates up to `maximum` items, and stops early if the node refuses. Resolves to the number created, and to a `use`
+   * function that runs the most expensive operations on those items.
+   */
   grow(client: ProtocolClient, maximum: number): Promise<{ readonly count: number; use?(): Promise<unknown> }>;
 }
 
@@ -41,7 +44,7 @@ interface Sent {
   readonly sessions: readonly { readonly session: ProtocolSession; readonly handles: readonly number[] }[];
 }
 
-/** Sends `count` operations through as many new sessions as that takes, until the node refuses. */
+/** Sends `count` operations, spread over as many new sessions as needed. Stops early if the node refuses them. */
 async function spread(
   client: ProtocolClient,
   count: number,
@@ -60,7 +63,7 @@ async function spread(
   return { count: accepted, sessions };
 }
 
-/** Sends one more operation for each accepted one. */
+/** Sends a follow-up operation, such as a release, for each accepted lock request in `sent`. */
 async function forEach(client: ProtocolClient, sent: Sent, operationOf: (handle: number) => Operation): Promise<void> {
   for (const { session, handles } of sent.sessions)
     await client.send(session, handles.length, (place) => operationOf(handles[place] as number));
@@ -75,7 +78,10 @@ async function cycleConnections(client: ProtocolClient): Promise<void> {
   await client.reconnect();
 }
 
-/** One session takes `lockCount` locks, and then waits `waitCount` times for a busy name, under each of them in turn. */
+/**
+ * Acquires `lockCount` locks in one session, and then queues `waitCount` requests for a busy lock. Each request
+ * declares that it was made while holding one of those locks. Returns the number of accepted requests.
+ */
 async function nestWaits(
   client: ProtocolClient,
   waitCount: number,

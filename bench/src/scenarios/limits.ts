@@ -12,7 +12,7 @@ import { LIMIT_CASES, type LimitCase } from './limit-cases.ts';
 export interface LimitsOptions {
   /** `--max-old-space-size` of the node, in MiB. */
   readonly heap: number;
-  /** Runs only the cases whose name contains one of these. */
+  /** Runs only the cases whose name contains one of these strings. */
   readonly only?: readonly string[];
 }
 
@@ -24,19 +24,21 @@ export interface LimitResult {
   readonly maximum: number;
   readonly count: number;
   readonly refusal: string | undefined;
-  /** Growth of the heap from the empty node to the full one, after garbage collection. */
+  /** How much the node's heap grew when it was filled with state, measured after garbage collection. */
   readonly heapBytes: number;
-  /** The same for a node that has restored the state from its snapshot. */
+  /** Like `heapBytes`, but measured after the node has restarted and restored the state from its snapshot. */
   readonly restoredHeapBytes: number;
   readonly estimatedBytes: number;
   readonly longestTurnMs: Readonly<Record<Phase, number>>;
-  /** Whether another client held its lock through all phases. */
+  /** Whether an unrelated client kept its lock while the node was filled, restarted and emptied. */
   readonly isBystanderSafe: boolean;
 }
 
 const CLEARED_DEADLINE_MS = 300_000;
 
-/** Drives each limit of docs/limits.md to its maximum or to the memory refusal, on a new node each. */
+/**
+ * For each limit in docs/limits.md, fills a new node until it reaches the limit or refuses requests for lack of memory.
+ */
 export async function runLimits(context: Context, { heap, only = [''] }: LimitsOptions): Promise<Findings> {
   const results: LimitResult[] = [];
   for (const limit of LIMIT_CASES.filter(({ name }) => only.some((part) => name.includes(part)))) {

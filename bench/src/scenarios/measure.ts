@@ -5,7 +5,7 @@ import { CpuAccount, type ProcessCost } from '../measure/process-group.ts';
 import { median } from '../measure/statistics.ts';
 import type { RunningSystem } from '../systems/system.ts';
 
-/** The result of one repeat of a workload with one system. */
+/** The result of running a workload once against one lock service. */
 export interface Sample {
   readonly cyclesPerSecond: number;
   readonly cycles: number;
@@ -25,7 +25,7 @@ export async function measure(
 ): Promise<Sample> {
   const servers = await system.processes();
   const account = new CpuAccount([...servers, { role: 'client', name: 'client', pid: load.pid }]);
-  // A workload without a warm-up reports no phases. Then all of it is measured.
+  // Some workloads have no warm-up and never call the phase listener. Their whole run is measured.
   let ended = false;
   account.begin();
   const result: WorkloadResult = await load.run(workload, (phase) => {
@@ -45,7 +45,10 @@ export async function measure(
   };
 }
 
-/** CPU seconds for 1,000 cycles, of all processes with one of the roles. `undefined` if a figure is missing. */
+/**
+ * Returns the CPU seconds per 1,000 acquire-release cycles, summed over the processes with the given roles. Returns
+ * `undefined` if a measurement is missing.
+ */
 export function cpuPerThousand(sample: Sample, ...roles: readonly ProcessCost['role'][]): number | undefined {
   const chosen = sample.processes.filter((cost) => roles.includes(cost.role));
   if (chosen.length === 0 || sample.cycles === 0) return undefined;
@@ -63,7 +66,7 @@ export function largestRss(sample: Sample, ...roles: readonly ProcessCost['role'
   return values.length === 0 ? undefined : Math.max(...values);
 }
 
-/** The median of the repeats that have the figure. */
+/** Returns the median of `figure` over the samples, ignoring those for which it is undefined. */
 export function medianOf(
   samples: readonly Sample[],
   figure: (sample: Sample) => number | undefined,

@@ -12,7 +12,7 @@ export interface MicroScenarioOptions extends MicroOptions {
   readonly only?: string;
 }
 
-/** All micro cases. Those that need a disk write to `directory`. */
+/** Returns all micro-benchmarks. The storage benchmarks write to `directory`. */
 export function microCases(directory: string): readonly MicroCase[] {
   return [...codecCases(), ...coreCases(), ...lockTableCases(), ...storageCases(directory)];
 }

@@ -10,15 +10,17 @@ import { type Context, freshPrefix, isLeftOut, SESSION_TTL_MS } from './context.
 import { findLeader, REQUEST_TIMEOUT_MS } from './w3-leader-kill.ts';
 
 export interface NetworkLatencyOptions {
-  /** Round trips between the servers, in milliseconds. */
+  /** The network round-trip times between servers to simulate, in milliseconds. */
   readonly roundTrips: readonly number[];
   /** How often each operation is measured. */
   readonly operations: number;
-  /** How often the leader is killed, and how often it is stopped. */
+  /** How often the leader gets SIGKILL, and how often it gets SIGTERM. */
   readonly faults: number;
 }
 
-/** The measured steps, in column order, each with the minimum number of round trips for a replicated log. */
+/**
+ * The measured operations, in column order. `needs` is the fewest network round trips possible with a replicated log.
+ */
 const STEPS = {
   acquireAtLeader: { column: 'acquire', needs: 1 },
   releaseAtLeader: { column: 'release', needs: 1 },
@@ -34,7 +36,7 @@ const STEP_NAMES = Object.keys(STEPS) as readonly Step[];
 interface NetworkLatencyCell {
   readonly system: string;
   readonly roundTripMs: number;
-  /** All times of each step, in milliseconds. Missing if the system has nothing like it. */
+  /** The measured durations of each operation, in milliseconds. Operations that the lock service lacks are omitted. */
   readonly timesMs: Readonly<Partial<Record<Step, readonly number[]>>>;
 }
 
@@ -43,8 +45,8 @@ const RECOVERY_MS = 1500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
 /**
- * Runs three servers, each with its own clients, as if in three locations. A relay delays all traffic between
- * locations, so the number of round trips dominates the times. One system runs at a time.
+ * Measures latency with three servers in three simulated locations. Relays delay all traffic between locations, so the
+ * number of round trips dominates the results. The lock services are measured one at a time.
  */
 export async function runNetworkLatency(
   context: Context,
@@ -148,7 +150,10 @@ async function measureSystem(
   return { system: system.name, roundTripMs, timesMs };
 }
 
-/** The driver spec of a client in the same location as one of the servers. */
+/**
+ * Returns the connection settings for a client in the same simulated location as the server `beside`. The client
+ * reaches that server directly, and the other servers through delaying relays.
+ */
 async function specBeside(
   system: RunningSystem,
   servers: readonly ServerProcess[],
@@ -195,7 +200,8 @@ async function cycles(
 }
 
 /**
- * Hands one lock back and forth between two clients. Each waits in the queue for `queueMs` before the other releases.
+ * Passes one lock back and forth between two clients, and reports the time from each release to the next grant. The
+ * waiter is queued for `queueMs` before the holder releases.
  */
 async function handOffs(
   drivers: readonly [LockDriver, LockDriver],
@@ -219,8 +225,8 @@ async function handOffs(
 }
 
 /**
- * The time until a lock that is requested after this call is granted. If a request fails or gets no response for a
- * while, another one is started in parallel.
+ * Requests new locks until one is granted, and returns the elapsed milliseconds. If a request fails or gets no response
+ * for a while, another request is started.
  */
 async function firstGrant(driver: LockDriver): Promise<number> {
   const begun = performance.now();
@@ -246,8 +252,8 @@ function summary(timesMs: NetworkLatencyCell['timesMs'], roundTripMs: number): s
 }
 
 /**
- * The median in milliseconds, and the fastest one in round trips between the servers. A busy machine only adds to a
- * time, so the fastest one shows best how many round trips there are.
+ * Formats durations as a table cell: the median in milliseconds, and the minimum in network round trips. Machine load
+ * can only add time, so the minimum is the best estimate of the number of round trips.
  */
 function cellText(timesMs: readonly number[] | undefined, roundTripMs: number): string {
   if (timesMs === undefined) return ABSENT;

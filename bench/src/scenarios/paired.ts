@@ -1,4 +1,4 @@
-/** Measures contenders in turns, and compares each round with the same round of a baseline. */
+/** Compares ways to take locks by measuring them in interleaved rounds, each against a baseline in the same round. */
 import type { DriverSpec } from '../drivers/driver.ts';
 import { LoadGenerator } from '../load/load-generator.ts';
 import { median } from '../measure/statistics.ts';
@@ -9,16 +9,16 @@ import { type Context, freshPrefix, SESSION_TTL_MS, type Timing } from './contex
 import { countErrors, cpuPerThousand, measure, medianOf, type Sample } from './measure.ts';
 import { errorText } from './w1-uncontended.ts';
 
-/** One way to take locks: a load generator that is connected to a system. */
+/** One candidate in a throughput comparison: a load generator and the lock service that it is connected to. */
 export interface Contender {
   readonly name: string;
-  /** The contender that this one is compared with. */
+  /** The name of the contender that serves as the baseline for this contender's speed ratio. */
   readonly baseline: string;
   readonly system: Pick<RunningSystem, 'processes'>;
   readonly load: LoadGenerator;
 }
 
-/** All rounds of one contender under one load. */
+/** The samples of one compared lock API at one number of workers, one sample per round. */
 export interface Row {
   readonly name: string;
   readonly baseline: string;
@@ -30,10 +30,10 @@ export interface PairedOptions extends Timing {
   readonly workers: readonly number[];
 }
 
-/** The unmeasured load before the first round lasts this many times as long as a warm-up. */
+/** The unmeasured load before the first round lasts this many times `warmUpMs`. */
 const RAMP_UP_FACTOR = 4;
 
-/** Starts a load generator with one client. It is stopped with `cleanups`. */
+/** Starts a load generator with one client, and adds a function that stops it to `cleanups`. */
 export async function connectLoad(
   cleanups: Cleanups,
   spec: DriverSpec,
@@ -92,21 +92,24 @@ export async function measureInTurns(
   return cells.map(([, row]) => row);
 }
 
-/** For each round, the row's `speed` divided by that of its baseline. Empty for a baseline, or if that did not run. */
+/**
+ * Returns, for each round, the row's `speed` divided by its baseline's. Returns an empty array if the row is itself a
+ * baseline, or if its baseline was not measured.
+ */
 export function pairedRatios(row: Row, rows: readonly Row[], speed: (sample: Sample) => number): readonly number[] {
   const baseline = rows.find(({ name, workers }) => name === row.baseline && workers === row.workers);
   if (baseline === undefined || baseline === row) return [];
   return row.samples.map((sample, round) => speed(sample) / speed(baseline.samples[round] as Sample));
 }
 
-/** The median and the range of the ratios, as two cells. */
+/** Formats speed ratios as two table cells: their median and their range. */
 export function ratioCells(ratios: readonly number[]): readonly [string, string] {
   if (ratios.length === 0) return ['', ''];
   const range = `${formatNumber(Math.min(...ratios))} to ${formatNumber(Math.max(...ratios))}`;
   return [formatRatio(median(ratios)), range];
 }
 
-/** `baseline` is the heading of the column with the ratios. */
+/** Builds the table of a throughput comparison. `baseline` is the heading of the column with the speed ratios. */
 export function throughputTable(title: string, baseline: string, rows: readonly Row[], timing: Timing): Table {
   const microseconds = (samples: readonly Sample[], ...roles: Parameters<typeof cpuPerThousand>[1][]): string => {
     const ms = medianOf(samples, (sample) => cpuPerThousand(sample, ...roles));

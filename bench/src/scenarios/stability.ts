@@ -15,7 +15,7 @@ export interface StabilityOptions {
   readonly seconds: number;
   readonly kills: number;
   readonly stops: number;
-  /** How many workers make the full load. During the faults there are at most 64. */
+  /** The number of workers during the full load. The fault phase uses at most 64. */
   readonly workers: number;
   /** How many locks are held all the time, so that the garbage collector has a large heap to traverse. */
   readonly held: number;
@@ -23,12 +23,12 @@ export interface StabilityOptions {
 }
 
 const POLL_INTERVAL_MS = 30_000;
-/** How long a stopped leader stays stopped after the others have gone on. When it wakes up, it has been replaced. */
+/** The minimum time for which the leader stays paused by SIGSTOP. It resumes only after a new leader grants locks. */
 const STOPPED_FOR_MS = 2000;
 
 /**
- * Runs full load with many short-lived objects. Meanwhile the leader must not change. Then it kills and stops leaders,
- * and measures the time until the next grant.
+ * Counts leader changes under full load and garbage collection pressure; there should be none. Then kills and pauses
+ * leaders, and measures the time until the next grant.
  */
 export async function runStability(context: Context, options: StabilityOptions): Promise<Findings> {
   const cluster = await startLockd(context.scratch, {
@@ -74,7 +74,7 @@ export async function runStability(context: Context, options: StabilityOptions):
     const seconds = (performance.now() - begun) / 1000;
     const steady = await load.report();
     await load.finish();
-    // Each election raises the term, and so does each candidate that asked for votes.
+    // Use the growth of the Raft term as the count of leader changes. It also includes elections that failed.
     const leaderChanges = last.term - first.term;
 
     await load.run({

@@ -9,14 +9,14 @@ import { countErrors, cpuPerThousand, largestRss, measure, medianOf, type Sample
 
 export interface W1Options extends Timing {
   readonly workers: readonly number[];
-  /** Cycles a second, for an open loop. */
+  /** If set, acquire-release cycles start at this fixed rate, regardless of response times (open loop). */
   readonly ratePerSecond?: number;
   readonly connections?: number;
-  /** Flags for the load generator's `node`. */
+  /** Node.js flags for the load generator's process. */
   readonly loadNodeOptions?: readonly string[];
 }
 
-/** All repeats of one system with one number of workers. */
+/** The samples of one lock service at one number of workers. */
 export interface W1Cell {
   readonly system: string;
   readonly workers: number;
@@ -24,8 +24,8 @@ export interface W1Cell {
 }
 
 /**
- * Acquires and releases names that nobody else wants. The systems take turns within each repeat, so that a short
- * disturbance of the machine affects all of them.
+ * Measures acquire and release without contention. The lock services are interleaved within each repeat, so that brief
+ * machine noise affects all of them alike.
  */
 export async function runW1(
   context: Context,
@@ -80,8 +80,8 @@ const RAMP_UP_WORKERS = 64;
 const RAMP_UP_MS = 10_000;
 
 /**
- * Runs load that is not measured. Code that a virtual machine has not compiled yet is several times slower, in the
- * servers and in the load generator, and would spoil the first figures.
+ * Runs unmeasured load to warm up the JIT compilers of the servers and the load generator. Uncompiled code is several
+ * times slower, and would distort the first samples.
  */
 export async function rampUp(context: Context, system: RunningSystem, load: LoadGenerator): Promise<void> {
   context.log(`warming up ${system.name} …`);

@@ -16,10 +16,10 @@ export interface W2Cell {
   readonly samples: readonly Sample[];
 }
 
-/** The warm-up before a system's first repeat. It is long, because code that is not compiled yet is slower. */
+/** The warm-up before a lock service's first sample. It is long, so that the JIT compiler can finish. */
 const FIRST_WARM_UP_MS = 3000;
 
-/** Measures hand-offs while all workers compete for one lock. */
+/** Measures how fast a lock passes from one holder to the next while all workers compete for it. */
 export async function runW2(
   context: Context,
   systems: readonly RunningSystem[],

@@ -18,11 +18,11 @@ export interface W3Cell {
   readonly gapsMs: readonly number[];
 }
 
-/** How long a worker waits for an answer before it tries another name. Without this limit etcd's clients wait 7 s. */
+/** How long a worker waits for a response before it tries another lock. Without this limit, etcd's clients wait 7 s. */
 export const REQUEST_TIMEOUT_MS = 500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
-/** Kills the leader under load with kill -9, and measures how long nobody was granted anything. */
+/** Kills the leader with SIGKILL under load, and measures the longest time without a grant. */
 export async function runW3(
   context: Context,
   systems: readonly RunningSystem[],
@@ -81,8 +81,8 @@ export async function findLeader(system: RunningSystem): Promise<ServerProcess> 
 }
 
 /**
- * Causes a fault and waits until locks are granted again: at least `settleMs` after the fault began, and with a grant
- * in the last 50 ms. Rejects if that takes longer than a minute.
+ * Injects `fault`, and returns the gap in grants once the service has recovered: `settleMs` has passed, and there was a
+ * grant in the last 50 ms. Rejects if recovery takes longer than a minute.
  */
 export async function gapOf(
   load: LoadGenerator,

@@ -1,4 +1,4 @@
-/** `withLock` beside `redlock.using`, with the packages that applications install. */
+/** Compares lockd's `withLock` with `redlock.using`, through the packages that applications install. */
 import type { DriverSpec } from '../drivers/driver.ts';
 import type { LoadGenerator } from '../load/load-generator.ts';
 import { formatCount, formatMillis } from '../report/format.ts';
@@ -23,17 +23,17 @@ import {
 } from './paired.ts';
 
 export interface WithLockOptions extends PairedOptions {
-  /** How long each fresh cluster is measured at a low rate. 0 leaves that out. */
+  /** How long each newly started cluster is measured at a low request rate. 0 skips that measurement. */
   readonly quietMs: number;
-  /** Only the calls whose name contains one of these texts. */
+  /** Measures only the locking APIs whose name contains one of these strings. */
   readonly only?: readonly string[];
 }
 
-/** A call of a client that connects to servers. */
+/** A locking API to measure, and the lock service that it connects to. */
 interface Call extends Omit<DriverSpec, 'endpoints'> {
   readonly name: string;
   readonly system: LockSystem;
-  /** Whether the call is also measured on a quiet cluster. */
+  /** Whether the API is also measured at a low request rate, on newly started servers. */
   readonly isQuietToo?: true;
 }
 
@@ -56,7 +56,7 @@ const EMBEDDED = {
   machine: "withLock, embed() with 'this-machine'",
 } as const;
 
-/** Calls with another baseline than `redlock.using`, because that does more work than they do. */
+/** Maps APIs to their own baselines. Comparing them with `redlock.using` would be unfair, because it does more work. */
 const BASELINES: Readonly<Record<string, string>> = { [UNAWAITED]: UNAWAITED_BASELINE, [EMBEDDED.machine]: LOCKFILE };
 
 function baselineOf(name: string): string {
@@ -152,7 +152,10 @@ async function inProcessContenders(
   return contenders;
 }
 
-/** Starts new servers and a new client for every round, so that V8 has compiled little of their code. */
+/**
+ * Measures latency at a low request rate. Each round starts new servers and a new client, so that V8 has compiled
+ * little of their code.
+ */
 async function measureQuiet(
   context: Context,
   calls: readonly Call[],

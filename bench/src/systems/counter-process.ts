@@ -1,9 +1,9 @@
 /**
- * A probe that node's flag --import loads into a server or a load generator. No package ships it. On SIGUSR2 it writes
- * what it has counted since the last one to <pid>.counts.json, in the directory that its URL names.
+ * A preload script (`node --import`) that counts JavaScript function calls in a server or load generator. On SIGUSR2,
+ * it writes the counts since the previous SIGUSR2 to <pid>.counts.json, in the directory given in its URL.
  *
- * It counts JavaScript calls from the start. SIGURG makes it count thread-pool jobs too. That needs an async hook, which
- * adds calls of its own, so the calls must be read first.
+ * After SIGURG, it also counts thread-pool jobs. That needs an async hook, which adds function calls of its own, so
+ * read the call counts before sending SIGURG.
  */
 import { createHook } from 'node:async_hooks';
 import { renameSync, writeFileSync } from 'node:fs';
@@ -30,12 +30,12 @@ process.on('SIGURG', () => {
 });
 
 process.on('SIGUSR2', () => {
-  // This also resets V8's counters.
+  // Taking the coverage also resets V8's call counters.
   session.post('Profiler.takePreciseCoverage', (error, coverage) => {
     if (error !== null) throw error;
     const calls = new Map<string, number>();
     for (const { url, functions } of coverage.result) {
-      // Not `basename`, whose calls would be counted.
+      // Avoid `path.basename` here, because its calls would appear in the counts.
       const file = url.startsWith('node:') ? url : url.slice(url.lastIndexOf('/') + 1);
       for (const { functionName, ranges } of functions) {
         const name = `${file} ${functionName || '(anonymous)'}`;

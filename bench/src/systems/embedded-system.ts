@@ -20,7 +20,7 @@ export async function embedOnThisMachine(scratch: Scratch, connect: Connect): Pr
   return connect({ type: 'embedded', endpoints: ['this-machine'], embedOptions });
 }
 
-/** Starts three load generators that embed one node each. Resolves when all vote, with the leader first. */
+/** Starts three load generators that each embed a node. Resolves to them, leader first, once all nodes are voters. */
 export async function embedCluster(scratch: Scratch, connect: Connect): Promise<readonly LoadGenerator[]> {
   const firstPort = await reservePorts(PEER_PORT_OFFSET + INSTANCES);
   const ports = Array.from({ length: INSTANCES }, (_, index) => firstPort + index);
@@ -44,7 +44,7 @@ export async function embedCluster(scratch: Scratch, connect: Connect): Promise<
   return loads.toSorted((a, b) => Number(b.pid === leaderPid) - Number(a.pid === leaderPid));
 }
 
-/** Runs `lockd init` until it succeeds. It refuses until all instances listen. */
+/** Retries `lockd init` until it succeeds. The command fails until all instances are listening. */
 export function initCluster(addresses: readonly string[], secret: string): Promise<void> {
   const args = ['init', '--peers', addresses.join()];
   const env = { ...process.env, LOCKD_SECRET: secret };

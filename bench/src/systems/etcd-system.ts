@@ -40,7 +40,7 @@ export const etcdSystem: LockSystem = {
           `--initial-cluster=${initialCluster}`,
           '--initial-cluster-state=new',
           '--log-level=warn',
-          // Without this, the history of keys would grow without a bound.
+          // Without auto-compaction, etcd's history of key revisions would grow without bound.
           '--auto-compaction-mode=revision',
           '--auto-compaction-retention=10000',
           '--quota-backend-bytes=8589934592',

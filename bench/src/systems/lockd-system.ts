@@ -14,24 +14,24 @@ const SETTLED_DEADLINE_MS = 60_000;
 
 export interface LockdOptions {
   readonly nodes: number;
-  /** Lets `lockd cluster --restart` start nodes again that have ended. Default false. */
+  /** Whether nodes that exit are restarted, with `lockd cluster --restart`. Default false. */
   readonly restart?: boolean;
-  /** Lets `readNodeMemory` read the nodes' memory. It costs nothing before the first call. Default false. */
+  /** Whether the nodes preload the script that `readNodeMemory` needs. It has no cost until used. Default false. */
   readonly probe?: boolean;
-  /** Lets `readLongestTurnMs` read how long the nodes block. Default false. */
+  /** Whether the nodes log long event loop iterations, for `readLongestTurnMs`. Default false. */
   readonly timesTurns?: boolean;
   /**
-   * Megabytes of short-lived objects that the probe makes in each node every second, to keep the garbage collector
-   * busy. Default 0.
+   * How many megabytes of short-lived objects each node allocates per second, to keep the garbage collector busy.
+   * Default 0.
    */
   readonly garbageMbPerSecond?: number;
-  /** Flags for every node's `node`, such as `--cpu-prof`. */
+  /** Node.js flags for every lockd node process, such as `--cpu-prof`. */
   readonly nodeOptions?: string;
   /** The directory of another build of lockd, whose nodes and SDK are used. */
   readonly checkout?: string;
   /** The path of an access file, and an auth token that it lists. */
   readonly access?: { readonly file: string; readonly token: string } | undefined;
-  /** A cluster that was stopped. The new one uses its data and ports. */
+  /** A stopped cluster to restart: the new cluster reuses its data directory and ports. */
   readonly again?: RunningLockd;
 }
 
@@ -39,7 +39,7 @@ export interface LockdOptions {
 export interface LockdNodeStatus {
   readonly name: string;
   readonly pid: number;
-  /** The node's client address. `null` if nobody knows it. */
+  /** The node's client address, or `null` if it is unknown. */
   readonly client: string | null;
   readonly reachable: boolean;
   readonly role: string;
@@ -57,18 +57,18 @@ export interface LockdStatus {
 
 export interface RunningLockd extends RunningSystem {
   readonly dataDirectory: string;
-  /** The first of the consecutive ports: first those for clients, then those for peers. */
+  /** The first of the cluster's consecutive ports. The client ports come first, then the peer ports. */
   readonly firstPort: number;
-  /** The time from the start of `lockd cluster` until it reported that a leader serves. */
+  /** The time from starting `lockd cluster` until it reported a working leader. */
   readonly startMs: number;
-  /** The directory through which `readNodeMemory` gets its answers. */
+  /** The directory to which the nodes write memory and event loop measurements. */
   readonly probeDirectory: string;
   readonly endpoints: readonly string[];
   /** The output of `lockd status -o json`, with all members. */
   status(): Promise<LockdStatus>;
-  /** Waits for a leader, and returns its row. */
+  /** Waits for a leader, and returns its entry in `lockd status`. */
   leader(): Promise<LockdNodeStatus>;
-  /** See `awaitSettled`. */
+  /** Waits until there is a leader, and all nodes have applied the entries that it had committed. */
   settled(): Promise<void>;
 }
 
@@ -76,7 +76,7 @@ interface ReadyLine {
   readonly nodes: readonly { readonly name: string; readonly pid: number; readonly client: string }[];
 }
 
-/** Starts a cluster of real processes with `lockd cluster`, on free ports. fsync is on, as for users. */
+/** Starts a cluster of real processes with `lockd cluster`, on free ports and with fsync enabled. */
 export async function startLockd(scratch: Scratch, options: LockdOptions): Promise<RunningLockd> {
   const directory = scratch.make('lockd');
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
@@ -84,7 +84,8 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   const { checkout, access } = options;
   const begun = performance.now();
   const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;
-  // `lockd cluster` passes its own flags for `node` on to its nodes. NODE_OPTIONS would not allow --cpu-prof.
+  // `lockd cluster` passes its own Node.js flags on to its nodes. NODE_OPTIONS is no alternative: it rejects
+  // --cpu-prof.
   const nodeFlags = [
     ...(options.nodeOptions?.split(' ') ?? []),
     ...(hasProbe ? [nodeFlagForProbe('node-probe-process')] : []),
@@ -114,7 +115,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
       readStdout: true,
       cwd: directory,
       env: {
-        // The names do not begin with LOCKD_, because `cluster` does not pass on lockd's settings.
+        // These variables have no LOCKD_ prefix, because `lockd cluster` does not pass LOCKD_ variables to its nodes.
         BENCH_PROBE_DIR: directory,
         BENCH_GARBAGE_MB: String(options.garbageMbPerSecond ?? 0),
       },
@@ -163,7 +164,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
       return until('a leader of lockd', find, LEADER_DEADLINE_MS, 50);
     },
     settled: () => awaitSettled(endpoints),
-    // `--restart` starts the node by itself.
+    // `lockd cluster --restart` restarts a killed node automatically, so `restart` only waits for it to catch up.
     ...(options.restart === true ? { restart: () => awaitSettled(endpoints) } : {}),
     stop: async () => void (await child.stop(20_000)),
   };

@@ -1,6 +1,6 @@
 import type { LockSystem } from './system.ts';
 
-/** No service: the locks are in the load generator's own memory. It shows what the load generator costs. */
+/** A baseline without servers, whose locks are in the load generator's memory. It measures the generator's overhead. */
 export const memorySystem: LockSystem = {
   name: 'memory',
   description: 'no service: the load generator alone',

@@ -10,21 +10,24 @@ export interface NodeMemory {
   readonly external: number;
 }
 
-/** A line that turn-timer-process.ts writes. Times are milliseconds since 1970. */
+/**
+ * A long event loop iteration (`turn`) or a garbage collection, as logged by turn-timer-process.ts. `fromMs` and `toMs`
+ * are Unix times in milliseconds.
+ */
 export type TurnEvent = { readonly fromMs: number; readonly toMs: number } & (
   | { readonly type: 'gc' }
   | { readonly type: 'turn'; readonly cpuMs: number }
 );
 
-/** Time for a node to log its last turn and garbage collection. */
+/** How long to wait for a node to log its latest event loop iteration and garbage collection. */
 const LOG_DELAY_MS = 200;
 
-/** The flag for `node` that loads one of the built probes into a server. */
+/** Returns the Node.js flag that preloads one of the measurement scripts in this directory into a process. */
 export function nodeFlagForProbe(probe: 'node-probe-process' | 'turn-timer-process' | 'counter-process'): string {
   return `--import=${pathToFileURL(join(import.meta.dirname, '..', '..', 'dist', 'systems', `${probe}.js`)).href}`;
 }
 
-/** Returns the CPU time of a node's longest turn that began after `sinceMs`, without its share of garbage collection. */
+/** Returns the CPU time of a node's longest event loop iteration since `sinceMs`, excluding garbage collection. */
 export async function readLongestTurnMs(probeDirectory: string, pid: number, sinceMs: number): Promise<number> {
   await pause(LOG_DELAY_MS);
   const events = readFileSync(join(probeDirectory, `${pid}.turns`), 'utf8')
@@ -45,25 +48,25 @@ export async function readLongestTurnMs(probeDirectory: string, pid: number, sin
 }
 
 /**
- * Collects garbage in a node that has the probe, and reads its memory. That stops the node for a while, so it must not
- * happen during a measurement.
+ * Forces a garbage collection in a node started with the `probe` option, and returns its memory usage. This pauses the
+ * node, so do not call it while measuring speed.
  */
 export function readNodeMemory(probeDirectory: string, pid: number): Promise<NodeMemory> {
   return askProbe(probeDirectory, pid, 'memory');
 }
 
-/** What counter-process.ts has counted. `calls` has the calls of each function, by file and name. */
+/** The counts from counter-process.ts: calls per function (keyed by file and function name), and thread-pool jobs. */
 export interface ProcessCounts {
   readonly calls: Readonly<Record<string, number>>;
   readonly jobs: number;
 }
 
-/** The flag for `node` that lets `takeCounts` read a process through `directory`. */
+/** Returns the Node.js flag that makes a process count its function calls. `takeCounts` reads them from `directory`. */
 export function nodeFlagForCounter(directory: string): string {
   return `${nodeFlagForProbe('counter-process')}?directory=${encodeURIComponent(directory)}`;
 }
 
-/** Returns what a process has counted since the last call. */
+/** Returns a process's counts of function calls and thread-pool jobs since the previous `takeCounts`. */
 export function takeCounts(directory: string, pid: number): Promise<ProcessCounts> {
   return askProbe(directory, pid, 'counts');
 }
@@ -72,7 +75,7 @@ async function askProbe<Answer>(directory: string, pid: number, subject: 'memory
   const path = join(directory, `${pid}.${subject}.json`);
   rmSync(path, { force: true });
   process.kill(pid, 'SIGUSR2');
-  // The probe renames the file into place when it is complete.
+  // The process writes a temporary file and renames it, so the file is complete as soon as it exists.
   await waitUntil(`${subject} of process ${pid}`, () => existsSync(path), 60_000, 20);
   return JSON.parse(readFileSync(path, 'utf8')) as Answer;
 }

@@ -1,7 +1,7 @@
 /**
- * A probe that node's flag --import loads into a server. No package ships it. On SIGUSR2 it collects garbage and writes
- * the process's memory to BENCH_PROBE_DIR/<pid>.memory.json. With BENCH_GARBAGE_MB it also makes this many megabytes of
- * objects a second. Each lives for about two seconds, so that the garbage collector has work in both generations.
+ * A preload script (`node --import`) for lockd nodes. On SIGUSR2, it forces a garbage collection and writes the memory
+ * usage to BENCH_PROBE_DIR/<pid>.memory.json. It also allocates BENCH_GARBAGE_MB megabytes of objects per second. Each
+ * object lives for about two seconds, so that the garbage collector has work in both generations.
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { runInNewContext } from 'node:vm';
 
 const directory = process.env['BENCH_PROBE_DIR'];
 const garbageMb = Number(process.env['BENCH_GARBAGE_MB'] ?? 0);
-/** `lockd cluster` itself also loads the probe, but only its nodes need it. */
+/** The `lockd cluster` parent process preloads this script too, but only its `lockd start` children should run it. */
 const isNode = process.argv.includes('start');
 
 if (directory !== undefined && isNode) {

@@ -6,11 +6,13 @@ const DEADLINE_MS = 120_000;
 export interface MadeSnapshot {
   readonly ms: number;
   readonly bytes: number;
-  /** The longest time that the making of a snapshot has blocked the node since its start. */
+  /** The longest time for which one step of creating a snapshot has blocked the event loop since the node started. */
   readonly longestSliceMs: number;
 }
 
-/** Lets a node make a snapshot, and waits until it is on disk. `endpoint` is the node's client address. */
+/**
+ * Tells a node to create a snapshot, and waits until the snapshot is on disk. `endpoint` is the node's client address.
+ */
 export async function makeSnapshot(endpoint: string): Promise<MadeSnapshot> {
   const before = await metricOf(endpoint, 'snapshots_made_total');
   if ((await askAdmin(endpoint, 'make-snapshot', {}, DEADLINE_MS)) === undefined)

@@ -3,16 +3,16 @@ import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
 
-/** The path of the compiled file, also if tests run this one from source. */
+/** Points into `dist` even if tests run this module from source, because the child process needs JavaScript. */
 const ENTRY = join(import.meta.dirname, '..', '..', 'dist', 'pipeline', 'pipeline-process.js');
 const NODES = ['p1', 'p2', 'p3'] as const;
 const START_DEADLINE_MS = 10_000;
 
 /**
- * A baseline for the best that this machine allows. It replicates like lockd but does nothing else: the requests of a
- * turn share a frame, each of three nodes writes its pending requests as one synced LevelDB record, and clients get
- * their responses when two nodes have it. The lock table is a Map of queues. There are no terms, elections, sessions,
- * leases or retries, so any failure loses locks. The ratio of lockd to this baseline is comparable across machines.
+ * A minimal baseline server that shows the best throughput possible on this machine. It replicates like lockd: each of
+ * three nodes writes a batch of requests as one synced LevelDB record, and clients get responses once two nodes have
+ * the batch. It has no terms, elections, sessions, leases or retries, so any failure loses locks. The ratio of lockd to
+ * this baseline is comparable across machines.
  */
 export const pipelineSystem: LockSystem = {
   name: 'pipeline',

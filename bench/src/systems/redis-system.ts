@@ -83,7 +83,7 @@ async function startRedis(
       cause: error,
     });
   }
-  // Valkey installs itself under this name too.
+  // Read the program's name from its version output, because Valkey also installs itself as `redis-server`.
   const [, program = 'Redis', version = 'unknown version'] =
     /^(\w+) server v=(\S+)/.exec(programVersion('redis-server', ['--version']) ?? '') ?? [];
   const endpoints = indices.map((index) => `redis://127.0.0.1:${firstPort + index}`);

@@ -4,12 +4,12 @@ import type { Distance } from '../relay/distance.ts';
 
 export type ServerRole = 'leader' | 'follower' | 'server';
 
-/** A server process. */
+/** One server process of a benchmarked lock service. */
 export interface ServerProcess {
   readonly name: string;
   readonly role: ServerRole;
   readonly pid: number;
-  /** Where clients reach this server. Missing if nobody needs to choose the server. */
+  /** The server's client address. Omitted if no benchmark needs to connect to a specific server of this service. */
   readonly endpoint?: string;
 }
 
@@ -21,22 +21,17 @@ export interface RunningSystem {
   readonly driver: DriverSpec;
   /** All server processes with their present roles. */
   processes(): Promise<readonly ServerProcess[]>;
-  /**
-   * Starts a killed process again with its data. Resolves when it serves. Missing if no other process can take over.
-   */
+  /** Restarts a killed server with its data, and resolves when it is serving. Omitted for services without failover. */
   restart?(name: string): Promise<void>;
   stop(): Promise<void>;
 }
 
 export interface LockSystem {
   readonly name: string;
-  /**
-   * What a reader must know to compare the systems: how many servers there are, when they sync, and how a lock is
-   * taken.
-   */
+  /** A summary for the report: the number of servers, when they sync to disk, and how a lock is acquired. */
   readonly description: string;
-  /** Why the system cannot be started here, with what to install. `undefined` if it can. */
+  /** Returns why the service cannot run on this machine and what to install, or `undefined` if it can run. */
   unavailable(): string | undefined;
-  /** With `distance`, the servers are that far from each other, if the system can do that. */
+  /** Starts the servers. `distance` adds network latency between them, for services that support it. */
   start(scratch: Scratch, distance?: Distance): Promise<RunningSystem>;
 }

@@ -1,6 +1,6 @@
 /**
- * Node's flag --import loads this into a server. No package ships it. It appends each long turn of the event loop, and each garbage
- * collection, to BENCH_PROBE_DIR/<pid>.turns as one line of JSON (see `TurnEvent`).
+ * A preload script (`node --import`) for lockd nodes. It appends each long event loop iteration and each garbage
+ * collection to BENCH_PROBE_DIR/<pid>.turns, as one line of JSON (see `TurnEvent`).
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,13 +8,16 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import type { TurnEvent } from './node-probe-client.ts';
 
 const SHORTEST_LOGGED_MS = 4;
-/** Its first field is the CPU time of the calling thread in nanoseconds. Unlike elapsed time, it does not grow on a busy machine. */
+/**
+ * The first field of this Linux file is the calling thread's CPU time in nanoseconds. Unlike elapsed time, CPU time is
+ * not inflated by other load on the machine.
+ */
 const SCHEDSTAT = '/proc/thread-self/schedstat';
 
 const directory = process.env['BENCH_PROBE_DIR'];
 
 if (directory !== undefined && process.argv.includes('start')) {
-  // Loading the program is not a turn.
+  // Import lockd before the timing starts, so that module loading does not count as a long event loop iteration.
   await import('lockd');
   const path = join(directory, `${process.pid}.turns`);
   const log = (event: TurnEvent): void => appendFileSync(path, `${JSON.stringify(event)}\n`);

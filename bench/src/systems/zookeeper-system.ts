@@ -10,8 +10,8 @@ const JAR = '/usr/share/java/zookeeper.jar';
 const SERVERS = [1, 2, 3] as const;
 
 /**
- * Three ZooKeeper servers from Debian's jar, with the times of its example configuration. The transaction log is
- * synced.
+ * Three ZooKeeper servers from Debian's package, with the example configuration's timeouts and a synced transaction
+ * log.
  */
 export const zookeeperSystem: LockSystem = {
   name: 'ZooKeeper',
@@ -115,7 +115,7 @@ export const zookeeperSystem: LockSystem = {
   },
 };
 
-/** The answer to the command `srvr`. */
+/** Sends ZooKeeper's `srvr` status command to a server, and resolves to the response. */
 function askServer(port: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: '127.0.0.1', port, timeout: 2000 });

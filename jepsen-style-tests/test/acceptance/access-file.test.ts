@@ -6,7 +6,7 @@ import { Release } from '@lockd/testkit';
 import { createNode } from 'lockd';
 import { expect, onTestFinished, test } from 'vitest';
 
-test('a client of 0.2.0 works within its rights, and reports refusals, its quota and a steal', async () => {
+test('a 0.2.0 client under access control can lock its permitted prefix, and reports denied names, an exceeded quota and a stolen lock', async () => {
   const release = new Release('2201029');
   const directory = mkdtempSync(join(tmpdir(), 'lockd-access-'));
   const accessFile = join(directory, 'access.json');
@@ -16,7 +16,7 @@ test('a client of 0.2.0 works within its rights, and reports refusals, its quota
   const node = await createNode(
     {
       ...{ name: 'n1', dataDir: join(directory, 'data'), listenClient: address, listenPeer: address },
-      // The only member never dials its own address.
+      // Port 1 is a placeholder: a cluster's only member never connects to its own peer address.
       ...{ initialCluster: new Map([['n1', '127.0.0.1:1']]), clientToken: 'root', accessFile },
     },
     { thread: 'caller' },

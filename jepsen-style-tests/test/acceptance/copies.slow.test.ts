@@ -20,7 +20,10 @@ async function statusOf(endpoints: readonly string[]): Promise<readonly Row[]> {
   return (await lockdOrThrow('status', '--endpoints', endpoints.join()))['nodes'] as readonly Row[];
 }
 
-/** What happens to the original leader while the copies run. This determines how the other nodes report its copy. */
+/**
+ * What the original leader does while nodes run on copies of the data directories. The other original nodes describe
+ * the leader's copy differently if the leader is unreachable.
+ */
 const ORIGINAL_STATES: readonly (readonly [
   what: string,
   away: (cluster: Cluster, name: string) => Promise<unknown>,
@@ -73,7 +76,7 @@ test('nodes started from copied data directories never serve, whether the origin
   });
 }, 480_000);
 
-/** Returns the status row of each copy. A copy's status output also lists the original nodes. */
+/** Returns each copied node's own entry from `lockd status`, whose output also lists the original nodes. */
 async function copiesIn({ endpoints }: CopiedCluster): Promise<readonly Row[]> {
   const rows = await Promise.all(endpoints.map((endpoint) => statusOf([endpoint])));
   return rows.map((nodes, position) => {

@@ -9,7 +9,7 @@ import { type RealCluster, withRealCluster } from '../support/real-cluster.ts';
 const NAMES = ['orders', 'invoices', 'reports'];
 /** Long enough for a session to survive a stall of the machine. */
 const SESSION_TTL = '8s';
-/** Longer than that TTL. */
+/** The `--pause` of `lockd recover`. It must exceed SESSION_TTL, so that all locks of the lost cluster have expired. */
 const PAUSE = '10s';
 
 const clients: LockClient[] = [];
@@ -17,14 +17,14 @@ afterEach(async () => {
   await Promise.allSettled(clients.splice(0).map((client) => client.close()));
 });
 
-/** Tracks the lock holders and tokens across all clusters. */
+/** Checks mutual exclusion and increasing fencing tokens across the original cluster and the recovered clusters. */
 class Holders {
   /** Violations: two holders of one lock, or a token that is not the largest so far. */
   readonly problems: string[] = [];
   readonly #locks: HeldLock[] = [];
   #largest = 0;
 
-  /** A new client takes every lock. */
+  /** Connects a new client, acquires every lock in NAMES, and records any violation in `problems`. */
   async takeAll(endpoints: readonly string[]): Promise<LockClient> {
     const client = await connect({ endpoints: [...endpoints], sessionTtl: SESSION_TTL });
     clients.push(client);
@@ -47,14 +47,14 @@ class Holders {
   }
 }
 
-/** Recovers a new cluster with the same three members from `source`, starting on n1. */
+/** Runs `lockd recover` on n1 from `source` (a backup or data directory), and adds n2 and n3 as voters again. */
 async function recoverFrom(source: string, { cluster }: RealCluster, ...flags: string[]): Promise<void> {
   const first = cluster.node('n1');
   const { args, dataDir } = first.spec;
   const members = args[args.indexOf('--initial-cluster') + 1] as string;
   const target = ['--name', 'n1', '--data-dir', dataDir, '--initial-cluster', members];
   await lockdOrThrow('recover', source, ...target, '--pause', PAUSE, ...flags);
-  // The empty nodes start first. They must not bootstrap a cluster of their own.
+  // Start the empty nodes n3 and n2 first, to check that they do not bootstrap a cluster of their own.
   for (const name of ['n3', 'n2', 'n1']) await cluster.node(name).start();
   for (const other of ['n2', 'n3'])
     await lockdOrThrow('member', 'promote', other, '--wait', '--endpoints', cluster.clientUrl('n1'));
@@ -66,7 +66,7 @@ async function destroy(cluster: Cluster, names: readonly string[]): Promise<void
   for (const name of names) cluster.wipe(name);
 }
 
-test('after all machines are lost, twice, recovery from one backup never repeats a token or gives a lock two holders', async () => {
+test('restoring the same backup twice, each time after losing all nodes, never repeats a fencing token or gives a lock two holders', async () => {
   await withRealCluster(async (real) => {
     const { cluster, endpoints, directory } = real;
     const holders = new Holders();
@@ -105,7 +105,7 @@ test('after all machines are lost, twice, recovery from one backup never repeats
   });
 }, 480_000);
 
-test('after two of three machines are lost, a new cluster is recovered from the third data directory', async () => {
+test('after two of three nodes are lost, lockd recover creates a working cluster from the surviving node’s data directory', async () => {
   await withRealCluster(async (real) => {
     const { cluster, endpoints } = real;
     const holders = new Holders();

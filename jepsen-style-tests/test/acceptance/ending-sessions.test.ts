@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
-test('a client of 0.2.0 whose session is ended loses its lock before the next holder gets it, and continues', async () => {
+test('a 0.2.0 client whose session an operator ends is notified of its lost lock before the next holder gets it, and opens a new session', async () => {
   const release = new Release('2201029');
   onTestFinished(() => release.remove());
   await withRealCluster(async ({ endpoints }) => {

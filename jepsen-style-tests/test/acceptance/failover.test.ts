@@ -19,7 +19,8 @@ describe('kill -9 of real node processes', () => {
         if (leader === undefined) throw new Error('no leader');
         const startNs = monotonicNs();
         await cluster.node(leader.name).kill();
-        // Grants that were in flight when the leader died do not count as resumed.
+        // Wait for the new leader before counting, so that late responses from the killed leader do not count as
+        // recovery.
         const next = await cluster.waitForLeader(20_000, leader);
         const grantsThen = load.ledger.grants;
         expect(await waitFor(() => load.ledger.grants > grantsThen, 20_000, 5), `grants resume under ${next}`).toBe(

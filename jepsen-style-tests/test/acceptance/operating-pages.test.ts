@@ -52,7 +52,7 @@ async function run(command: string): Promise<string> {
   return (await execute('sh', ['-c', here(command)], { cwd: directory, env })).stdout;
 }
 
-/** Starts a node with the command that the manual gives for n1. */
+/** Starts node number `host` with the manual's command for n1, adapted to that node. `more` can edit the command. */
 function start(host: number, more: (command: string) => string = (command) => command): void {
   const command = more(block(OPERATE, 'sh', 'LOCKD_CLIENT_TOKEN=…'))
     .replace('=…', `=${TOKEN}`)
@@ -85,7 +85,7 @@ test('the manual’s commands for a three-node setup, a backup drill and members
   for (const host of [1, 2, 3]) start(host);
   await execute('lockd', ['run', 'ready', '-w', '30', '--', 'true'], { cwd: directory, env });
 
-  // `kill %1` needs bash. Nothing is left behind if a command fails.
+  // The manual's script needs bash for `kill %1`. The trap stops its background jobs if a command fails.
   const script = `trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n${here(DRILL)}`;
   const drill = await execute('bash', ['--norc', '-ec', script], { cwd: directory, env });
   expect(drill.stdout).toMatch(/^token \d{16}$/m);

@@ -11,13 +11,13 @@ import { withRealCluster } from '../support/real-cluster.ts';
 
 const README = readPage('README.md');
 
-// Must be asynchronous, because the proxies between the nodes run in this process.
+// Child processes must run asynchronously. A blocking call would stall this process's proxies between the nodes.
 const execute = promisify(execFile);
 
 describe('the README and the guides, as written', () => {
   test('the README’s SDK snippet and commands work against a running cluster', async () => {
     await withRealCluster(async ({ endpoints }) => {
-      // Only the addresses differ: a test cannot count on the default ports.
+      // Replace only the addresses in the README's snippet, because the default ports may be in use.
       const snippet = block(README, 'js', 'connect(').replace(
         /endpoints: \[[^\]]*\]/,
         `endpoints: ${JSON.stringify(endpoints)}`,
@@ -67,8 +67,8 @@ describe('the README and the guides, as written', () => {
   test('the createNode example in the guide starts a node that grants a lock', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
     const ports = await freePorts(6, new Random(process.pid * 31));
-    // Only the addresses and the directory differ. The file is placed in the package, so that its imports resolve as
-    // for a user.
+    // Replace only the ports and the data directory in the guide's snippet. The file is written inside the package, so
+    // that its imports resolve as they do for a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
     const snippet = block(readPage('docs/guides/create-node.md'), 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
@@ -84,7 +84,7 @@ describe('the README and the guides, as written', () => {
     }
   }, 60_000);
 
-  test('the example tests in the testing guide pass', async () => {
+  test('the example tests in docs/guides/testing.md pass as written', async () => {
     const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
     writeFileSync(file, block(readPage('docs/guides/testing.md'), 'js', 'testCluster'));
     try {

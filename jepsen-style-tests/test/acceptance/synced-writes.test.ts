@@ -20,8 +20,8 @@ function canTrace(): boolean {
 }
 
 /**
- * Counts the syncs of LevelDB's write-ahead files, not those of the marker. A call that strace splits over two lines
- * counts once.
+ * Counts the syncs of LevelDB's write-ahead log files in strace output, and ignores syncs of other files. A call that
+ * strace splits over two lines counts once.
  */
 function countedSyncs(trace: string): number {
   return trace.match(/ f(data)?sync\(\d+<[^>]*\.log>/g)?.length ?? 0;
@@ -29,7 +29,7 @@ function countedSyncs(trace: string): number {
 
 describe('real processes: an acknowledged operation is on stable storage (needs strace and root)', () => {
   test.skipIf(!canTrace())(
-    'with one worker, each operation is synced on two nodes before it is acknowledged',
+    'each of a client’s sequential operations is synced to disk on two of three nodes before it is acknowledged',
     async () => {
       const directory = mkdtempSync(join(tmpdir(), 'lockd-strace-'));
       try {
@@ -55,8 +55,8 @@ describe('real processes: an acknowledged operation is on stable storage (needs 
           for (const { tracer } of tracers) execFileSync('kill', ['-INT', `${tracer.pid}`]);
           await Promise.all(ended);
           const syncs = tracers.map(({ file }) => countedSyncs(readFileSync(file, 'utf8')));
-          // Each response waited for two nodes. With one worker, no sync can cover more than one operation on those
-          // nodes. The third node may lag and sync several operations at once.
+          // Each operation must be synced on two nodes before its response. Operations are sequential, so those syncs
+          // cannot be shared. Only the third node may lag and sync several operations at once.
           const total = syncs.reduce((sum, calls) => sum + calls, 0);
           expect(total, `syncs by node: ${syncs.join(', ')}`).toBeGreaterThanOrEqual(2 * OPERATIONS);
           expect(syncs.filter((calls) => calls > 0).length).toBeGreaterThanOrEqual(2);

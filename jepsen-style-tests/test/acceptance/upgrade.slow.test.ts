@@ -7,7 +7,7 @@ import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
 const release = new Release('39031fa');
 afterAll(() => release.remove());
 
-/** A time before the first release, in microseconds. */
+/** 2026-01-01 in Unix microseconds. Fencing tokens that start at a cluster's bootstrap time are larger than this. */
 const RELEASED_US = 1_767_225_600_000_000;
 
 async function tokenFrom(endpoints: readonly string[]): Promise<number> {
@@ -19,18 +19,18 @@ async function tokenFrom(endpoints: readonly string[]): Promise<number> {
   return token;
 }
 
-test('a rolling upgrade from 0.1.0, a rollback and a second upgrade lose no lock under load from both SDKs', async () => {
+test('a rolling upgrade from 0.1.0, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
   await checkRollingUpgrade(release, 1);
 }, 240_000);
 
-test('a rolling upgrade from 0.2.0, a rollback and a second upgrade lose no lock under load from both SDKs', async () => {
+test('a rolling upgrade from 0.2.0, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
   const second = new Release('2201029');
   onTestFinished(() => second.remove());
   await checkRollingUpgrade(second, 2);
 }, 240_000);
 
 describe('real processes of release 0.1.0', () => {
-  test('0.1.0 can run a level 1 cluster whose tokens began at the bootstrap time', async () => {
+  test('a new cluster pinned to feature level 1 can be downgraded to 0.1.0, and its timestamp-based fencing tokens keep increasing', async () => {
     vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
     await withRealCluster(async ({ cluster, endpoints }) => {
       let last = 0;
@@ -41,12 +41,12 @@ describe('real processes of release 0.1.0', () => {
       };
       await checkProgress();
       expect(last).toBeGreaterThan(RELEASED_US);
-      // Kill the nodes, so that 0.1.0 must also open directories after a crash.
+      // Use SIGKILL for the rolling downgrade, so that 0.1.0 must also open data directories left by a crash.
       await roll(cluster, release.bin, checkProgress, (node) => node.kill());
     });
   }, 120_000);
 
-  test('a cluster bootstrapped with a 0.1.0 member begins its tokens at 1, and keeps them small after an upgrade', async () => {
+  test('a cluster bootstrapped with a 0.1.0 member issues small fencing tokens instead of timestamp-based ones, even after an upgrade', async () => {
     await withRealCluster(
       async ({ cluster, endpoints }) => {
         expect(await tokenFrom(endpoints)).toBeLessThan(1000);

@@ -15,14 +15,14 @@ const text = fc.oneof(fc.constantFrom('a', 'b'), special, fc.string({ unit: 'gra
 const few = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(arbitrary, { maxLength: 3 });
 const bytes = fc.uint8Array({ maxLength: 12 });
 
-// The first three log entries open sessions, so the session IDs are 1 to 3.
+// Generates the header of a session's command. The tests open three sessions first, so session IDs are 1 to 3.
 const operation = [fc.integer({ min: 1, max: 3 }), fc.constant(1), uint, fc.nat(3)] as const;
 const options = fc.tuple(
   ...[fc.nat(2), fc.nat(3), fc.nat(9), fc.nat(9), fc.nat(9), few(text)],
   ...[few(fc.nat(6)), few(fc.nat(6)), fc.nat(1), fc.constantFrom('', 'once')],
 );
 
-/** Commands of the log, as tuples. */
+/** Generates the commands that are stored in the Raft log, as tuples that begin with an opcode. */
 export const command: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   { weight: 6, arbitrary: fc.tuple(fc.constant(1), ...operation, text, fc.nat(9)) },
   { weight: 3, arbitrary: fc.tuple(fc.constant(1), ...operation, text, fc.nat(9), fc.nat(9), options) },
@@ -48,7 +48,7 @@ const offsets = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLeng
 });
 const configuration = fc.tuple(few(text), few(text), few(text), few(text), fc.boolean());
 
-/** Items of a frame between nodes. */
+/** Generates the messages that nodes send each other, as tuples that begin with a type code. */
 export const peerItem: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   fc.tuple(fc.constant(1), uint, fc.boolean(), uint, uint, fc.boolean()),
   fc.tuple(fc.constant(2), uint, fc.boolean(), fc.boolean()),
@@ -86,7 +86,7 @@ const acquireOptions = fc.option(
   fc.record({ mode: fc.constantFrom('exclusive', 'shared'), metadata, holding: few(uint) }, { requiredKeys: [] }),
 );
 
-/** Messages of clients and of servers. */
+/** Generates client protocol messages, both requests and responses. */
 export const message: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   fc.tuple(fc.constant('acquire'), uint, uint, uint, text, uint, fc.option(uint), acquireOptions),
   fc.tuple(fc.constant('acquire-all'), uint, uint, uint, few(text), uint, fc.option(uint), acquireOptions),
@@ -137,7 +137,7 @@ const edit = fc.tuple(
 );
 export type Edits = readonly (readonly [kind: string, place: number, byte: number])[];
 
-/** Up to three byte edits, or none in half of all cases. */
+/** Generates byte edits that corrupt a message: none in half of all cases, and otherwise one to three. */
 export const edits: fc.Arbitrary<Edits> = fc.oneof(fc.constant([]), fc.array(edit, { minLength: 1, maxLength: 3 }));
 
 export function edited(given: Uint8Array, changes: Edits): Uint8Array {

@@ -66,7 +66,10 @@ function textOf(outcome: Outcome): string {
   return 'error' in outcome ? outcome.error.message : (JSON.stringify(outcome.value) ?? '');
 }
 
-/** Removes `lastIndex` from the runs of entries. It is derived, and was a getter in the first release. */
+/**
+ * Removes the `lastIndex` property from decoded batches of log entries, so that both versions compare equal. It is a
+ * derived value, and was a getter in 0.1.0.
+ */
 function withoutLastIndex(items: unknown): unknown {
   for (const { message } of items as { readonly message?: { readonly runs?: readonly { lastIndex?: number }[] } }[])
     for (const run of message?.runs ?? []) delete run.lastIndex;
@@ -74,25 +77,28 @@ function withoutLastIndex(items: unknown): unknown {
 }
 
 /**
- * Compares the current decoder with the released one. `isMeant` receives both outcomes as text, and returns true if a
- * difference is intended.
+ * Asserts that the current decoder and that of 0.1.0 give the same result, and that the current decoder throws only
+ * `ownError`. `isMeant` receives both outcomes as text, and returns true if a difference is intended.
  */
 function compare(decode: (version: Decoders) => unknown, ownError: string, isMeant: (text: string) => boolean): void {
   const now = outcomeOf(() => decode(today));
   if ('error' in now) expect(`${now.error.name}: ${now.error.message}`).toMatch(new RegExp(`^${ownError}: `));
   const then = outcomeOf(() => decode(released));
-  // Skip inputs that crash the released decoder.
+  // Skip the comparison if the difference is intended, or if the input crashes the 0.1.0 decoder.
   if (isMeant(textOf(now) + textOf(then)) || ('error' in then && then.error.name !== ownError)) return;
   if ('error' in then) expect(now).toHaveProperty('error');
   else expect(now).toEqual(then);
 }
 
-/** MessagePack extension types. No version writes them, but 0.1.0 accepts them from other nodes. */
+/** Whether the bytes may contain a MessagePack extension type. No version writes those, but 0.1.0 accepts them. */
 function hasExtension(bytes: Uint8Array): boolean {
   return bytes.some((byte) => byte === 0xc1 || (byte >= 0xc7 && byte <= 0xc9) || (byte >= 0xd4 && byte <= 0xd8));
 }
 
-/** Items that 0.1.0 does not support and is never sent, and pings, whose fields it ignores. */
+/**
+ * Whether the decoded text has a peer message that may differ from 0.1.0: a newer type, which is never sent to 0.1.0,
+ * or a ping, whose fields 0.1.0 ignores.
+ */
 function isNewItem(text: string): boolean {
   return /"type":"(state-sum|state-differs|history|history-answer)"|"kind":"ping"/.test(text);
 }
@@ -103,13 +109,14 @@ function parseAll(version: Decoders, bytes: Uint8Array | string): unknown {
   const { jsonCodec, msgpackCodec } = version.protocol;
   const codec = typeof bytes === 'string' ? jsonCodec : msgpackCodec;
   const raw = (): Protocol.RawMessage[] => codec.decode(bytes);
-  // Parsers change messages in place.
+  // Each parse decodes the bytes again with `raw()`, because the parsers mutate the messages.
   return (['parseClientMessage', 'parseServerMessage'] as const).map((parser) =>
     raw().map((_, place) => {
       const parsedBy = ({ protocol }: Decoders): unknown =>
         nameOnly(outcomeOf(() => protocol[parser](raw()[place] as Protocol.RawMessage)));
       const parsed = parsedBy(version);
-      // The release ignores messages of later versions. They may be accepted or refused today, but must not crash.
+      // 0.1.0 ignores message types that were added later. The current parser may accept or reject them, but must not
+      // crash.
       const isLater = parsedBy(released) === undefined;
       return isLater && (typeof parsed !== 'string' || parsed === 'ProtocolError') ? undefined : parsed;
     }),
@@ -120,13 +127,16 @@ function nameOnly(outcome: Outcome): unknown {
   return 'error' in outcome ? outcome.error.name : outcome.value;
 }
 
-/** Sequence numbers and epochs near 2^53 are refused today, and metadata may have any key. */
+/**
+ * Whether the input hits a rule that changed after 0.1.0: sequence numbers and epochs near 2^53 are now rejected, and
+ * `__proto__` is now a valid metadata key.
+ */
 function isNewRule(text: string): boolean {
   return text.includes('__proto__') || /90071992\d{8}/.test(text);
 }
 
 describe('odd input', () => {
-  test('valid and corrupted log commands decode as in 0.1.0', () => {
+  test('valid and corrupted Raft log commands decode to the same result as in release 0.1.0', () => {
     fc.assert(
       fc.property(command, edits, (tuple, changes) => {
         const bytes = edited(released.commands.encodeCommand(tuple), changes);
@@ -138,7 +148,7 @@ describe('odd input', () => {
     );
   });
 
-  test('valid and corrupted peer frames decode as in 0.1.0', () => {
+  test('valid and corrupted node-to-node frames decode to the same result as in release 0.1.0', () => {
     fc.assert(
       fc.property(fc.array(peerItem, { maxLength: 3 }), edits, (items, changes) => {
         const bytes = edited(released.peers.packFrame(items), changes);
@@ -152,7 +162,7 @@ describe('odd input', () => {
     );
   });
 
-  test('0.1.0 accepts a ping with additional fields', () => {
+  test('the peer protocol decoder of release 0.1.0 accepts a ping with additional fields', () => {
     expect(released.peers.unpackFrame(today.peers.packFrame([[30, 1, 2, 3]]), 'n1', 'n2')).toEqual([{ kind: 'ping' }]);
   });
 
@@ -181,7 +191,7 @@ describe('odd input', () => {
   const opened = [1, 2, 3].map((session) => [20, `nonce ${session}`, 15_000, 0, 0, []]);
   const countable = command.filter((tuple) => typeof tuple[3] !== 'number' || tuple[3] < 2 ** 52);
 
-  test('a log gives the same state hash as in 0.1.0, and each version restores the other’s snapshots', () => {
+  test('applying a Raft log gives the same state hash as in release 0.1.0, and each version restores the other’s snapshots', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(countable, edits), { maxLength: 30 }), (entries) => {
         const log = [...opened, ...entries.map(([tuple]) => tuple)].map((tuple, place) =>

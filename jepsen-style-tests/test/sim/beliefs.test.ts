@@ -42,7 +42,7 @@ class History {
     );
   }
 
-  /** Session `session` asks for the names. */
+  /** Adds a request by `session` for the locks `names` to the log, and returns the request. */
   asks(session: number, names: readonly string[], options: Options): KnownRequest {
     this.#truth.index += 1;
     const command = [OP.acquireAll, session, 1, 1, 0, names, 1000, 0, options] as unknown as Acquire;
@@ -69,13 +69,13 @@ class History {
 }
 
 describe('the checker of client-side lock state', () => {
-  test('the checker detects a shared grant while another client holds the name exclusively', () => {
+  test('the simulator’s safety checker detects a shared grant while another client holds the lock exclusively', () => {
     const history = new History();
     history.grants(history.asks(1, ['a', 'b'], EXCLUSIVE));
     expect(() => history.grants(history.asks(2, ['b'], SHARED))).toThrow('b is granted to session 2');
   });
 
-  test('the checker detects a grant of one name of a multi-name lock whose holder has lost only another name', () => {
+  test('after one lock of an acquireAll() is stolen, the simulator’s safety checker detects a conflicting grant of its other lock', () => {
     const history = new History();
     const robbed = history.asks(1, ['a', 'b'], EXCLUSIVE);
     history.grants(robbed);
@@ -84,20 +84,20 @@ describe('the checker of client-side lock state', () => {
     expect(() => history.grants(history.asks(3, ['b'], EXCLUSIVE))).toThrow('b is granted to session 3');
   });
 
-  test('the checker detects more permits in use than the lowest limit of any holder', () => {
+  test('the simulator’s safety checker detects more semaphore permits in use than the lowest limit of any holder allows', () => {
     const history = new History();
     history.grants(history.asks(1, ['a'], permits(2, 1)), [1]);
     history.grants(history.asks(2, ['a'], permits(4, 1)), [2]);
     expect(() => history.grants(history.asks(3, ['a'], permits(4, 2)), [3, 4])).toThrow('4 permits of a are in use');
   });
 
-  test('the checker detects a permit slot with two holders', () => {
+  test('the simulator’s safety checker detects two holders of the same semaphore slot', () => {
     const history = new History();
     history.grants(history.asks(1, ['a'], permits(3, 2)), [1, 2]);
     expect(() => history.grants(history.asks(2, ['a'], permits(3, 1)), [2])).toThrow('a is granted to session 2');
   });
 
-  test('the checker detects a steal before its notice period has passed', () => {
+  test('the simulator’s safety checker detects a lock that is stolen before the holder’s notice period has passed', () => {
     const history = new History();
     history.grants(history.asks(1, ['a'], EXCLUSIVE));
     const thief = history.asks(2, ['a'], asking(2000));
@@ -105,7 +105,7 @@ describe('the checker of client-side lock state', () => {
     expect(() => history.grants(thief)).toThrow('a is taken from client 1 1000 ms after it was asked for');
   });
 
-  test('the checker detects a steal from a holder that got the lock after the notice was given', () => {
+  test('the simulator’s safety checker detects a delayed steal from a holder that acquired the lock after the steal was requested', () => {
     const history = new History();
     const thief = history.asks(2, ['a'], asking(2000));
     history.grants(history.asks(1, ['a'], EXCLUSIVE));
@@ -113,7 +113,7 @@ describe('the checker of client-side lock state', () => {
     expect(() => history.grants(thief)).toThrow('who got it after the thief had asked');
   });
 
-  test('the checker detects a holder that is not notified of a steal within 30 s', () => {
+  test('the simulator’s safety checker detects a client that still considers its lock held over 30 s after it was stolen', () => {
     const history = new History();
     const robbed = history.asks(1, ['a'], EXCLUSIVE);
     history.grants(robbed);

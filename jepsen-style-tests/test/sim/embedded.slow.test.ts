@@ -8,9 +8,9 @@ import { runOnce } from '../../src/sim/world/run.ts';
 
 const beginnings = Object.keys(BEGINNINGS);
 
-// Planted bugs show that the checks can fail (`planted/bugs/autopilot.ts`).
+// The bugs that `planted/bugs/autopilot.ts` injects on purpose verify that this simulation's checks can fail.
 test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
-  'embedded instances recover from: %s (bootstrap: %s)',
+  'simulated embedded instances recover from the fault "%s" after the bootstrap scenario "%s"',
   { timeout: 240_000 },
   async (faults) => {
     const result = await simulateEmbedded({ seed: 1, faults });
@@ -19,7 +19,7 @@ test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginni
   },
 );
 
-test('a resolver that often fails does not stall the first deploy', async () => {
+test('simulated embedded instances complete their first deploy although DNS lookups often fail', async () => {
   // With this seed, a quarter of the DNS answers are errors or empty.
   const result = await simulateEmbedded({ seed: 548 });
   expect(result.failure?.message).toBeUndefined();
@@ -27,7 +27,7 @@ test('a resolver that often fails does not stall the first deploy', async () => 
   expect(result.counts['DNS answer: error']).toBeGreaterThan(0);
 }, 240_000);
 
-test('an instance of the original cluster joins after two cluster replacements, although it missed the first', async () => {
+test('a partitioned embedded instance gets locks again after its cluster was replaced twice with lockd init --replaces', async () => {
   async function run(fleet: Fleet): Promise<void> {
     const replaceOn = (pod: Pod): Promise<void> => {
       fleet.operator.beginInit({ replaces: fleet.clusterId, force: true, pauseMs: SHORT_PAUSE_MS }, pod);

@@ -13,7 +13,7 @@ function faultFreeWorld(): { readonly world: World; readonly injector: FaultInje
   return { world, injector: new FaultInjector({ world, trace: new Trace(), counters: new Counters() }, schedule) };
 }
 
-test('overlapping faults apply the highest active value, and restore the original when all have ended', async () => {
+test('overlapping simulated faults that raise a network delay apply the highest value, and the original returns when all have ended', async () => {
   const { world, injector } = faultFreeWorld();
   const shape = { delay: 1 };
   const seen: number[] = [];
@@ -25,7 +25,7 @@ test('overlapping faults apply the highest active value, and restore the origina
   expect(seen).toEqual([5, 9, 9, 3, 1]);
 });
 
-test('an effect shared by two faults ends with the later fault, or when the fault phase ends', async () => {
+test('a simulated disk condition caused by two faults lasts until both have ended, or until fault injection stops', async () => {
   const { world, injector } = faultFreeWorld();
   const told: string[] = [];
   const hold = (lastsUs: number): void =>
@@ -38,7 +38,7 @@ test('an effect shared by two faults ends with the later fault, or when the faul
   expect(told).toEqual(['0: 1', '10: 1', '30: 1', '50: 0', '60: 1', '70: 0']);
 });
 
-test('a node taken down by several faults restarts when the last of them ends', async () => {
+test('a simulated node that several faults have stopped restarts when the last of those faults ends', async () => {
   const { world, injector } = faultFreeWorld();
   const starts: number[] = [];
   const node = { isUp: false, start: () => starts.push(world.nowUs) } as unknown as Member;
@@ -52,7 +52,7 @@ test('a node taken down by several faults restarts when the last of them ends', 
   expect(starts).toEqual([70]);
 });
 
-test('healing a cut that was already healed does not heal a later cut of the same link', () => {
+test('in the simulated network, healing an already healed partition does not heal a later partition of the same link', () => {
   const cuts = new Cuts();
   const mendFirst = cuts.cut('a', 'b');
   cuts.mendHost('a');

@@ -5,9 +5,9 @@ import { expectSameRunTwice } from '../support/sim-claims.ts';
 
 const beginnings = Object.keys(BEGINNINGS);
 
-// Planted bugs show that the checks can fail (`planted/bugs/kubernetes.ts`).
+// The bugs that `planted/bugs/kubernetes.ts` injects on purpose verify that this simulation's checks can fail.
 test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
-  'pods recover without an operator from: %s (bootstrap: %s)',
+  'simulated Kubernetes pods recover without manual action from the fault "%s" after the bootstrap scenario "%s"',
   { timeout: 240_000 },
   async (faults) => {
     const result = await simulateKubernetes({ seed: 1, faults });

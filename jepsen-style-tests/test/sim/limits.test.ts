@@ -5,7 +5,9 @@ import type { Limits, SimulationResult } from '../../src/sim/simulation.ts';
 
 const SEED = 7;
 
-/** Runs the simulation, and returns the result and the nemesis's trace lines: each fault's name, kind and targets. */
+/**
+ * Runs the Raft simulation. Returns its result, and the fault injector's trace lines with each fault and its targets.
+ */
 async function runWith(limits: Limits): Promise<{ readonly result: SimulationResult; readonly faults: string[] }> {
   const faults: string[] = [];
   const result = await simulateRaft({ seed: SEED, limits }, (line, who) => {
@@ -20,12 +22,12 @@ describe('limits that reduce a simulated run', () => {
     whole = await runWith({});
   }, 60_000);
 
-  test('a fault makes the same random choices when all other faults are omitted', async () => {
-    // Pick a fault that does not depend on which nodes lead or run at that moment.
+  test('a simulated fault picks the same targets when the seed is replayed without the other faults', async () => {
+    // Pick a network partition, because its targets do not depend on which nodes are leading or running.
     const at = whole.faults.findLastIndex((fault) => /strikes \d+: (halves|ring|bridge|one-way cut)$/.test(fault));
     const name = /strikes (\d+)/.exec(whole.faults[at] ?? '')?.[1] ?? '';
     expect(Number(name)).toBeGreaterThan(1);
-    // Keep the spare machines: without them, the fault would choose among fewer nodes.
+    // Disable all background noise except the spare machines. Without them, the fault would choose among fewer nodes.
     const calm = whole.result.restless.filter((part) => part !== 'spares');
     const { result, faults } = await runWith({ only: [name], clients: 1, calm, gapMs: 2_000 });
     expect(result.strikes.map((strike) => strike.name)).toEqual([name]);
@@ -33,19 +35,19 @@ describe('limits that reduce a simulated run', () => {
     expect(result).toMatchObject({ clients: 1, failure: undefined });
   }, 60_000);
 
-  test('a run limited to the names of all its faults equals the unlimited run', async () => {
+  test('replaying a simulation with all of its faults listed explicitly gives the same result as the original run', async () => {
     const named = await runWith({ only: drawnNames(whole.result), untilMs: 60_000 });
     expect(named.result).toEqual(whole.result);
   }, 60_000);
 
-  test('untilMs ends the fault phase early, and the liveness phase still runs', async () => {
+  test('the simulator’s untilMs option stops fault injection early, and the run continues to check that the cluster recovers', async () => {
     const { result } = await runWith({ only: [], untilMs: 5_000 });
     expect(result).toMatchObject({ strikes: [], faultsEndedMs: 5_000, failure: undefined });
     expect(result.simulatedMs).toBeGreaterThan(5_000);
     expect(result.simulatedMs).toBeLessThan(30_000);
   }, 60_000);
 
-  test('a cluster still bootstraps if the fault phase ends before the bootstrap', async () => {
+  test('a simulated cluster still bootstraps if fault injection stops before the bootstrap has finished', async () => {
     for (const untilMs of [0, 100, 250]) {
       const { result } = await runWith({ only: [], untilMs });
       expect(result, `until ${untilMs} ms`).toMatchObject({ faultsEndedMs: untilMs, failure: undefined });
@@ -53,13 +55,16 @@ describe('limits that reduce a simulated run', () => {
   }, 60_000);
 });
 
-/** Includes the faults that found no target, because they drew random numbers too. */
+/**
+ * Returns the IDs of all faults in a run. It includes faults that found no target, because they drew random numbers
+ * too.
+ */
 function drawnNames({ strikes }: SimulationResult): string[] {
   const numbers = Array.from({ length: 1_000 }, (_, position) => String(position + 1));
   return [...numbers, ...strikes.map(({ name }) => name)];
 }
 
-test('a split random stream does not depend on draws from its parent or its siblings', () => {
+test('a random number generator derived from another is unaffected by numbers drawn from its parent or its siblings', () => {
   const draws = (chance: Chance): number[] => Array.from({ length: 8 }, () => chance.below(1_000));
   const quiet = Chance.of(1, 'faults');
   const busy = Chance.of(1, 'faults');

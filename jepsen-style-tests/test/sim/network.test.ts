@@ -54,7 +54,7 @@ describe('simulated links', () => {
     expect(seen).toEqual(['a gets x from b', 'a gets y from b']);
   });
 
-  test('a peer’s process exit is reported as a closed link, but its loss of power is not', async () => {
+  test('the simulated network reports a closed connection when a peer’s process exits, but not when the peer loses power', async () => {
     const dead = pair();
     await dead.world.run(1_000);
     dead.network.detach('b', 'closed');
@@ -68,7 +68,7 @@ describe('simulated links', () => {
     expect(dark.seen).toEqual([]);
   });
 
-  test('a link that closes and reconnects at once is not reported as closed', async () => {
+  test('the simulated network does not report a closed connection if it reconnects at once', async () => {
     const { world, network, left, seen } = pair();
     await world.run(1_000);
     network.close('a', 'b');

@@ -13,7 +13,7 @@ const name = fc.oneof(
 );
 
 describe('the replay command of a simulated run', () => {
-  test('a printed replay command parses back to the same seed, node count and limits', () => {
+  test('the replay command that the simulator prints parses back to the same seed, node count and restrictions', () => {
     const maybe = <Value>(of: fc.Arbitrary<Value>): fc.Arbitrary<Value | undefined> =>
       fc.option(of, { nil: undefined });
     fc.assert(
@@ -49,21 +49,21 @@ describe('the replay command of a simulated run', () => {
     ['--seed ', '--seed is a whole number'],
     ['--seed 1 --trace --hash', 'one of --trace, --outline and --hash'],
     ['--seed 1 --shrink-seconds soon', '--shrink-seconds is a number'],
-  ])('the options %s are rejected with a usage message', (line, words) => {
+  ])('the simulator rejects the options %s with a usage message', (line, words) => {
     const parsed = parse(line);
     expect(typeof parsed).toBe('string');
     if (words !== undefined) expect(parsed).toBe(words);
   });
 });
 
-test('--seeds shrinks a failure by default, and --seed only with --shrink', () => {
+test('the simulator minimizes a failing run by default with --seeds, but with --seed only if --shrink is given', () => {
   expect(parse('--seeds 1..5')).toMatchObject({ shrinkSeconds: 20 });
   expect(parse('--seeds 1..5 --shrink-seconds 0')).toMatchObject({ shrinkSeconds: 0 });
   expect(parse('--seed 5')).toMatchObject({ shrinkSeconds: 0 });
   expect(parse('--seed 5 --shrink')).toMatchObject({ shrinkSeconds: 120 });
 });
 
-test('--fault can be repeated, and accepts names with commas', () => {
+test('the simulator’s --fault option can be repeated, and accepts fault names that contain commas', () => {
   const line = ['--seed', '1', '--fault', 'node killed', '--fault', 'client hears late, and is not heard then'];
   const faults = ['node killed', 'client hears late, and is not heard then'];
   expect(parseOptions(line, () => 1)).toMatchObject({ faults });
@@ -72,13 +72,13 @@ test('--fault can be repeated, and accepts names with commas', () => {
   );
 });
 
-test('an unknown --fault exits with 2 and lists the valid faults', async () => {
+test('the simulator exits with 2 and lists the valid faults if --fault names an unknown one', async () => {
   const { code, output } = await simulate('--seed', '1', '--fault', 'node kiled');
   expect(code).toBe(2);
   expect(output).toMatch(/no "node kiled".* node killed,/);
 });
 
-test('--planted defaults to the seed that exposes the bug, unless --seed or --seeds is given', () => {
+test('the simulator’s --planted option defaults to the seed that exposes the injected bug, unless --seed or --seeds is given', () => {
   const seedFor = (planted: string | undefined): number => (planted === 'held-cached' ? 6 : 1);
   const parsed = (line: string): unknown => parseOptions(line.split(' '), seedFor);
   expect(parsed('--planted held-cached')).toMatchObject({ from: 6, to: 6 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Outline } from '../../src/sim/outline.ts';
 
-test('the outline of a long trace has under 80 lines: the significant events, and all of the last ones', () => {
+test('the summary of a long simulation trace has under 80 lines: significant events such as elections, and the final events', () => {
   const outline = new Outline();
   for (let event = 1; event <= 10_000; event += 1) {
     if (event % 100 === 0) outline.print(`${event} n1 becomes leader`, 'n1', 'becomes');
@@ -15,14 +15,14 @@ test('the outline of a long trace has under 80 lines: the significant events, an
   expect(lines.slice(-2)).toEqual(['9999 n1 sends', '10000 n1 becomes leader']);
 });
 
-test('the outline of a short trace is the whole trace', () => {
+test('the summary of a short simulation trace is the whole trace', () => {
   const outline = new Outline();
   const lines = ['a', 'b', 'c'];
   for (const line of lines) outline.print(line, 'n1', 'sends');
   expect(outline.lines()).toEqual(lines);
 });
 
-test('the outline of a client failure keeps the events of the same lock and session, and the faults', () => {
+test('the trace summary of a client-side violation keeps the injected faults and the events of the affected lock and session', () => {
   const outline = new Outline();
   const log = (who: string, what: string, details: string): void =>
     outline.print(`${who} ${what} ${details}`, who, what);
@@ -44,7 +44,7 @@ test('the outline of a client failure keeps the events of the same lock and sess
   expect(aboutSession.length).toBeLessThan(10);
 });
 
-test('the outline keeps changes of leader and membership, and omits routine role changes', () => {
+test('the summary of a simulation trace keeps leader and membership changes, and omits routine role changes', () => {
   const outline = new Outline();
   const log = (who: string, what: string, details: string): void =>
     outline.print(`${who} ${what} ${details}`, who, what);

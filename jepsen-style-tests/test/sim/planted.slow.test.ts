@@ -5,11 +5,12 @@ import { simulate } from '../support/sim-cli.ts';
 
 describe('a bug planted in the shipped code', () => {
   test.concurrent.each(PLANTED_BUGS)(
-    'the simulator detects the planted bug $name: $what',
+    'the simulator detects the deliberately injected bug $name: $what',
     async ({ name, shownBy: { seed } }) => {
       const planted = ['--planted', name];
       const first = await simulate(...planted);
-      // Code changes alter what a seed does, so the next seeds are tried if this one passes.
+      // Any code change can alter a seed's run, so try the following seeds if the recorded seed no longer exposes the
+      // bug.
       const next = [`${seed + 1}..${seed + SEEDS_ON}`, '--jobs', '1', '--shrink-seconds', '0'];
       const { code, output } = first.code === 0 ? await simulate(...planted, '--seeds', ...next) : first;
       expect(output).toMatch(/^FAIL /m);
@@ -21,11 +22,11 @@ describe('a bug planted in the shipped code', () => {
       );
       expect(code).toBe(1);
     },
-    // Enough for all further seeds, which take several seconds each.
+    // The timeout allows for trying all the following seeds, which take several seconds each.
     SEEDS_ON * 15_000,
   );
 
-  test('a simulation without --planted passes', async () => {
+  test('the Raft simulation passes if no bug is injected', async () => {
     const { code } = await simulate('--seed', '1', '--world', 'raft');
     expect(code).toBe(0);
   }, 120_000);

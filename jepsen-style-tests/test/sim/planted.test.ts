@@ -7,11 +7,11 @@ import { applyEdits } from '../../src/sim/planted/edit.ts';
 describe('an edit that plants a bug', () => {
   const edit = { module: 'm', find: 'if (a) b;', replace: 'c;' };
 
-  test('a planted edit matches code regardless of white space', () => {
+  test('a source patch that injects a bug matches its target code regardless of white space', () => {
     expect(applyEdits('x\nif (a)\n    b;\ny', [edit])).toBe('x\nc;\ny');
   });
 
-  test('a planted edit throws unless it matches exactly once', () => {
+  test('applying a source patch that injects a bug throws unless the patch matches exactly once', () => {
     expect(() => applyEdits('x', [edit])).toThrow('fits 0 places');
     expect(() => applyEdits('if (a) b; if (a) b;', [edit])).toThrow('fits 2 places');
   });
@@ -21,7 +21,7 @@ describe.each([
   ['the simulator', PLANTED_BUGS],
   ['real nodes', PLANTED_IN_NODES],
 ])('the bugs planted in %s', (_where, bugs) => {
-  test.each([...bugs])('the edits of the planted bug $name apply to the built code', ({ edits }) => {
+  test.each([...bugs])('the source patches that inject the bug $name still apply to the built code', ({ edits }) => {
     for (const module of new Set(edits.map((edit) => edit.module))) {
       const built = readFileSync(new URL(`../../../packages/${module}.js`, import.meta.url), 'utf8');
       const own = edits.filter((edit) => edit.module === module);
@@ -29,7 +29,7 @@ describe.each([
     }
   });
 
-  test('planted bugs have unique names', () => {
+  test('the bugs that the harness can inject have unique names', () => {
     const names = bugs.map(({ name }) => name);
     expect(names).toEqual([...new Set(names)]);
   });

@@ -7,7 +7,7 @@ import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
 const SEEDS = 4;
 const ENDLESS = { wait: Number.POSITIVE_INFINITY };
 
-test(`the generated programs of ${SEEDS} seeds keep all guarantees`, async () => {
+test(`randomly generated SDK programs from ${SEEDS} seeds violate no guarantee on a simulated cluster`, async () => {
   const first = Math.abs(Number(process.env['FC_SEED']));
   for (let seed = first; seed < first + SEEDS; seed++)
     expect(await checkSeed(seed, { limitMs: 30_000 })).toBeUndefined();
@@ -17,7 +17,10 @@ function withLock(name: string, workMs: number, options: object = {}, ...body: S
   return { call: 'withLock', name, workMs, options, body };
 }
 
-/** Each step runs in a client of its own, from the given time on. The first client has `lagMs`. */
+/**
+ * Builds a test program in which each step runs on its own client, starting at `atMs`. Only messages to the first
+ * client are delayed by `lagMs`.
+ */
 function program(lagMs: number, ...steps: readonly [atMs: number, step: Step][]): Program {
   const tasks = steps.map(([atMs, step], client): Task => ({ client, atMs, steps: [step] }));
   const clients = steps.map((_, client): ProgramClient => ({ options: {}, lagMs: client === 0 ? lagMs : 0 }));
@@ -27,7 +30,8 @@ function program(lagMs: number, ...steps: readonly [atMs: number, step: Step][])
 const reentry = { call: 'reenter', name: 'b', workMs: 100, handOver: true };
 
 /**
- * Cluster level 2 must keep these bugs, because its logs must replay unchanged. So they show that the checks can fail.
+ * These two bugs must remain at cluster feature level 2, because existing Raft logs must replay unchanged. The tests
+ * use them to verify that the guarantee checks can fail.
  */
 describe.each([
   [
@@ -50,16 +54,16 @@ describe.each([
     ),
   ],
 ])('%s', (_what, promise, faulty) => {
-  test(`the program violates "${promise}" at cluster level 2`, async () => {
+  test(`a program that triggers a known reentrant lock bug violates "${promise}" at cluster feature level 2`, async () => {
     await expect(runProgram(faulty, { level: 2 })).rejects.toMatchObject({ promise });
   });
 
-  test('the program keeps all guarantees at the latest cluster level', async () => {
+  test('a program that triggers a reentrant lock bug of older clusters violates no guarantee at the latest cluster feature level', async () => {
     await expect(runProgram(faulty)).resolves.toBeUndefined();
   });
 });
 
-test('watches never deliver an older state while locks change hands, the leader dies and a client closes', async () => {
+test('watch() and observe() never deliver an older state after a newer one while holders change, the leader dies and a client closes', async () => {
   const watching = { name: 'a', states: 20, pauseMs: 0 };
   const { clients, tasks } = program(
     200,
@@ -73,7 +77,7 @@ test('watches never deliver an older state while locks change hands, the leader 
   await expect(runProgram({ clients, tasks: [...tasks, closing], faults })).resolves.toBeUndefined();
 });
 
-test('two steals with minHold and no timeout do not take the lock from each other forever', async () => {
+test('two clients that acquire with steal, minHold and no timeout do not steal the lock from each other forever', async () => {
   const thief = withLock('a', 100, { ...ENDLESS, steal: true, minHold: 1000 });
   await expect(runProgram(program(0, [0, thief], [0, thief]))).resolves.toBeUndefined();
 });
@@ -90,7 +94,7 @@ describe('a deadlock of waits without a timeout', () => {
     await expect(runProgram(deadlock)).resolves.toBeUndefined();
   });
 
-  test('a deadlock violates "every wait settles" if deadlock detection is disabled', async () => {
+  test('the SDK program checker reports a wait that never ends if a deadlock occurs while deadlock detection is disabled', async () => {
     vi.spyOn(LockTable.prototype, 'mayDeadlock', 'get').mockReturnValue(false);
     await expect(runProgram(deadlock)).rejects.toMatchObject({ promise: 'every wait settles' });
   });
@@ -103,11 +107,11 @@ describe('a cycle through a background wait', () => {
     [0, withLock('b', 100, {}, withLock('a', 0, { wait: 2000, background: true }))],
   );
 
-  test('is no deadlock for why', async () => {
+  test('why() reports no deadlock for a cycle of waits in which one holder does not await its acquire', async () => {
     await expect(runProgram(cycle)).resolves.toBeUndefined();
   });
 
-  test('breaks "why reports only real deadlocks" if the cluster reports every wait as certain', async () => {
+  test('the SDK program checker detects a false deadlock from why() if the cluster wrongly reports a background wait as blocking its holder', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- it is applied to the table below
     const { inspect } = LockTable.prototype;
     const spy = vi.spyOn(LockTable.prototype, 'inspect').mockImplementation(function (this: LockTable, ...args) {
@@ -126,13 +130,13 @@ describe('jobs and drains', () => {
   const idle = { call: 'sleep', ms: 100 };
 
   test.each<[string, Step]>([
-    ["a leader's job that finishes within the drain", { ...job, event: 'drain' }],
-    ['a job whose enclosing term is stolen', { ...job, event: 'theft' }],
+    ['an elected leader’s cron job that finishes while its client drains', { ...job, event: 'drain' }],
+    ['a cron job that runs while its client’s leadership is stolen', { ...job, event: 'theft' }],
     [
-      'a re-entry of a lock that is being drained',
+      'a reentrant acquire of a held lock while the client drains',
       { call: 'acquire', name: 'a', workMs: 0, end: 'release', body: [drain] },
     ],
-  ])('%s keeps all guarantees', async (_what, step) => {
+  ])('no guarantee is violated by %s', async (_what, step) => {
     await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
   });
 });
@@ -143,11 +147,11 @@ describe('a tick that close() interrupts', () => {
   const closing: Task = { client: 0, atMs: 1100, steps: [{ call: 'close', afterMs: 0 }] };
   const interrupted = { clients, tasks: [...tasks, closing], faults: [] };
 
-  test('a tick that close() interrupts keeps all guarantees', async () => {
+  test('no guarantee is violated if close() interrupts a running scheduled job', async () => {
     await expect(runProgram(interrupted)).resolves.toBeUndefined();
   });
 
-  test('an interrupted tick violates "an unfinished job is never recorded" if the cluster hides its job records', async () => {
+  test('the SDK program checker reports an interrupted scheduled job as wrongly completed if the cluster hides its record of unfinished jobs', async () => {
     vi.spyOn(LockTable.prototype, 'inspectJobs').mockReturnValue({});
     await expect(runProgram(interrupted)).rejects.toMatchObject({ promise: 'an unfinished job is never recorded' });
   });

@@ -14,6 +14,6 @@ test('the Raft simulation gives different traces for different seeds', async () 
   expect(one?.traceHash).not.toBe(other?.traceHash);
 }, 240_000);
 
-test('the Raft simulation passes with new seeds derived from FC_SEED', async () => {
+test('the Raft simulation violates no invariant with randomly chosen seeds', async () => {
   await expectFreshSeedsClean(simulateRaft, 'raft', 3);
 }, 240_000);

@@ -12,7 +12,7 @@ test.each<[string, Record<number, string[]>]>([
   ['seeds 5..6', { 5: ['a', 'b'], 6: ['a', 'b'], 8: ['a', 'b'] }],
   ['seeds 5..7', { 5: ['a', 'b'], 6: ['a', 'b'], 7: ['a', 'b'], 8: ['a', 'b'] }],
 ])(
-  'the summary reports "%s" as clean: the unbroken range of seeds that passed in both simulations',
+  'the simulator reports "%s" as clean, counting only consecutive seeds that passed both the Raft and the lock service simulation',
   (words, hashes) => {
     const failed = { result: { seed: 8 } };
     const outcome = {
@@ -24,7 +24,7 @@ test.each<[string, Record<number, string[]>]>([
   },
 );
 
-test('a run over a seed range that is interrupted prints the seeds that passed, and exits with 130', async () => {
+test('the simulator prints the seeds that passed and exits with 130 if it is interrupted during a range of seeds', async () => {
   const simulator = spawn(process.execPath, [SIMULATOR, '--seeds', '1..2000'], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

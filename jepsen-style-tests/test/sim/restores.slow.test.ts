@@ -7,8 +7,8 @@ import type { SimulationResult } from '../../src/sim/simulation.ts';
 const restores = (seed: number): Promise<SimulationResult> =>
   simulateRestores({ seed, world: 'service', faults: [CLUSTER_RESTORED] });
 
-// Planted bugs show that each check can fail (`planted/bugs/recovery.ts`).
-test('simulated restores never lower a token or give a lock two holders, and replay with the same result', async () => {
+// The bugs that `planted/bugs/recovery.ts` injects on purpose verify that each check of this simulation can fail.
+test('simulated restores from backup never lower a fencing token or give a lock two holders, and are reproducible from their seed', async () => {
   const result = await restores(9);
   expect(result.failure).toBeUndefined();
   expect(result.counts[`fault: ${CLUSTER_RESTORED}`]).toBeGreaterThanOrEqual(1);
@@ -17,7 +17,7 @@ test('simulated restores never lower a token or give a lock two holders, and rep
 }, 240_000);
 
 test.for([2, 8, 10])(
-  'operator mistakes give two holders only in the documented cases, and the remedies lead to one cluster (seed %d)',
+  'simulated operator mistakes during disaster recovery cause split brain only in documented cases, and the documented remedies leave one cluster (seed %d)',
   { timeout: 240_000 },
   async (seed) => {
     const result = await simulateMistakes({ seed, world: 'service', faults: [OPERATOR_MISTAKE] });

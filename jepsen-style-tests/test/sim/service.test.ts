@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { simulateService } from '../../src/sim/service/simulation.ts';
 import { expectFreshSeedsClean, expectSameRunTwice } from '../support/sim-claims.ts';
 
-test('the service simulation gives the same trace twice for one seed', async () => {
+test('the simulation of the whole lock service gives the same trace twice for one seed', async () => {
   await expectSameRunTwice(simulateService, { seed: 3, limits: { untilMs: 10_000 } });
 }, 240_000);
 
@@ -14,6 +14,6 @@ test('a simulated minute of the mixed workload passes all checks, with at least 
   expect(counts['client operations']).toBeGreaterThanOrEqual(200);
 }, 240_000);
 
-test('the service simulation passes with new seeds derived from FC_SEED', async () => {
+test('the simulation of the whole lock service violates no guarantee with a randomly chosen seed', async () => {
   await expectFreshSeedsClean(simulateService, 'service', 1);
 }, 240_000);

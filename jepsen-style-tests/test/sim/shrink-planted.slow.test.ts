@@ -1,19 +1,22 @@
 import { describe, expect, test } from 'vitest';
 import { simulate } from '../support/sim-cli.ts';
 
-/** One bug for each simulation, with short runs. `npm run sim -- --planted NAME --shrink` shrinks any other. */
+/**
+ * One injected bug and its first seed for each simulation, chosen for short runs. To shrink the failing run of another
+ * bug, use `npm run sim -- --planted NAME --shrink`.
+ */
 const BUGS = [
   ['late-append-truncates', 1],
   ['retry-applied-twice', 1],
 ] as const;
-/** Code changes alter what a seed does, so this many following seeds are tried too. */
+/** How many following seeds are also tried, because any code change can alter whether a seed exposes the bug. */
 const SEEDS = 40;
-/** A time limit for shrinking on a busy machine. Normally it ends earlier, when nothing more can be removed. */
+/** The time limit for shrinking a failing run. Only a busy machine should reach it. */
 const SECONDS = '60';
 
 describe('a failing run of a planted bug', () => {
   test.concurrent.each(BUGS)(
-    'a failing run of %s shrinks to at most a third of its faults, and the printed command reproduces it',
+    'the simulator shrinks a failing run with the injected bug %s to a third of its faults, and prints a command that reproduces it',
     async (bug, seed) => {
       const range = `${seed}..${seed + SEEDS}`;
       const { output } = await simulate('--planted', bug, '--seeds', range, '--jobs', '1', '--shrink-seconds', SECONDS);
@@ -24,7 +27,7 @@ describe('a failing run of a planted bug', () => {
       process.stdout.write(`${bug}: ${sizes?.input.match(/^shrunk: .*$/m)?.[0]}\n`);
       const [, before, after] = sizes?.map(Number) ?? [];
       expect(shrunk?.[1]).toBe(whole?.[1]);
-      // A run with very few faults may need more than a third of them.
+      // Allow at least two faults to remain, because a run that had very few cannot shrink to a third.
       expect(after).toBeLessThanOrEqual(Math.max(2, (before ?? 0) / 3));
 
       const again = await simulate(...(shrunk?.[2] ?? '').trim().split(' '));

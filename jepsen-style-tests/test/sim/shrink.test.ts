@@ -7,8 +7,8 @@ const DRAWN = 40;
 const PARTS = ['loss', 'drift'];
 
 /**
- * A fake simulation. It violates one guarantee if the run has everything in `needs`, and another one if it has only
- * fault 1.
+ * Creates a fake simulation. It violates the guarantee "one" if the run includes everything in `needs`, and the
+ * guarantee "another" if its only fault is number 1.
  */
 function world(needs: {
   readonly strikes: readonly number[];
@@ -49,7 +49,7 @@ function world(needs: {
 const request = { seed: 1 };
 
 describe('shrinking a failing run', () => {
-  test('shrinking keeps exactly the faults that the failure needs', async () => {
+  test('shrinking a failing simulation keeps exactly the faults that the failure needs', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uniqueArray(fc.integer({ min: 1, max: DRAWN }), { maxLength: 6 }), async (strikes) => {
         const simulate = world({ strikes });
@@ -61,20 +61,20 @@ describe('shrinking a failing run', () => {
     );
   });
 
-  test('shrinking keeps only the nodes, clients and background noise that the failure needs', async () => {
+  test('shrinking a failing simulation keeps only the nodes, clients and background noise (packet loss, clock drift) that the failure needs', async () => {
     const simulate = world({ strikes: [20], nodes: 4, clients: 2, part: 'drift' });
     const { result, request: left } = await shrink(simulate, request, await simulate(request), () => false);
     expect(result).toMatchObject({ nodes: 4, clients: 2, restless: ['drift'] });
     expect(left.limits).toMatchObject({ only: ['20'], clients: 2, calm: ['loss'], untilMs: 0 });
   });
 
-  test('shrinking rejects a smaller run that violates another guarantee', async () => {
+  test('shrinking a failing simulation rejects a smaller run that violates a different guarantee', async () => {
     const simulate = world({ strikes: [1, 2] });
     const { result } = await shrink(simulate, request, await simulate(request), () => false);
     expect(result.strikes.map(({ name }) => name)).toEqual(['1', '2']);
   });
 
-  test('shrinking rejects a smaller run that violates the same guarantee with another message', async () => {
+  test('shrinking a failing simulation rejects a smaller run that violates the same guarantee with a different error message', async () => {
     const told = async (of: SimulationRequest): Promise<SimulationResult> => {
       const result = await world({ strikes: [] })(of);
       const message = `one: ${result.strikes.length > 9 ? 'no service' : 'not everyone has caught up'} after 7 ms`;
@@ -84,7 +84,7 @@ describe('shrinking a failing run', () => {
     expect(result.strikes.length).toBe(10);
   });
 
-  test('shrinking terminates even if the simulation still reports noise that was disabled', async () => {
+  test('shrinking a failing simulation terminates even if packet loss and clock drift are still reported as active after being disabled', async () => {
     const simulate = world({ strikes: [20] });
     const restless = async (of: SimulationRequest): Promise<SimulationResult> => ({
       ...(await simulate(of)),
@@ -94,7 +94,7 @@ describe('shrinking a failing run', () => {
     expect(left.limits?.calm).toEqual(PARTS);
   });
 
-  test('shrinking that runs out of time still returns a failing run', async () => {
+  test('shrinking a failing simulation still returns a failing run if it reaches its time limit', async () => {
     for (const allowed of [0, 1, 7, 23]) {
       const simulate = world({ strikes: [3, 17, 31], nodes: 5 });
       let runs = -1;

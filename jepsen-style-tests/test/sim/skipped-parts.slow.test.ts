@@ -11,8 +11,8 @@ async function outputOf(nodeFlags: readonly string[], world: string, seed: numbe
 }
 
 /*
- * A node skips each part whose `hasWork` is false. If such a part had work after all, running it would send a message,
- * write, or set a timer earlier, and the rest of the deterministic simulation would differ.
+ * A node's main loop skips each component whose `hasWork` is false. If a skipped component did have work, running it
+ * would send a message, write or set a timer earlier, and the deterministic simulation's trace would differ.
  */
 test.each([
   ['service', 1],
@@ -20,7 +20,7 @@ test.each([
   ['service', 3],
   ['embedded', 1],
 ])(
-  'a simulated %s cluster with seed %i has the same trace whether or not its nodes skip the parts that have no work',
+  'the %s simulation with seed %i gives the same trace whether or not each node’s main loop skips idle components',
   async (world, seed) => {
     const [skipping, notSkipping] = await Promise.all([
       outputOf([], world, seed),

@@ -4,7 +4,7 @@ import { type Cluster, freePorts } from '../../src/cluster/cluster.ts';
 import { NodeProcess } from '../../src/cluster/node-process.ts';
 import type { Random } from '../../src/random.ts';
 
-/** Copies of the data directories of a running cluster, started beside it with the same settings on ports of their own. */
+/** Nodes that run on copies of a live cluster's data directories, with the same settings but different ports. */
 export class CopiedCluster {
   readonly endpoints: readonly string[];
   readonly #nodes: readonly NodeProcess[];
@@ -14,7 +14,9 @@ export class CopiedCluster {
     this.endpoints = nodes.map(({ spec }) => `ws://127.0.0.1:${spec.clientPort}`);
   }
 
-  /** `directory`: for the copies; must not exist yet. */
+  /**
+   * Copies the cluster's data directories into `directory`, which must not exist yet, and starts a node on each copy.
+   */
   static async start(cluster: Cluster, directory: string, random: Random): Promise<CopiedCluster> {
     const originals = [...cluster.nodes.values()].map(({ spec }) => spec);
     const ports = await freePorts(2 * originals.length, random);

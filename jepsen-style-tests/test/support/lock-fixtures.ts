@@ -12,11 +12,11 @@ export class LockFixtures {
     this.#owner = owner;
     this.#locks = locks;
     this.#waiting = waiting;
-    // Awaited in `giveBack`; until then a failure must not count as unhandled.
+    // `giveBack` awaits this promise later. Until then, a rejection must not be reported as unhandled.
     waiting.catch(() => {});
   }
 
-  /** All names begin with `owner`. */
+  /** Acquires one lock of each kind, runs a `once` job and queues one waiter. All lock names begin with `owner`. */
   static async take(client: LockClient, owner: string): Promise<LockFixtures> {
     const named = (what: string): string => `${owner}:${what}`;
     const plain = await client.acquire(named('plain'), { metadata: { owner } });
@@ -34,7 +34,7 @@ export class LockFixtures {
     return new LockFixtures(client, owner, locks, client.acquire(named('plain'), { wait: '10m' }));
   }
 
-  /** Returns the locks and records that were lost or changed; empty if there are none. */
+  /** Returns a message for each lock, waiter or `once` completion record that was lost. Empty if all survived. */
   async problems(): Promise<readonly string[]> {
     const problems: string[] = [];
     for (const { name, token, held } of this.#locks) {

@@ -20,7 +20,7 @@ export class LockLoad {
     this.#workers = Array.from({ length: workers }, (_, worker) =>
       this.#run(`worker-${worker}`, clients[worker % clients.length] as LockClient, `load:${worker % names}`),
     );
-    // Its end is awaited in `stop`; until then a failure must not count as unhandled.
+    // `stop` awaits the workers later. Until then, a rejection must not be reported as unhandled.
     for (const worker of this.#workers) worker.catch(() => {});
   }
 
@@ -30,7 +30,7 @@ export class LockLoad {
       readonly clients: number;
       readonly workers: number;
       readonly names: number;
-      /** Another version of the SDK. */
+      /** The `connect` function of another SDK version. Defaults to the current SDK. */
       readonly connect?: typeof connect;
     },
   ): Promise<LockLoad> {

@@ -1,8 +1,8 @@
 import { type HistoryLine, modeOf } from '../../src/history/history-line.ts';
 
 /**
- * A brute-force linearizability checker: tries every order of the operations, with every subset of the unanswered ones.
- * It shares no code with the real checker, and is usable only for a few lines of one key.
+ * A brute-force linearizability checker: it tries every order of the operations, with every subset of the unanswered
+ * ones. It shares no code with the real checker, and is fast enough only for a few operations on one lock.
  */
 export function naiveIsLinearizable(lines: readonly HistoryLine[]): boolean {
   const limits = new Map<string, HistoryLine>();

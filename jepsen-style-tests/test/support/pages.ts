@@ -8,7 +8,7 @@ export function readPage(path: string): string {
   return readFileSync(join(ROOT, path), 'utf8');
 }
 
-/** Returns the first fenced block of this language that contains a text. */
+/** Returns the first fenced code block in a Markdown page that has the given language and contains `containing`. */
 export function block(page: string, language: string, containing: string): string {
   const blocks = [...page.matchAll(/```(\w+)\n([\s\S]*?)```/g)].filter((match) => match[1] === language);
   const found = blocks.map((match) => match[2] as string).find((text) => text.includes(containing));

@@ -10,12 +10,12 @@ const LAST_LINES = 30;
 
 export interface RealCluster {
   readonly cluster: Cluster;
-  /** Direct addresses of the nodes, no proxy between. */
+  /** The nodes' client addresses, which bypass the fault-injection proxies. */
   readonly endpoints: readonly string[];
   readonly directory: string;
 }
 
-/** Prints the last lines of each node's log, because the directory is removed after a failure too. */
+/** Prints the last lines of each node's log, because the logs are deleted even if the test fails. */
 function printLogs(directory: string): void {
   const logs = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => /n\d+\.log$/.test(name));
   for (const log of logs.sort()) {
@@ -25,8 +25,8 @@ function printLogs(directory: string): void {
 }
 
 /**
- * Runs `use` against three real node processes of `bin`, in a temporary directory, once they agree on a leader.
- * `prepare` may change the nodes before they start.
+ * Starts three node processes from the executable `bin` in a temporary directory, and calls `use` once they agree on a
+ * leader. `prepare` may change the nodes before they start.
  */
 export async function withRealCluster<T>(
   use: (real: RealCluster) => Promise<T>,
@@ -36,7 +36,7 @@ export async function withRealCluster<T>(
   }: { readonly bin?: string; readonly prepare?: (cluster: Cluster) => void } = {},
 ): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-acceptance-'));
-  // Ports must differ from those of tests that run at the same time.
+  // Seed the port choice with the PID and directory, so that concurrent tests choose different ports.
   const random = Random.split(process.pid, directory);
   const cluster = await Cluster.create(new Network(random), { nodes: 3, bin, directory, random });
   try {

@@ -16,8 +16,8 @@ import { withRealCluster } from './real-cluster.ts';
 const LOAD = { clients: 2, workers: 4, names: 3 };
 
 /**
- * Upgrades a cluster of `release`, rolls it back and upgrades it again, under load from the old and the new SDK. `level` is
- * the release's cluster level.
+ * Upgrades a cluster from `release`, rolls it back and upgrades it again, under load from the old and the new SDK.
+ * `level` is the highest cluster feature level that `release` supports.
  */
 export async function checkRollingUpgrade(release: Release, level: number): Promise<void> {
   await withRealCluster(
@@ -99,7 +99,7 @@ async function checkDowngradeRefused(cluster: Cluster, release: Release): Promis
   expect(await cluster.waitForHealth(20_000)).toBe(true);
 }
 
-/** Hashes of all files that a node keeps. */
+/** Returns the SHA-1 hash of each file in a node's data directory, by path. */
 function contentOf(dataDir: string): Record<string, string> {
   const files = readdirSync(dataDir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   const paths = files.map((entry) => join(entry.parentPath, entry.name)).sort();

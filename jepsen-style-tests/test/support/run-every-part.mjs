@@ -1,5 +1,5 @@
-// A preload for `node --import`. It replaces each `hasWork` condition in a node's main loop with `true`, so that no part
-// of the node is ever skipped.
+// A preload script (`node --import`). It replaces each `hasWork` condition in a lockd node's main loop with `true`, so
+// that every component runs in every iteration.
 import { register } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 
@@ -17,6 +17,6 @@ export async function load(url, context, nextLoad) {
   const original = Buffer.from(loaded.source).toString();
   const source = original.replace(CONDITION, 'true');
   if (source === original) return loaded;
-  // The test checks this line, so it fails if a module is moved or its conditions are renamed.
+  // The test expects this log line, so it fails if a module is moved or `hasWork` is renamed.
   return { ...loaded, source: `console.log('no part is skipped in ${module}');${source}` };
 }

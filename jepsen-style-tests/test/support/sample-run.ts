@@ -5,7 +5,9 @@ import type { FaultRecord } from '../../src/nemesis/fault.ts';
 import { Random } from '../../src/random.ts';
 import type { ReportInput } from '../../src/report/report.ts';
 
-/** A synthetic run of `seconds` with about `operations` grants, to render the report without a cluster. */
+/**
+ * Builds a synthetic test run with about `operations` grants, so that tests can render the report without a cluster.
+ */
 export function sampleRun(operations: number, seconds: number, options: { readonly isBroken: boolean }): ReportInput {
   const random = new Random(5);
   const startNs = 1e12;

@@ -3,7 +3,7 @@ import { monotonicNs } from '../../src/clock.ts';
 import { optionsOf } from '../../src/sim/options.ts';
 import type { Simulate, SimulationRequest, SimulationResult, WorldName } from '../../src/sim/simulation.ts';
 
-/** The real-time limit. A slow machine tries fewer new seeds. */
+/** The wall-clock limit for trying random seeds. A slow machine therefore tries fewer seeds. */
 const FRESH_SECONDS = 20;
 
 /** Runs a simulation twice, expects identical traces, and returns the result. */
@@ -21,7 +21,9 @@ export async function expectSameRunTwice(
   return first;
 }
 
-/** Expects new seeds, derived from `FC_SEED`, to pass. Prints the seeds that it tried. */
+/**
+ * Runs the simulation with up to `seedsMax` seeds derived from `FC_SEED`, expects each to pass, and prints the seeds.
+ */
 export async function expectFreshSeedsClean(simulate: Simulate, world: WorldName, seedsMax: number): Promise<void> {
   const from = (Number(process.env['FC_SEED']) >>> 0) + 1_000_000;
   const untilNs = monotonicNs() + FRESH_SECONDS * 1e9;

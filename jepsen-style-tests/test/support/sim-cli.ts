@@ -3,7 +3,9 @@ import { fileURLToPath } from 'node:url';
 
 export const SIMULATOR: string = fileURLToPath(new URL('../../dist/sim/main.js', import.meta.url));
 
-/** Runs the built simulator in a child process, so that planted bugs do not affect the test process. */
+/**
+ * Runs the simulator's CLI in a child process, so that the bugs injected by `--planted` cannot affect the test process.
+ */
 export function simulate(...args: string[]): Promise<{ readonly code: number; readonly output: string }> {
   return new Promise((resolve) => {
     execFile(process.execPath, [SIMULATOR, ...args], { maxBuffer: 1 << 26 }, (error, stdout, stderr) => {
