@@ -110,6 +110,16 @@ describe('one turn of the driver loop', () => {
     expect(leader.machine.commands.length).toBe(200);
     expect(leader.record.turns - turns).toBeGreaterThan(15);
   });
+
+  test('an idle follower runs its driver loop once for each heartbeat, and not for postponed election timeouts', async () => {
+    const cluster = new Cluster({ raft: { heartbeatMs: 100, electionTimeoutMs: 500 } });
+    const leader = await cluster.startAll();
+    await cluster.clock.advance(5000);
+    const { record } = cluster.nodes.find((node) => node !== leader)!;
+    const turns = record.turns;
+    await cluster.clock.advance(10_000);
+    expect(record.turns - turns).toBe(100);
+  });
 });
 
 describe('a stalled event loop', () => {
