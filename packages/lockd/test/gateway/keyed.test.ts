@@ -319,7 +319,7 @@ describe('repeated keyed requests', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k', 0, 6000, null, ['a', 'b']);
     const isRepeat = (...names: string[]): boolean =>
-      fixture.node('n1').gateway.keyed.isRepeat(['keyed-acquire', 1, names, keyOf('k'), 0, 6000]);
+      fixture.node('n1').gateway.keyed.isRepeat(['keyed-acquire', 1, names, keyOf('k'), 0, 6000, null]);
     expect([isRepeat('b', 'a'), isRepeat('a'), isRepeat('a', 'b', 'c'), isRepeat()]).toEqual([
       true,
       false,
