@@ -8,6 +8,10 @@ export function secretTls(_secrets: readonly string[]): never {
   throw new Error('browsers cannot use a secret');
 }
 
+export function withSecureContext(tls: never): never {
+  return tls;
+}
+
 export function addressesOf(_name: string): Promise<readonly string[]> {
   return Promise.reject(new Error('browsers cannot query DNS: use ws://NAME:PORT, or a function as `endpoints`'));
 }

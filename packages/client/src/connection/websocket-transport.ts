@@ -1,4 +1,4 @@
-import { readSecrets, secretTls } from '#node-only';
+import { readSecrets, secretTls, withSecureContext } from '#node-only';
 import { openSocket } from '#socket';
 import { invalid } from '../errors/errors.ts';
 import { headersProblem, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
@@ -89,5 +89,5 @@ function tlsOf({ tls, secret }: WebSocketTransportOptions): TlsOptions | undefin
   if (tls !== undefined) throw invalid('give `secret` or `tls`, not both');
   const read = readSecrets(secret);
   if ('problem' in read) throw invalid(`\`secret\` ${read.problem}`);
-  return secretTls(read.secrets);
+  return withSecureContext(secretTls(read.secrets));
 }

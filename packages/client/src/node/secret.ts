@@ -9,6 +9,7 @@ import {
   type KeyObject,
   sign,
 } from 'node:crypto';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import { isDnsEndpoint, passwordIn, readEndpoints, SECRET_SERVER_NAME } from '../protocol/index.ts';
 
 /** A secret must be long, because an attacker who has a certificate can test guesses offline. */
@@ -67,6 +68,14 @@ export function secretTls(secrets: readonly string[]): SecretTls {
     // Disable TLS session resumption, because a resumed session skips the certificate check.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
+}
+
+/**
+ * Adds a TLS context for outgoing connections. Without it, Node.js parses the certificates again for each connection,
+ * which costs milliseconds of CPU time just when a client reconnects to a new leader.
+ */
+export function withSecureContext(tls: SecretTls): SecretTls & { readonly secureContext: SecureContext } {
+  return { ...tls, secureContext: createSecureContext(tls) };
 }
 
 interface Authority {

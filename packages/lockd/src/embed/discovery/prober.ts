@@ -33,6 +33,8 @@ export interface ProbePlan {
   readonly skipped: readonly string[];
   /** Number of discovered instances to query. With 0, discovery is not called. */
   readonly sampleSize: number;
+  /** Time between the starts of two queries. Default 0: all start at once. */
+  readonly spacingMs?: number;
 }
 
 export interface ProbeResults {
@@ -72,7 +74,7 @@ export class Prober {
    * Collects the reports of the instances in the plan. Each request includes this instance's report `own`, so that
    * instances whose discovery misses this one still learn of it. Never rejects.
    */
-  async probe({ known, skipped, sampleSize }: ProbePlan, own: Report): Promise<ProbeResults> {
+  async probe({ known, skipped, sampleSize, spacingMs = 0 }: ProbePlan, own: Report): Promise<ProbeResults> {
     const { clock } = this.#dependencies;
     if (sampleSize > 0) {
       this.#discovering ??= this.#discover().finally(() => {
@@ -89,7 +91,9 @@ export class Prober {
     const reports: Report[] = [];
     const unreachable: Unreachable[] = [];
     await Promise.all(
-      clients.map(async (client) => {
+      clients.map(async (client, index) => {
+        if (index * spacingMs > 0) await new Promise<void>((resolve) => clock.after(index * spacingMs, resolve));
+        if (this.#isStopped) return;
         const asked = this.#connectionTo(client).report({ caller });
         const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);
         if (answer === undefined) unreachable.push({ client, reason: 'no response', isRefused: false });

@@ -50,6 +50,12 @@ const PROBES = {
   recheck: { intervalMs: 1000, sampleSize: 0 },
 } as const;
 
+/**
+ * A member with a leader spreads the queries of a probe by this much. Its node runs on the same thread, and a burst of
+ * TLS handshakes would delay commits.
+ */
+const QUERY_SPACING_MS = 40;
+
 export type ProbeKind = keyof typeof PROBES;
 
 /** A leader to send join and leave requests to. */
@@ -239,7 +245,8 @@ export function probePlan(kind: ProbeKind, { discovery }: InstanceState, view: L
   const lost = own.cluster?.origin?.missingVoters.map(({ client }) => client) ?? [];
   const silent = discovery.unreachable.map(({ client }) => client).filter((client) => !lost.includes(client));
   const more = kind === 'recheck' ? silent.slice(0, PROBES.watch.sampleSize) : lost;
-  return { known: [...members, ...discovery.suspects, ...more], skipped: [own.client, ...connected], sampleSize };
+  const known = [...members, ...discovery.suspects, ...more];
+  return { known, skipped: [own.client, ...connected], sampleSize, spacingMs: QUERY_SPACING_MS };
 }
 
 /**

@@ -2,8 +2,7 @@ import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { createSecureContext } from 'node:tls';
-import { secretTls } from '@lockd/client/node';
+import { secretTls, withSecureContext } from '@lockd/client/node';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { lockDirectory } from '@lockd/raft/node';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../../config/addresses.ts';
@@ -68,9 +67,7 @@ export async function startInstanceServer(
     await mkdir(join(dataDir, 'lock'), { recursive: true, mode: 0o700 });
     unlock = await lockDirectory(join(dataDir, 'lock'));
     const pem = secretTls(secrets);
-    // Create the TLS context once. Loading the certificates is most of the cost of a connection, and an instance opens
-    // eight at a time.
-    const dialing = { ...pem, secureContext: createSecureContext(pem) };
+    const dialing = withSecureContext(pem);
     const controller: Controller = await openController({
       client: `wss://${formatHostPort(advertise)}`,
       store: new MemberDirectory(dataDir, clock),
