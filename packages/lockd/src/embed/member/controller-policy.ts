@@ -187,6 +187,12 @@ export function joinStatusOf(state: InstanceState, view: LocalView): JoinStatus 
   return view.hasLeader ? 'caught-up' : undefined;
 }
 
+/** Whether the leader is about to add the instance as a member, or has just done so. */
+export function expectsNode(state: InstanceState, view: LocalView): boolean {
+  const status = joinStatusOf(state, view);
+  return state.phase === 'staying' && (status === 'waiting' || status === 'member');
+}
+
 /** Returns the state after a request to leave, or after that request was withdrawn. */
 export function withLeaving(state: InstanceState, view: LocalView, isLeaving: boolean): InstanceState {
   if (state.phase === 'stopped' || isLeaving === (state.phase !== 'staying')) return state;

@@ -34,6 +34,7 @@ import {
   afterProbe,
   clusterOf,
   type DirectoryChange,
+  expectsNode,
   freshContact,
   type InstanceState,
   initialState,
@@ -49,6 +50,7 @@ import {
   withUrgentProbe,
 } from './controller-policy.ts';
 import { addressWarnings, diagnose, HAS_LEFT, splitWarnings } from './diagnosis.ts';
+import { EarlyPeers } from './early-peers.ts';
 import { InitHandler } from './init-handler.ts';
 import { declareInstanceMetrics } from './instance-metrics.ts';
 import { Member, type MemberEnvironment, type MemberRecord } from './member.ts';
@@ -102,6 +104,7 @@ export class Controller {
   readonly #controlServer: ControlServer;
   readonly #init: InitHandler;
   readonly #portChecks: PeerPortChecks;
+  readonly #earlyPeers: EarlyPeers;
   readonly #metrics = new MetricsRegistry();
   readonly #pause: Pause;
   /** Callbacks that resolve the pending calls of `leave`. */
@@ -127,6 +130,7 @@ export class Controller {
     this.#nextName = newName();
     this.#state = initialState(clock.nowMs());
     this.#portChecks = new PeerPortChecks(clock, environment.node.dialPeer);
+    this.#earlyPeers = new EarlyPeers(clock);
     declareInstanceMetrics(this.#metrics, () => this.report());
     this.#pause = new Pause(clock);
     const node = { ...environment.node, status: () => this.status() };
@@ -235,6 +239,7 @@ export class Controller {
     this.#pause.wake();
     this.#environment.platform?.stop();
     this.#prober.stop();
+    this.#earlyPeers.release((socket) => socket.terminate());
     this.#init.abort();
     await this.#member.stop('the instance is stopping');
     this.#controlServer.stop();
@@ -260,8 +265,9 @@ export class Controller {
 
   /** Accepts an open connection to the peer port. */
   acceptPeer(socket: FrameSocket): void {
-    if (this.service === undefined) turnDown(socket, 1013, 'this instance runs no node');
-    else this.service.acceptPeer(socket);
+    if (this.service !== undefined) return this.service.acceptPeer(socket);
+    const isHeld = expectsNode(this.#state, this.#view()) && this.#earlyPeers.hold(socket);
+    if (!isHeld) turnDown(socket, 1013, 'this instance runs no node');
   }
 
   report(): Report {
@@ -388,6 +394,8 @@ export class Controller {
 
   #observe(): void {
     this.#state = observe(this.#state, this.#view());
+    const { service } = this;
+    if (service !== undefined) this.#earlyPeers.release((socket) => service.acceptPeer(socket));
     if (this.hasLeft) for (const onLeft of this.#onLeft) onLeft();
   }
 
