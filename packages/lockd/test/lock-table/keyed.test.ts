@@ -354,3 +354,43 @@ test.each([
     expect(forces).toEqual([force]);
   },
 );
+
+test('the timeout of a keyed wait has no effect if a leader of an earlier term has proposed it', () => {
+  const fixture = new TableFixture();
+  for (const key of ['holder', 'k']) acquireWith(fixture, key, { waitMs: 1000 });
+  fixture.term = 2;
+  expect([fixture.apply([OP.endKeyedWait, 2, 1, 0]), fixture.waiters('a')]).toEqual([[], ['2/0']]);
+});
+
+test('a disconnected keyed waiter for several names gets all of them when it repeats its acquire', () => {
+  const fixture = new TableFixture();
+  const wanted = { names: ['b', 'a'], waitMs: 1000 };
+  acquireWith(fixture, 'holder');
+  acquireWith(fixture, 'k', wanted);
+  fixture.apply([OP.keyedDetach, 'k', 2]);
+  acquireWith(fixture, 'later', { waitMs: 1000 });
+  acquireWith(fixture, 'k', wanted);
+  fixture.apply([OP.keyedRelease, 'holder', 0]);
+  expect([fixture.holders('a'), fixture.holders('b')]).toEqual([['2/0'], ['2/0']]);
+});
+
+test('a keyed waiter for several names that disconnects no longer blocks any of the free ones', () => {
+  const fixture = new TableFixture();
+  acquireWith(fixture, 'holder');
+  acquireWith(fixture, 'k', { names: ['a', 'b'], waitMs: 1000 });
+  acquireWith(fixture, 'later', { names: ['b'], waitMs: 1000 });
+  fixture.apply([OP.keyedDetach, 'k', 2]);
+  expect(fixture.holders('b')).toEqual(['3/0']);
+});
+
+test.each([
+  [['a', 'b'], 'a lock with further names', { refused: 'LOCKD_CONFLICT' }],
+  [['a', 'keyed'], 'a lock that was acquired with a key', { refused: 'LOCKD_CONFLICT' }],
+  [['free', 'a'], 'a lock of the adapter', { ok: { count: 1 } }],
+])('a Redis delete of %j checks every name, also if only the last one is %s', (names, _, outcome) => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  for (const held of [['a'], ['b', 'c']]) operate(client, OP.redisAcquire, held, 'v', 6000);
+  acquireWith(fixture, 'k', { names: ['keyed'] });
+  expect(operate(client, OP.redisDelete, names)).toMatchObject(outcome);
+});

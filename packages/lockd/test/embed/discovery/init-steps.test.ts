@@ -219,7 +219,7 @@ describe('changes during the pause', () => {
 
 describe('repeated and concurrent commands', () => {
   test.each<[InitRequest, object]>([
-    [REPLACE, { clusterId: SUCCESSOR.id, leader: 'x:7101', already: true }],
+    [{ replaces: OLD.id }, { clusterId: SUCCESSOR.id, leader: 'x:7101', already: true }],
     [{ ...REPLACE, replaces: 'mistyped' }, { code: 'initialized' }],
     [{ ...REPLACE, replaces: SUCCESSOR.id }, { code: 'has-leader' }],
     [{ force: true }, { code: 'initialized' }],

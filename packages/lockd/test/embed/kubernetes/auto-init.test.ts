@@ -265,3 +265,10 @@ it('an instance reports a failed watch of its pod until a later watch has stayed
   await world.pass(2000);
   expect(problems).toEqual(['status 403', undefined]);
 });
+
+it('an automatic replacement continues if the only surviving voter stops during the pause', async () => {
+  const world = await new World(report('a'), voter('b', 5000)).start(REPLACEMENT).pass(3000);
+  world.remove('b');
+  await world.pass(57_000);
+  expect(world.bootstrap).toMatchObject({ client: clientOf('a'), args: { above: 200, origin: { recoveredIndex: 0 } } });
+});

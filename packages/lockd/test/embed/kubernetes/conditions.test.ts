@@ -189,3 +189,13 @@ it('discovery returns each address of a running pod once, and none of other pods
   const pods = [pod('a'), pod('b', { ip: 'a' }), pod('c', { ip: undefined }), pod('d', { hasEnded: true })];
   expect(addressesIn(pods)).toEqual(['a']);
 });
+
+it('a leader that an unlisted pod reports from the address of a listed pod blocks a new cluster', () => {
+  const foreign = report('b', { leader: clientOf('c') }, { uid: 'unlisted' });
+  expect(verdictOn([pod('b')], [report('a'), foreign])).toMatchObject({ type: 'blocked' });
+});
+
+it('an automatic replacement counts the time without a leader from the instance that had one last', () => {
+  const reports = [voter('a', 60_000), voter('b', 1000), voter('c', 60_000)];
+  expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 29_000 });
+});

@@ -75,6 +75,8 @@ test('an instance refuses to stop its node or create a cluster for a lockd init 
   const refusals = [{ reason: 'not-reserved' }, { reason: 'not-reserved' }];
   const request = (from: Connection) =>
     Promise.all([handler.quarantine(REPLACEMENT, from), handler.bootstrap(REPLACEMENT, from)]);
+  handler.abort();
+  handler.onClosed(other);
   handler.reserve(own);
   expect(await request(other)).toMatchObject(refusals);
   handler.abort();
