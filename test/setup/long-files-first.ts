@@ -1,14 +1,15 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /**
- * Path prefixes of the slow test files, in starting order. The first one tests real processes and needs CPU time. So
- * files that mostly wait start beside it, and the CPU-heavy simulations start later.
+ * Path prefixes of the longest test files, in starting order. Files that test real processes start first, so that the
+ * CPU-heavy simulations do not starve them.
  */
 const LONG: readonly string[] = [
-  'jepsen-style-tests/test/real-run.test.ts',
+  'jepsen-style-tests/test/real-run.slow.test.ts',
+  'packages/lockd/test/embed/kubernetes/api-server.slow.test.ts',
   'jepsen-style-tests/test/acceptance/copies.slow.test.ts',
   'jepsen-style-tests/test/acceptance/disaster.slow.test.ts',
-  'packages/lockd/test/cli/processes.test.ts',
+  'packages/lockd/test/cli/processes.slow.test.ts',
   'jepsen-style-tests/test/sim/planted.slow.test.ts',
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',

@@ -29,6 +29,12 @@ test('a rolling upgrade from 0.2.0, a rollback and a second upgrade lose no lock
   await checkRollingUpgrade(second, 2);
 }, 240_000);
 
+test('a rolling upgrade from 0.3.0, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
+  const third = new Release('8708b40');
+  onTestFinished(() => third.remove());
+  await checkRollingUpgrade(third, 3);
+}, 240_000);
+
 describe('real processes of release 0.1.0', () => {
   test('a new cluster pinned to feature level 1 can be downgraded to 0.1.0, and its timestamp-based fencing tokens keep increasing', async () => {
     vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
