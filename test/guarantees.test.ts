@@ -96,7 +96,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'after a partition, a follower resends only recent session renewals (a %s renewal, %i ms old, is sent %i times)',
     ],
     'packages/lockd/test/with-clients/steal.test.ts': [
-      'stealing one name of an acquireAll keeps the others reserved until the partitioned holder’s lease ends',
+      'if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',

@@ -222,7 +222,7 @@ describe('re-entry', () => {
     expect(outer.signal.aborted).toBe(false);
   });
 
-  test('a re-entrant acquire keeps the outer lease, with holdCount 1, if the outer acquire is released while the request is in flight', async () => {
+  test("a re-entrant acquire succeeds and inherits the outer lock's lease, even if the outer lock is released before the response arrives", async () => {
     const { world, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     world.delayMs = 50;

@@ -239,8 +239,8 @@ describe('the wait deadline', () => {
     ]);
     expect(waits[1]?.error).toMatchObject({ because: 'holder', holder: { handle: own.handle } });
     expect(trying.value).toMatchObject({ ok: false, because: 'holder', holder: { handle: 1 } });
-    // Waiters for one lock share an `inspect` request. The last one is sent for the acquireAll, after it has found the
-    // lock `free` available.
+    // Requests that wait for the same lock share one `inspect`. The second `inspect` of `a` belongs to the acquireAll,
+    // which first inspected its other lock, `free`.
     expect(cluster.sent('inspect').map(([, , name]) => name)).toEqual(['a', 'b', 'c', 'free', 'a']);
   });
 

@@ -27,7 +27,7 @@ const ENDS_GRANTS: readonly EndReason[] = [
 ];
 
 test.each(ENDS_GRANTS)(
-  'an acquire that the server ends with the reason %s before any other response has the outcome `unknown`',
+  'an acquire that the server ends with the reason %s has the outcome `unknown`, because it may have held the lock briefly',
   (reason) => {
     expect(endError(reason, spec).outcome).toBe('unknown');
   },

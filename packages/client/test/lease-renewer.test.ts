@@ -138,7 +138,7 @@ describe('LeaderRouting', () => {
     routes.failed('b', 0);
     routes.learnLeader('b');
     expect(routes.leaderToTry(100)).toBe('b');
-    // A period without a leader, followed by the same leader, also counts as an election.
+    // A node's failed dials are also forgotten if it is reported as the leader again after a period without a leader.
     routes.failed('b', 200);
     routes.learnLeader(undefined);
     routes.learnLeader('b');

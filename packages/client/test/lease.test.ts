@@ -11,7 +11,7 @@ describe('if a member that adds no grace period to leases may become leader', ()
   /** The TTL that the client assumes for 15 s without a grace period. */
   const WITHOUT_GRACE_MS = (15_000 * 6) / 7;
 
-  test('the client shortens the session TTL, leases and maxHold by a seventh if a member adds no grace period to leases', async () => {
+  test('the client gives up sessions and leases a seventh earlier if a possible leader does not extend leases to allow for clock drift', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.givesLeaseGrace = false;
@@ -98,7 +98,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs() - sentMs), -2);
   });
 
-  test('a late renewal acknowledgement extends the session from when that renewal was sent, not a newer one', async () => {
+  test('the client counts its session TTL from when the acknowledged renewal was sent, even if it has sent newer renewals since', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const held: (() => void)[] = [];
@@ -477,14 +477,14 @@ describe('a lock with its own lease', () => {
     expect(lock.signal.reason).toMatchObject({ reason: 'max-hold' });
   });
 
-  test("via a follower, the `maxHold` of a waiting acquire counts from the client's last request committed before the grant", async () => {
+  test('a client connected to a follower counts the `maxHold` of a queued acquire from its last write before the grant', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.hidesAddresses = true;
     const client = await connecting(world, cluster, { endpoints: ['fake://n3'] });
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: '8s', wait: '1m' }));
-    // Drop the reads that would prove that the acquire is still waiting.
+    // Drop the `inspect` reads with which the client checks that its acquire has not been granted yet.
     cluster.intercept = (_connection, message) => message[0] === 'inspect';
     await world.advance(10_000);
     await soon(world, client.acquire('b'));
@@ -507,7 +507,7 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(4000 * 0.98 - 100 - 1001);
   });
 
-  test('via the leader, the `maxHold` of a waiting acquire counts from the last session renewal before the grant', async () => {
+  test('a client connected to the leader counts the `maxHold` of a queued acquire from its last session renewal before the grant', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: '4s', wait: '1m' }));
@@ -832,7 +832,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     expect(cluster.sent('close').map(([, session]) => session)).toEqual([client.session]);
   });
 
-  test('close() does not end the session if an expired lock with a `lockDelay` was last held by a re-entrant acquire', async () => {
+  test('close() leaves the session to expire, so that `lockDelay` applies, if a re-entered lock expired after its outer acquire was released', async () => {
     const { world, cluster, client } = await connected();
     const root = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
     const inner = await soon(world, client.acquire('a', { reentrant: root }));

@@ -304,7 +304,7 @@ describe('signals of expired locks abort before any call settles', () => {
     return classes;
   }
 
-  test('the test that SDK methods abort the signals of expired locks covers every exported class', async () => {
+  test('the list of SDK objects that the lock expiry tests use contains an instance of every exported class except errors', async () => {
     const { all } = await publicObjects();
     expect(all.map((target) => target.constructor.name).toSorted()).toEqual((await publicClasses()).toSorted());
   });

@@ -30,7 +30,7 @@ async function callCounter(): Promise<() => Promise<number>> {
 }
 
 interface Shutdown {
-  /** Called when all jobs are running. */
+  /** Starts the shutdown under test. Called once all jobs are running. */
   close(client: LockClient): unknown;
   /** Called by each job at its end. */
   atEnd?(client: LockClient): unknown;

@@ -73,7 +73,7 @@ describe('a client that connects in the background', () => {
     [2, 'fulfilled'],
     [1, 'LOCKD_UNSUPPORTED'],
   ])(
-    'a call that needs feature level 2, made while the client is still connecting to a cluster at level %s, ends as %s',
+    'a call that needs cluster feature level 2 waits until the client connects; if the cluster has level %s, the result is %s',
     async (level, expected) => {
       const { world, cluster, client } = await startedWhileDown({}, level);
       const calls = callsOf(client).map(outcome);

@@ -54,7 +54,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('inside withLock(), acquireAll() of the same lock is a self-deadlock, but tryAcquire() with a finite wait only finds it busy', async () => {
+  test('inside withLock(), acquireAll() of the same lock fails as a self-deadlock, but tryAcquire() with a finite wait reports the lock as busy', async () => {
     const { world, client } = await connected();
     const all = outcome(client.withLock('b', () => client.acquireAll(['a', 'b'])));
     const tried = outcome(client.withLock('c', () => client.tryAcquire('c', { wait: '5s' })));

@@ -51,7 +51,7 @@ test('a countDown() that times out has the outcome `unknown` only if it was sent
   ]);
 });
 
-test('a downgrade() that waits for an unacknowledged release rejects without being sent if the lock is re-entered meanwhile', async () => {
+test('a downgrade() that is delayed behind a pending release rejects, and is never sent, if the lock is re-entered meanwhile', async () => {
   const { world, cluster, client } = await connected({ awaitRelease: false });
   const lock = await soon(world, client.acquire('a'));
   const calls = () => Promise.allSettled([lock.downgrade(), client.acquire('a', { reentrant: lock })]);

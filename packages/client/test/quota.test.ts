@@ -49,7 +49,7 @@ test.each(ACQUIRES)(
 );
 
 test.each(ACQUIRES)(
-  'with awaitRelease: false, %s still fails if a pending release frees too little of the lock quota',
+  'with awaitRelease: false, %s fails with LOCKD_OVERLOADED if the lock quota is still full after the pending release',
   async (_name, acquire) => {
     const { world, client } = await withQuota(1, { awaitRelease: false });
     const results = outcome(

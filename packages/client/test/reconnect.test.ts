@@ -450,7 +450,7 @@ describe('after a broken connection', () => {
     ]);
   });
 
-  test('after a reconnect, the client discovers that a lock was granted while the notification was lost', async () => {
+  test('after a reconnect, a waiting acquire() resolves if its lock was granted but the server’s notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a'));
@@ -714,7 +714,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n1');
   });
 
-  test("with onDisconnect: 'release', a server's request to reattach the session ends it instead", async () => {
+  test("with onDisconnect: 'release', the client gives up its session if the server asks it to reattach that session", async () => {
     const { world, cluster, client, signal } = await bound();
     cluster.session.connection?.push(['reattach', cluster.session.id]);
     await world.settle();
@@ -744,7 +744,7 @@ describe("with onDisconnect: 'release'", () => {
   });
 });
 
-test('a request to open a session whose log index is rejected as too old is retried on a new connection', async () => {
+test('the client reconnects and opens a session again if the server rejects the log index in its first request as too old', async () => {
   const { world, cluster, client } = await connected();
   const first = cluster.session.id;
   // Simulate that many sessions were opened since the client connected, so that the server rejects the log index in its

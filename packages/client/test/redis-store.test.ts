@@ -114,7 +114,7 @@ describe('release', () => {
     expect(await now(store.release(keysOf('c', 'b', 'a', 'a', 'free'), null))).toBe(3);
   });
 
-  test("the Redis adapter's DEL deletes another holder's lock once its own lock on that key was deleted, or expired over a minute ago", async () => {
+  test("the Redis adapter's DEL can delete another client's lock once the adapter's own lock on that key is deleted or long expired", async () => {
     const { world, store, rival, now } = await open();
     await now(
       Promise.all([store.acquire(keysOf('a'), VALUE, 1000), store.acquire(JOB, VALUE, null), store.release(JOB, null)]),
@@ -196,7 +196,7 @@ describe('after the own lease has ended', () => {
       },
     ],
   ])(
-    'if a Redis adapter lock has expired after %s, EXPIRE and the first DEL do not affect the next holder',
+    "after a Redis adapter lock has expired (case: %s), its former holder's EXPIRE and first DEL do not affect the next holder",
     async (_name, beLate) => {
       const setup = await open();
       const { store, rival, errors, now } = setup;
@@ -216,7 +216,7 @@ describe('after the own lease has ended', () => {
     },
   );
 
-  test("the Redis adapter's DEL deletes the next holder's lock if the adapter had only extended, not acquired, the expired one", async () => {
+  test("the Redis adapter's DEL deletes a key's current lock if the adapter had only extended, and never acquired, the previous lock", async () => {
     const { world, store, rival, now } = await open();
     await now(rival.acquire(JOB, 'first', null));
     await now(store.extend(JOB, 'first', 1000));
@@ -278,7 +278,7 @@ describe('after another process has released the own lock and taken the name', (
 
   describe.each([false, true])('with `also`: %s', (hasRedis) => {
     test.each(COMMANDS)(
-      'in the Redis adapter, %s affects a lock that another process has released and retaken only if it has the same value',
+      'if another process has released and retaken a Redis adapter lock, %s by the first holder applies only if the lock value is unchanged',
       async (_name, command) => {
         for (const value of [VALUE, 'other']) {
           const { world, client, storeOf, rival, now } = await open();
@@ -288,7 +288,7 @@ describe('after another process has released the own lock and taken the name', (
           const reply = Number(await now(command(store)));
           await world.advance(1500);
           expect(await now(rival.get('job'))).toBe(value === VALUE ? null : value);
-          // Check the reply only without the fake Redis, which replies with 1 to everything.
+          // Skip this check if the adapter also uses the fake Redis, because that fake replies with 1 to every command.
           if (!hasRedis) expect(reply).toBe(Number(value === VALUE));
         }
       },

@@ -165,7 +165,7 @@ describe('records', () => {
     ]);
   });
 
-  test('a scheduled run is omitted from a truncated list of records if the record of its failure may be cut off', () => {
+  test("a schedule's history omits its oldest run if the record list is truncated, because that run's failure record may be missing", () => {
     expect(ticksOf(infoOf([TICK], 2))).toEqual([]);
   });
 });
@@ -173,8 +173,8 @@ describe('records', () => {
 describe('the holder of the lock of a job that runs at noon', () => {
   const STARTED = '26 started attempt=1';
   /**
-   * Each record and time begins with a day of March. The schedule was started on 1 March, unless the row sets
-   * `isStartUp`.
+   * Each row has a title, the stored run records, the current time, and the expected run (`26 #1` is attempt 1 on 26
+   * March). The schedule was started on 1 March, or just now if the row sets `isStartUp`.
    */
   test.each<[string, readonly string[], string, string | undefined, { isStartUp?: true; catchUpMs?: number }?]>([
     ['starts its first run on time', [], '26T12:00', '26 #1'],
@@ -213,15 +213,18 @@ describe('the holder of the lock of a job that runs at noon', () => {
       { isStartUp: true },
     ],
     ['does not restart a crashed run of an earlier pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
-  ])('a daily schedule %s', (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
-    const keys = records.map((record) =>
-      record.replace(/^(\d+)(?:T(\d+))?/, (_, day: string, hour = '12') => `2027-03-${day}T${hour}:00:00.000Z`),
-    );
-    const times = new CronTimes('0 12 * * *', 'UTC', NOW);
-    const nowMs = at(`03-${now}`);
-    const tickAtStart = times.latest(isStartUp ? nowMs : at('03-01T12:00'));
-    const decision = decide({ ticks: ticksOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
-    const action = decision?.type === 'run' ? `#${decision.attempt}` : decision?.type;
-    expect(decision && `${new Date(decision.scheduledAt).getUTCDate()} ${action}`).toBe(expected);
-  });
+  ])(
+    'a daily schedule decides from its recorded runs what is due: it %s',
+    (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
+      const keys = records.map((record) =>
+        record.replace(/^(\d+)(?:T(\d+))?/, (_, day: string, hour = '12') => `2027-03-${day}T${hour}:00:00.000Z`),
+      );
+      const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+      const nowMs = at(`03-${now}`);
+      const tickAtStart = times.latest(isStartUp ? nowMs : at('03-01T12:00'));
+      const decision = decide({ ticks: ticksOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
+      const action = decision?.type === 'run' ? `#${decision.attempt}` : decision?.type;
+      expect(decision && `${new Date(decision.scheduledAt).getUTCDate()} ${action}`).toBe(expected);
+    },
+  );
 });

@@ -13,7 +13,7 @@ async function standing(limit: number): Promise<Scene & { readonly permit: HeldL
   return { ...scene, permit: acquired.value as HeldLock };
 }
 
-test('a client that requests a higher semaphore limit than the current holders is bound by theirs until all permits are released', async () => {
+test("a client that requests a higher semaphore limit gets only the current holders' lower limit, until all their permits are released", async () => {
   const { world, cluster, client, permit } = await standing(3);
   const semaphore = client.semaphore('api', { limit: 5 });
   const acquired = outcome(semaphore.acquire());

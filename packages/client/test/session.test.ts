@@ -37,7 +37,7 @@ test('after a reconnect, the client checks the state of 200,000 lost locks with 
   expect(asked).toHaveLength(LIMITS.maxRequestsPerSession);
 });
 
-test('a lease counts from the first send of its acquire if the send time of a later operation is no longer remembered', () => {
+test('the client counts a lease from when it first sent the acquire if it remembers no later time that precedes the grant', () => {
   const session = new Session('nonce', 15_000);
   session.attached();
   for (let seq = 1; seq <= LIMITS.window + 1; seq++) {

@@ -330,8 +330,8 @@ describe('close({ force: true })', () => {
 describe('a job that runs at close()', () => {
   type Body = (lock: HeldLock) => Promise<unknown>;
   /**
-   * A way to nest a job among locks and signals. `once` runs the job, and `step` is its work, which ends after
-   * `close()`.
+   * A test program that runs a `once` job inside or around other locks. `once` starts the job, and `step` is the job's
+   * work, which ends after `close()`.
    */
   type Shape = (
     client: LockClient,
@@ -387,7 +387,7 @@ describe('a job that runs at close()', () => {
 
   describe.each([true, false])('trackHolding: %s', (trackHolding) => {
     test.each(Object.entries(INTERRUPTED))(
-      'a once() job that is running at close() is not recorded as done if it uses %s',
+      'close() interrupts a running once() job, which is then not recorded as done, if the job uses %s',
       async (_what, shape) => {
         expect(await closeDuring(shape, trackHolding)).toMatchObject({
           error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
@@ -397,14 +397,14 @@ describe('a job that runs at close()', () => {
     );
 
     test.each(Object.entries(UNDISTURBED))(
-      'a once() job that is running at close() is recorded as done if it uses %s',
+      'a once() job that finishes during close() is still recorded as done if the job uses %s',
       async (_what, shape) => {
         expect(await closeDuring(shape, trackHolding)).toEqual({ error: undefined, completions: 1 });
       },
     );
   });
 
-  test('a once() job that is running at close() is recorded as done if only an unrelated callback reads a lock signal', async () => {
+  test('a once() job that finishes during close() is recorded as done, even though close() aborts the lock signal of an unrelated callback', async () => {
     const shape: Shape = (client, once, step) =>
       Promise.all([once(step), client.withLock('other', ({ signal }) => step().then(() => signal.aborted))]);
     expect(await closeDuring(shape, true)).toEqual({ error: undefined, completions: 1 });

@@ -256,14 +256,16 @@ describe('a node that is cut off from the others', () => {
     await world.advance(5000);
     const endpoints = (): string[] => [...cluster.connections].map(({ endpoint }) => endpoint).sort();
     expect(endpoints()).toEqual(['fake://n1', 'fake://n2']);
-    // Both report an unreachable leader. n1 forwards, so the probe of n2 is no longer needed.
+    // n1 and n2 both report the unreachable n3 as the leader. The client stays on n1, which forwards its requests, and
+    // closes its standby connection to n2.
     const [link, lookout] = [...cluster.connections];
     for (const connection of [link, lookout]) connection?.push(['leader', { name: 'n3', client: 'fake://n3' }]);
     // The connection breaks before n1 sends anything else.
     world.post(() => link?.break());
     const dials = cluster.dials.length;
     await world.settle();
-    // The client dials at once: it has sent goodbye to n2, which would never respond on that connection.
+    // The client must dial a new connection at once. It cannot reuse the standby connection to n2, which it has already
+    // begun to close.
     expect(cluster.dials.length).toBe(dials + 1);
     await world.advance(1000);
     expect(endpoints()).toEqual(['fake://n2']);

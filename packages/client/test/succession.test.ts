@@ -42,7 +42,7 @@ test('a client that connected before its node had a cluster ID also switches to 
   expect(acquiring.value).toMatchObject({ held: true });
 });
 
-test('a client of a recovered cluster switches to a second replacement that names that cluster, not the original, as its predecessor', async () => {
+test('a client follows a second disaster recovery even if the newest cluster names only its direct predecessor, not the original cluster', async () => {
   const world = new World();
   const cluster = new ScriptedCluster(world);
   cluster.recover('second', FIRST, { family: 'first', firstIndex: FIRST });
@@ -57,17 +57,20 @@ test('a client of a recovered cluster switches to a second replacement that name
 test.each([
   ['switches to a replacement cluster whose family ID its own cluster has announced', 'pods', true],
   ['refuses a replacement cluster whose family ID only that cluster announces', undefined, false],
-])('after a disaster recovery, a client %s', async (_, nextFamily, isFollowing) => {
-  const world = new World();
-  const cluster = Object.assign(new ScriptedCluster(world), { nextFamily });
-  const client = await connecting(world, cluster);
-  cluster.nextFamily = 'pods';
-  cluster.recover('second', FIRST, { family: 'pods', firstIndex: FIRST });
-  await world.advance(2 * TTL_MS);
-  const acquiring = outcome(client.acquire('a', { wait: '2s' }));
-  await world.advance(2000);
-  expect(acquiring.value !== undefined).toBe(isFollowing);
-});
+])(
+  'after a disaster recovery, a client accepts only a known successor of its cluster: it %s',
+  async (_, nextFamily, isFollowing) => {
+    const world = new World();
+    const cluster = Object.assign(new ScriptedCluster(world), { nextFamily });
+    const client = await connecting(world, cluster);
+    cluster.nextFamily = 'pods';
+    cluster.recover('second', FIRST, { family: 'pods', firstIndex: FIRST });
+    await world.advance(2 * TTL_MS);
+    const acquiring = outcome(client.acquire('a', { wait: '2s' }));
+    await world.advance(2000);
+    expect(acquiring.value !== undefined).toBe(isFollowing);
+  },
+);
 
 test.each([
   ['was recovered without --successor, as in a drill', null, /not fake\)$/],

@@ -68,7 +68,7 @@ describe('a client whose token is not accepted any more', () => {
     expect(() => lock.assertHeld()).toThrow(/this token is not accepted/);
   });
 
-  test('a client with a revoked auth token reports LOCKD_NO_QUORUM instead once the cluster is down', async () => {
+  test('a client with a revoked auth token reports LOCKD_NO_QUORUM, not LOCKD_UNAUTHORIZED, once the cluster is down', async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '10s' });
     asksFor(cluster, 'new');
     cluster.breakConnections();

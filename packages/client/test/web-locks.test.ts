@@ -346,7 +346,7 @@ describe('the calls of one client take effect in order', () => {
     expect(query.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('the release of a Web Lock waits only a bounded time for the response to an earlier request for it', async () => {
+  test('locks.request() resolves after its callback returns, even if the cluster never answers another request for the same lock', async () => {
     const { world, cluster, client } = await connected({ releaseTimeout: '2s' });
     const work = new Deferred<void>();
     const running = outcome(client.locks.request('a', () => work.promise));

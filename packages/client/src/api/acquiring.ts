@@ -152,8 +152,8 @@ export class Acquiring {
         : new ResponseTimeout(this.#core.timers, checkDuration(given.timeout, '`timeout`', 1), onWaiting);
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
-      // On a retry, check for shutdown again: `close()` cancels only pending requests, and there was none between the
-      // two attempts.
+      // Before a retry, check again whether the client is closing. `close()` cancels only pending requests, so it
+      // misses an acquire that is between two attempts.
       if (failure !== undefined && !isInside && this.#shutdown.hasBegun) throw closedError('not-applied');
       // A retry does not steal again. Two clients that each stole the lock back after losing it would livelock.
       if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
@@ -211,14 +211,15 @@ export class Acquiring {
       // Waiting for a permit while holding another one is not a self-deadlock, because other holders may release
       // theirs.
       const ownPermits = own.filter((hold) => isPermit && hold.root.slot !== undefined);
-      // From cluster level 3, the server decides whether these locks of the caller block the request: it counts the
-      // permits, and lets a shared holder's second shared request pass waiting writers.
+      // From cluster level 3, the server can tell whether the caller's own permits or shared locks block this request,
+      // so report them. The server counts the free permits, and grants a shared holder's second shared request ahead of
+      // waiting writers.
       const handled = this.#core.level < 3 ? [] : mode === 'shared' ? own.filter((hold) => hold.isShared) : ownPermits;
       const others = handlesOf(held.filter((hold) => !own.includes(hold) || handled.includes(hold)));
       const inTheWay = own.filter((hold) => !ownPermits.includes(hold));
       return {
-        // Do not report the caller's remaining locks on the requested names. The server would reject the request as a
-        // self-deadlock immediately, instead of after `deadlockAfter`.
+        // Do not report any other lock that the caller holds on the requested names. The server would reject the
+        // request as a self-deadlock immediately, whereas the client must wait for `deadlockAfter` first.
         wire: others.length === 0 ? undefined : { holding: others },
         ownHold:
           inTheWay.length > 0 && mayDeadlock

@@ -129,7 +129,7 @@ export class CriticalSections {
    */
   #start<Value>(lock: HeldLock, body: LockBody<Value>, isDeclared: boolean): Promise<Value> {
     const hold = HeldLock.holdOf(lock);
-    // The client may have been closed just as the lock was granted.
+    // The lock is already lost if the client was closed just as the lock was granted.
     const loss = hold.loss();
     if (loss !== undefined) throw loss;
     this.jobs.use(hold);

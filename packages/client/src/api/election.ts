@@ -122,7 +122,7 @@ export class Election {
   }
 }
 
-/** Whether closing the client can cause this error while it waits to be elected, or while it leads. */
+/** Whether `error` is one that `close()` can cause in an election candidate or leader. */
 function isOfClosing(error: unknown): boolean {
   return isPassing(error) || (error instanceof LockdError && error.code === 'LOCKD_CLOSED');
 }

@@ -28,16 +28,19 @@ class JobGroup {
   readonly jobs = new Set<Job>();
   /** The jobs that were already running when `close()` began to drain. */
   earlyJobs = new Set<Job>();
-  /** The election locks whose `signal` the application had read when `close()` began to drain. */
+  /**
+   * The locks of election leaders that `close()` must ask to stop after their jobs. Contains only locks whose `signal`
+   * the application had read when the drain began.
+   */
   readonly terms = new Set<Hold>();
-  /** Set while `close()` drains, and resolved when the signals of the election locks in `terms` abort. */
+  /** Delays the rejection of new jobs while `close()` drains. Resolves when the election leaders' signals abort. */
   delay: Deferred<void> | undefined;
   /** One controller for each job that is waiting for its lock. Aborting it cancels the job's acquire. */
   readonly waiting = new Set<AbortController>();
 
   /**
-   * Rejects the jobs that have not started with LOCKD_CLOSED. Called when `close()` aborts a leader's signal that the
-   * application has read.
+   * Rejects the jobs that still wait for their lock, with LOCKD_CLOSED. Called when `close()` aborts the signal of the
+   * election leader that started them.
    */
   refuseWaiting(): void {
     this.delay?.resolve();
@@ -152,8 +155,8 @@ export class Jobs {
   }
 
   /**
-   * Records that the enclosing jobs depend on the lock `hold`. Called when the current call starts a callback under
-   * that lock, or reads its signal.
+   * Records that the jobs in whose callbacks the current code runs depend on the lock `hold`. Called when that code
+   * starts a callback under the lock, or reads the lock's signal.
    */
   use(hold: Hold): void {
     if (this.#sharedGroup !== undefined) this.aborted(hold);
@@ -167,8 +170,8 @@ export class Jobs {
   }
 
   /**
-   * Called when `close()` may have aborted the signal of the lock `hold`. Without async context tracking, that
-   * interrupts all running jobs.
+   * Called when `close()` may have aborted the signal of the lock `hold`. Without async context tracking, it is unknown
+   * which jobs use that signal, so all running jobs count as interrupted.
    */
   aborted(hold: Hold): void {
     if (this.#sharedGroup === undefined || !hold.isInterrupted) return;
@@ -177,8 +180,8 @@ export class Jobs {
   }
 
   /**
-   * Returns a function that marks the jobs around the current call as interrupted. A watch calls that function when
-   * `close()` ends the watch.
+   * Returns a function that marks the jobs in whose callbacks the current code runs as interrupted. A watch that was
+   * started by such a job calls the function if `close()` ends the watch.
    */
   interrupter(): () => void {
     const jobs = jobsOf(this.#holding.enclosing());
@@ -217,7 +220,10 @@ export class Jobs {
     }
   }
 
-  /** Rejects the leaders' waiting jobs. Called when the `drain` time of `close()` ends and all signals abort. */
+  /**
+   * Rejects the jobs that election leaders have started and that still wait for their lock. Called when the `drain`
+   * time of `close()` ends.
+   */
   endDrain(): void {
     for (const group of this.#drainingGroups) group.refuseWaiting();
     this.#drainingGroups.clear();

@@ -207,7 +207,8 @@ export class KeyedLocks {
       ...spec,
       onResponse: (_value, afterMs) => {
         sentAfterMs = afterMs;
-        // A background release of this key that began after the request may have undone it, so send the request again.
+        // The client may have begun to release this key in the background after it sent this request. That release may
+        // free the lock, so discard this response and send the request again.
         return spec.isHeldBack?.() === true ? 'more' : undefined;
       },
     });

@@ -30,8 +30,8 @@ export function lossesFirst<Instance extends object>(
       }
       timers.enforceNow();
       const result: unknown = Reflect.apply(method, this, args);
-      // Only async functions need this wrapping. The other methods return the SDK's own promises, which already handle
-      // rejections in this way.
+      // Wrap the promise of an async method, so that an expected error, such as an abort, causes no unhandled
+      // rejection. The other methods return the SDK's own promises, which already behave that way.
       return method instanceof AsyncFunction ? settledAs(result as Promise<unknown>, args) : result;
     };
     Object.defineProperty(call, 'name', { value: method.name });

@@ -113,8 +113,8 @@ export type Decision =
 
 /** Returns what the holder of the schedule's lock must do, or undefined if nothing is due. */
 export function decide({ ticks, nowMs, times, catchUpMs, tickAtStart }: Situation): Decision | undefined {
-  // Ignore records from the future and records of missed runs. Otherwise one instance with a wrong clock or a shorter
-  // `catchUp` would stop the schedule for all others.
+  // Ignore recorded runs that lie in the future or are marked as missed. Otherwise one application instance with a
+  // wrong clock or a shorter `catchUp` could keep all the others from running the job.
   const past = ticks.filter(({ scheduledAt, state }) => scheduledAt <= nowMs + MINUTE_MS && state !== 'missed');
   const [newest] = past;
   const fits = newest !== undefined && times.latest(newest.scheduledAt) === newest.scheduledAt;

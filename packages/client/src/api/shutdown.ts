@@ -188,8 +188,8 @@ export class Shutdown {
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );
-    // Disconnect when the last callback returns. That is not possible if `drain` waited for a lock from a plain
-    // `acquire`, because the end of its work cannot be detected.
+    // Arrange to close the connection when the last callback returns. Skip this if the drain also waited for a lock
+    // from a plain `acquire`: that lock has no callback, so the client cannot tell when its work ends.
     if (!this.#isDrained || held.every((hold) => hold.hasBody)) this.#disconnect = disconnect;
     this.#done.resolve();
   }

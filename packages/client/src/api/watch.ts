@@ -93,8 +93,8 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
     const { version, state } = (value ?? {}) as Partial<WatchResult>;
     if (typeof version !== 'string' || state === undefined || !Number.isSafeInteger(state?.index))
       throw new Error('the response to `watch` has no version or no index');
-    // Record the log index. The client rejects a cluster whose log lacks it, so the watch never yields an older state
-    // later.
+    // Record this state's log index. The client refuses a cluster whose log ends before that index, so the watch can
+    // never yield an older state afterwards.
     this.#parts.core.connector.saw(state.index);
   }
 

@@ -174,7 +174,8 @@ export class WebLocks {
    */
   async query(): Promise<{ held: WebLockInfo[]; pending: WebLockInfo[] }> {
     const before = this.#before();
-    // Wait for earlier requests. The `list` call only bounds that wait: it rejects if the cluster does not respond.
+    // Wait until this client's earlier lock requests are answered. The extra `list` call serves as a timeout: it
+    // rejects if the cluster does not respond.
     if (before !== undefined) await Promise.race([before, this.#parts.list(PREFIX, { limit: 1 }).then(() => before)]);
     const held: WebLockInfo[] = [];
     const pending: WebLockInfo[] = [];
@@ -283,8 +284,8 @@ function problemOf(clusterName: string, { mode, ifAvailable, steal, signal }: Co
  * lost.
  */
 async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Awaited<Value>> {
-  // Read the signal from the internal state. The public `lock.signal` getter would record that the application is
-  // following the signal.
+  // Bypass the public `lock.signal` getter. It would record that the application uses the signal, and `close()` would
+  // then treat an enclosing job as interrupted.
   const hold = HeldLock.holdOf(lock);
   const { signal } = hold;
   if (signal.aborted && !lock.held) throw abortError(signal.reason as LockLost);

@@ -27,7 +27,10 @@ export interface CallSpec extends CallBounds {
   readonly waitMs?: number;
   /** Whether the call is a background cleanup that no caller awaits. Such a call does not keep the process alive. */
   readonly isCleanup?: boolean;
-  /** For a watch: whether it was started under a lock, and so continues during the `drain` time of `close()`. */
+  /**
+   * For a watch: whether a lock callback, as in `withLock`, started it. Such a watch continues during the `drain` time
+   * of `close()`.
+   */
   readonly isInside?: boolean;
   /** While this returns true, the request is neither sent nor resent. It has no effect on session operations. */
   isHeldBack?(): boolean;

@@ -8,8 +8,8 @@ import { type Call, messageOf } from './call.ts';
  */
 const MAX_UNANSWERED_READS = 200;
 /**
- * A keyed acquire with a long wait is resent at this interval, and keeps its place in the queue. The node adds a sixth
- * of a request's wait to the lease, so short requests keep the lease close to the requested one.
+ * A keyed acquire with a long wait is split into requests that are sent at this interval, and keeps its place in the
+ * queue. The node lengthens the lease by a sixth of a request's wait, so one long request would inflate the lease.
  */
 const REPEAT_WAIT_MS = 50_000;
 /**

@@ -45,7 +45,10 @@ export interface PipelineHost extends RequestsHost {
   readonly maxPending: number;
   /** The cluster's feature level, as far as the client knows it. */
   readonly level: number;
-  /** False until a client that connects in the background has a session, and has checked its endpoints. */
+  /**
+   * False while a client created with `background: true` has no session yet, or has not checked its endpoints' cluster
+   * IDs.
+   */
   readonly isReady: boolean;
   /** Whether the endpoints are known to belong to one cluster. */
   readonly isOneCluster: boolean;
@@ -218,7 +221,8 @@ export class CallPipeline {
   /** Throws unless a new call may begin. `count` is the number of pending calls of its kind. */
   admit(policy: CallPolicy, signal: AbortSignal | undefined, count: number = this.#countOf(policy)): void {
     const host = this.#host;
-    // Admit a call on a held lock even after `close()`, so that it reports the lost lock instead of LOCKD_CLOSED.
+    // Accept a call on a held lock, such as `extend`, even after `close()`. The call then fails with LOCKD_LOST, which
+    // is more accurate than LOCKD_CLOSED.
     const isOnHeldLock = policy.lane === 'lock' && policy.close === 'send';
     if (host.isClosing && !isOnHeldLock && !(policy.close === 'await' && host.acceptsOperations))
       throw closedError('not-applied');
@@ -341,8 +345,8 @@ export class CallPipeline {
 
   refused(call: Call, refusal: Refusal): 'retry' | undefined {
     if (this.#pending.has(call) && isRepeatedAfter(call, refusal)) {
-      // Remember the error for the timeout message, except for a session operation: the session resends those without
-      // notice, so the error could be stale.
+      // Remember the error, so that a later timeout can quote it. Skip session operations: the session resends them
+      // without notifying this class, so the remembered error could be out of date.
       if (call.operation === undefined) call.lastRefusal = refusal;
       return 'retry';
     }
@@ -461,8 +465,8 @@ export class CallPipeline {
   }
 
   /**
-   * Whether `close()` has ended watches. `isInside` is true for a watch under a lock, which continues until the end of
-   * the drain.
+   * Whether a watch must end because the client is closing. `isInside` is true if a lock callback started the watch,
+   * which then continues until the `drain` time ends.
    */
   endsWatch(isInside: boolean): boolean {
     return this.#watches === 'ended' || (this.#watches === 'draining' && !isInside);
@@ -515,11 +519,11 @@ function repeatOf({ policy, spec }: Call): CallPolicy['repeat'] {
 function isRepeatedAfter(call: Call, refusal: Refusal): boolean {
   const { policy, spec } = call;
   if (policy.lane === 'watch') return refusal.retryable;
-  // A long wait is split into several shorter requests. Retry if only one of those has timed out.
+  // A long wait is split into several shorter requests. Retry if this request has timed out but the whole wait has not.
   if (refusal.code === 'LOCKD_BUSY')
     return call.sentWaitMs > 0 && call.sentMs + call.sentWaitMs < call.startMs + (spec.waitMs ?? 0) - 1;
-  // Fail a new acquire that exceeds a quota. If an earlier attempt may already be queued, retry instead, so that it
-  // keeps its place.
+  // An acquire that exceeds a quota fails immediately. But if an earlier attempt of this acquire may already be in the
+  // lock's wait queue, retry instead, so that the acquire keeps its place there.
   if (refusal.code === 'LOCKD_OVERLOADED' && policy.failsAtOverload === true && call.uncertainCount === 0) return false;
   return repeatOf(call) !== 'never' && isWorthRetrying(refusal);
 }

@@ -65,7 +65,8 @@ export interface CallPolicy {
 export type Feature = readonly [level: number, name: string];
 
 /**
- * The groups of calls that are limited separately. `early operations` are limited only until the first session is open.
+ * The kinds of calls, each of which has its own limit on pending calls. `early operations` are session operations that
+ * are requested before the first session is open.
  */
 export type CallKind = 'acquires' | 'reads' | 'keyed acquires' | 'Redis commands' | 'early operations' | 'watches';
 
@@ -142,8 +143,8 @@ const REDIS: CallPolicy = {
 };
 
 export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
-  // Also applies to `acquire-all`. The pipeline only admits an acquire. The request then waits in the session's queue,
-  // which keeps acquires in order, and the cluster level that it needs depends on its options.
+  // The policy of `acquire` and `acquire-all`. It names no cluster level, because that depends on the request's
+  // options. The call pipeline only accepts or rejects an acquire. The session's queue then sends acquires in order.
   acquire: { ...OPERATION, lane: 'lock', after: 'own-names', close: 'cancel', counts: 'acquires' },
   release: ON_HELD_LOCK,
   extend: ON_HELD_LOCK,

@@ -8,7 +8,7 @@ import type { Transport } from './transport.ts';
 const MAX_AT_ONCE = 4;
 /** After this time without a response, an endpoint no longer delays lock requests or the check of other endpoints. */
 const ANSWER_MS = 500;
-/** A slow endpoint's response is still accepted for this long. */
+/** How long the cluster ID check keeps waiting for the response of a slow endpoint. */
 const SILENCE_MS = 2000;
 /**
  * The cluster ID check delays the first lock request by at most this long. The remaining endpoints are still checked

@@ -8,9 +8,14 @@ export class ClusterIdentity {
   /** The configured cluster ID, if any. */
   readonly #wanted: string | undefined;
   #id: string | null = null;
-  /** The family ID, which the cluster shares with the clusters that are recovered to replace it (its successors). */
+  /**
+   * The ID of the original cluster. Every cluster that replaces it in a disaster recovery reports the same family ID.
+   */
   #family: string | undefined;
-  /** A second family ID that a replacement of this cluster may have, as announced by one of its nodes. */
+  /**
+   * Another ID, announced in advance by a node, by which a replacement cluster may identify itself as this cluster's
+   * successor after a disaster recovery.
+   */
   #nextFamily: string | undefined;
   #highestIndex = 0;
   /**
@@ -79,8 +84,8 @@ export class ClusterIdentity {
    */
   #mayFollow(expected: string, succession: Succession | undefined, hasSession: boolean): boolean {
     if (succession === undefined || hasSession) return false;
-    // The expected cluster ID also counts as a family ID: a recovery uses it as such if no node knew the replaced
-    // cluster's family.
+    // A replacement cluster normally names the original cluster (`family`) as its ancestor. Also accept the ID of the
+    // cluster that it directly replaces, which a recovery uses if no node knew the original ID.
     const isOfFamily = [this.#family, expected, this.#nextFamily].includes(succession.family);
     return isOfFamily && succession.firstIndex > this.#highestIndex;
   }

@@ -250,8 +250,8 @@ export class Connector implements LinkOwner {
   onTime(now: Instant): void {
     const nowMs = now.monotonicMs;
     for (const dial of this.#dials.filter((each) => this.#dialEndMs(each) <= nowMs)) {
-      // Timeouts lengthen the dial timeout only while the client is disconnected. If another connection works, this
-      // node is unreachable but the network is not slow.
+      // Count this timeout, which lengthens later dial timeouts, only while the client is disconnected. If another
+      // connection works, the network is not slow and only this node is unreachable.
       if (this.#link === undefined) this.#timeouts++;
       dial.fail(`${dial.address} did not respond within ${Math.round(nowMs - dial.startedMs)} ms`);
     }
@@ -355,7 +355,8 @@ export class Connector implements LinkOwner {
     if (standby !== undefined) this.#consider(standby, now);
     if (this.#link !== undefined) return;
     if (this.#dials.length > 0) {
-      // These dials may have begun before the active connection was lost, so they may already be slow.
+      // Connection attempts are already in progress, and may have been for a while. If they are slow, also dial another
+      // node.
       this.#hedgeDial(now);
       return;
     }
@@ -415,9 +416,9 @@ export class Connector implements LinkOwner {
       client: this.#options.clientName,
       ...(this.#options.identity && { identity: this.#options.identity }),
       credentials: this.#options.credentials,
-      // Send the cluster ID that nodes have reported, not the configured one: if the configured ID is wrong, the node's
-      // normal response allows a better error message than a rejection. Without a session, send no ID, because a
-      // recovered (successor) cluster is acceptable too.
+      // Send the cluster ID that nodes have reported, never the configured one. A node would reject a wrong configured
+      // ID, whereas its normal response lets the client write a clearer error. Without a session, send no ID, because
+      // the client may then switch to a cluster that has replaced its own in a disaster recovery.
       clusterId: this.#owner.sessions.hasSession ? this.#identity.id : null,
       sessions,
       onlyLeader: true,
@@ -472,7 +473,8 @@ export class Connector implements LinkOwner {
     const foreignEndpoints = this.#identity.describeIfAllForeign(this.#routing.endpoints);
     if (foreignEndpoints !== undefined)
       this.#owner.onWrongCluster(`no endpoint belongs to cluster ${expected}: ${foreignEndpoints}`);
-    // The node responded, only for the wrong cluster, so dial the next endpoint without a backoff.
+    // The node is reachable but belongs to another cluster. That is no network failure, so dial the next endpoint
+    // without a backoff.
     else if (isNew) this.#search(this.#timers.now());
     return false;
   }
@@ -495,8 +497,8 @@ export class Connector implements LinkOwner {
     const { leader, isLeader } = link.welcome as Welcome;
     const held = this.#link;
     if (isLeader) {
-      // Keep an active connection that has recovered. The probe may have found a deposed leader that does not know
-      // about the new one yet.
+      // Do not switch away from an active connection that works again. The node that the probe has found may be a
+      // deposed leader that does not know about its successor yet.
       const isWanted = !link.isProbe && this.#owner.mayMove;
       if (held !== undefined && !isWanted && !this.#isSuspect(held, now)) this.#leave(link);
       else this.#adopt(link, now);
@@ -504,8 +506,8 @@ export class Connector implements LinkOwner {
     }
     const named = leader?.client ?? undefined;
     if (held !== undefined && (leader === null || leader.name === held.welcome?.node)) {
-      // This node knows no other leader, but will announce the next one, so keep it as a standby. A second connection
-      // to the currently connected node is useless.
+      // This follower reports no leader other than the currently connected node. Keep the new connection as a standby,
+      // because the follower will announce the next leader. Close it if both connections lead to the same node.
       if (link.welcome?.node === held.welcome?.node) this.#leave(link);
       else this.#keepAsStandby(link, now);
       return;
@@ -555,8 +557,8 @@ export class Connector implements LinkOwner {
     this.#standby = undefined;
     const welcome = link.welcome as Welcome;
     if (welcome.isLeader) this.#routing.learnLeader(link.endpoint);
-    // Close the other dials, except one to the leader that this node reports. Close that one too if its handshake asked
-    // to resume the sessions, because they are resumed on this connection now.
+    // Close all other connection attempts, except one to the leader that this node reports. An attempt whose handshake
+    // asked to resume the sessions is always closed, because the sessions now use this connection.
     this.#dials = this.#dials.filter((dial) => {
       const isUseful = !welcome.isLeader && dial.endpoint === welcome.leader?.client && dial !== this.#claim;
       if (isUseful) dial.isProbe = false;
@@ -592,7 +594,8 @@ export class Connector implements LinkOwner {
       // The failed dial may have been to the leader that the standby follower reported. The client must then use that
       // follower.
       if (this.#standby !== undefined) this.#consider(this.#standby, now);
-      // Resolved lists may be long and partly stale, so each address is tried once before the backoff applies.
+      // A list from DNS or an `endpoints` function may be long and partly stale, so try each address once before
+      // backing off.
       const hasUntried = this.#resolver !== undefined && this.#routing.hasAnother(link.endpoint, now.monotonicMs);
       if (this.#link === undefined && this.#dials.length === 0) this.#dialLater(now, hasUntried ? 0 : undefined);
       return;
@@ -633,7 +636,8 @@ export class Connector implements LinkOwner {
     if (link !== this.#link) return;
     this.#failureDetector.leaderChanged(leader !== null, now.monotonicMs);
     this.#moveLater(leader !== null && !link.welcome.isLeader, now);
-    // Treat dials that began before this leader change as mere probes, because they may reach a former leader.
+    // Connection attempts that began before this leader change may reach a former leader. Mark them as probes, which do
+    // not replace a working connection.
     for (const dial of this.#dials) dial.isProbe = true;
     if (leader === null || link.welcome.isLeader) {
       this.#routing.learnLeader(leader === null ? undefined : link.endpoint);

@@ -63,8 +63,8 @@ export class FailureDetector {
   }
 
   /**
-   * The silence timeout doubles if closing the connection would lose locks, because the connection may recover. It
-   * cannot be longer, because the session's lease keeps running.
+   * Returns how long a node may stay silent before its connection is closed. The time is doubled if closing would lose
+   * locks. Waiting even longer would risk the expiry of the session.
    */
   #timeoutMs(mayMove: boolean): number {
     return mayMove ? this.#silenceMs : 2 * this.#silenceMs;
@@ -109,7 +109,10 @@ export class FailureDetector {
     return true;
   }
 
-  /** Whether the current probe dials the active connection's own address. */
+  /**
+   * Whether the current search for a leader should dial the connected address again, which behind a load balancer may
+   * reach another node.
+   */
   get isOwnTurn(): boolean {
     return this.#leaderlessSinceMs !== undefined && this.#probeCount % OWN_TURN === 0;
   }

@@ -49,7 +49,10 @@ export class Link implements ConnectionHandler {
   welcome: Welcome | undefined;
   /** Whether all members, when they lead, add a grace period of one sixth to each lease, as the node last reported. */
   hasLeaseGrace = false;
-  /** When the handshake was sent, and how long its response took. No later response is expected to be faster. */
+  /**
+   * When the handshake was sent, and how long its response took. That round trip is added to the timeout of later
+   * responses.
+   */
   openedMs = 0;
   roundTripMs = 0;
   /** When the first unanswered message was sent, if no frame has arrived since. */
@@ -175,7 +178,8 @@ export class Link implements ConnectionHandler {
 }
 
 /**
- * A generous size estimate for a small message. It also keeps the number of map keys in a frame below the nodes' limit.
+ * A generous size estimate for a small message. Overestimating limits the messages per frame, and so also keeps a frame
+ * below the nodes' limit on map keys.
  */
 const BASE_BYTES = 256 + LIMITS.maxNameBytes * 3;
 

@@ -83,7 +83,10 @@ export class ClientCore implements RequestHost {
   readonly calls: CallPipeline = new CallPipeline(this);
   readonly keepContext: KeepContext;
   readonly blockers: Blockers = new Blockers((wireName) => this.calls.read('inspect', [wireName]));
-  /** False until a client that connects in the background has a session, and has checked its endpoints. */
+  /**
+   * False while a client created with `background: true` has no session yet, or has not checked its endpoints' cluster
+   * IDs.
+   */
   isReady = true;
   isClosing = false;
   /** The cluster's feature level, as last reported by a node. */
@@ -567,9 +570,9 @@ export class ClientCore implements RequestHost {
     const isFinal = refusal.code === 'LOCKD_UNAUTHORIZED' || refusal.code === 'LOCKD_INVALID';
     if (!isFinal) return false;
     if (this.#opening === undefined) {
-      // An `open` with this log index was valid before, so the cluster's log was rolled back. Only the message text
-      // distinguishes this case from other invalid requests. That text comes from the replicated state machine, and
-      // never changes.
+      // The client had a session before, so it took the log index in its `open` request from this cluster. If the
+      // cluster now rejects that index as unknown, its log was rolled back. Only the message text identifies this case.
+      // The replicated state machine produces that text, so it never changes.
       if (refusal.code === 'LOCKD_INVALID' && /^openedAfter \d+ is not an index/.test(refusal.message))
         this.connector.sawRollback(this.timers.now());
       return false;

@@ -152,8 +152,8 @@ export class IncomingMessages {
   }
 
   /**
-   * Reads the ID of a cluster that was bootstrapped only after this connection's handshake. Calls `next`, which uses
-   * the new session, only if it is the expected cluster, because another one would reissue fencing tokens.
+   * Reads the cluster ID from a node that had none during the handshake, because its cluster was still bootstrapping.
+   * Calls `next` only if it is the expected cluster, because another cluster would reissue fencing tokens.
    */
   #askCluster(link: Link, next: () => void): void {
     this.#core.calls.read('status', []).then(
@@ -162,7 +162,7 @@ export class IncomingMessages {
         if (link !== this.#core.connector.link) return;
         if (typeof clusterId !== 'string' || this.#core.connector.learnClusterId(link, clusterId, succession)) next();
       },
-      // If the read fails, the request to open the session is treated as unanswered.
+      // If the cluster ID cannot be read, ignore the new session, as if the request to open it had got no response.
       () => {},
     );
   }

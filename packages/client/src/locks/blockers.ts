@@ -57,7 +57,8 @@ export class Blockers {
       const which = typeof wireNames === 'string' ? '' : `${JSON.stringify(ownName(wireName, prefix))} is taken: `;
       const blocker = { ...found, info, description: `${which}${description}${detailOf(info, ownSession, prefix)}` };
       if (blocker.because !== 'waiter') return blocker;
-      // The other waiters may be behind this request, so a name that is held or reserved is the better explanation.
+      // This name is blocked only by other waiters, which may even be behind this request. Report it only if none of
+      // the other requested names is held or reserved.
       queued ??= blocker;
     }
     return queued;
@@ -72,8 +73,8 @@ export class Blockers {
     const isOwn = ({ holders }: NameInfo): boolean => holders.some(({ session }) => session === ownSession);
     const first = blocker.info;
     const seen = new Set([first.name]);
-    // Skip the search if this client holds the lock itself and waits for many others. Its unrelated tasks would always
-    // seem to form a cycle.
+    // Skip the deadlock search if this client holds the blocking lock and also waits for more than two locks. Those
+    // waits probably belong to unrelated tasks, and would be mistaken for a cycle.
     if (isOwn(first) && awaitedByHolders(first).length > 2) return blocker;
     const paths = [{ last: first, names: [first.name] }];
     for (const { last, names } of paths) {

@@ -26,13 +26,14 @@ export class GrantDeadline {
   /** Unanswered `extend` requests. The server may already have applied any of them. */
   #extensions: readonly Extension[] = [];
   /**
-   * `extend` requests that were retried, and acknowledged after a newer one. The server's lease may follow any of them.
+   * `extend` requests that were retried, and acknowledged after a newer one. The server may have applied any of them
+   * last, so each one may determine the lease.
    */
   #late: readonly Extension[] = [];
 
   /**
-   * `leaseMs` and `maxHoldMs` each count from a moment before the server began to count them. Undefined means that the
-   * lock has no such limit.
+   * `leaseMs` counts from `leaseSince`, and `maxHoldMs` from `maxHoldSince`. Both instants must precede the server's
+   * start of that period. An undefined duration means no limit.
    */
   constructor(
     leaseMs: number | undefined,

@@ -40,8 +40,8 @@ export class GrantTimeBound {
   }
 
   /**
-   * Returns the latest time that is known to precede the grant, at least `since`. `isLeadersPush` means that the leader
-   * itself sent the grant, so it is later than the last acknowledged renewal.
+   * Returns the latest time that is known to precede the grant, but not earlier than `since`. `isLeadersPush` means
+   * that the leader itself announced the grant, which then happened after the last acknowledged session renewal.
    */
   notBefore(since: Instant, isLeadersPush: boolean): Instant {
     return laterOf(laterOf(since, this.#since), isLeadersPush ? this.#renewer.since : undefined);

@@ -83,7 +83,8 @@ export class Discard extends Operation {
 
   refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal)) return 'retry';
-    // After any other error, assume that the lock was granted, so that the client releases it and nothing leaks.
+    // The cancel has failed for good, so it is unknown whether the lock was granted. Assume that it was, so that the
+    // client releases it and no lock leaks.
     this.#onDone?.('granted');
     return undefined;
   }

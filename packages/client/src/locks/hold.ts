@@ -61,7 +61,8 @@ export class Hold implements Deadline {
   /** Whether the SDK is running a callback under this lock, as in `withLock`. */
   hasBody = false;
   /**
-   * Called when the lock is lost. The signal is not enough, because `close()` aborts it while the lock is still held.
+   * Called when the lock is lost. Listening to the lock's signal would not do, because `close()` also aborts that
+   * signal while the lock is still held.
    */
   onLost: (() => void) | undefined;
 
@@ -89,7 +90,7 @@ export class Hold implements Deadline {
   #wanted: ListenedSignal | undefined;
   #isAskedToStop = false;
   /**
-   * The session's lease renewer, while its `listenerCount` includes this lock because the application has read the
+   * The lease renewer whose `listenerCount` currently includes this lock. Set when the application reads the lock's
    * signal.
    */
   #countedIn: LeaseRenewer | undefined;
@@ -218,8 +219,8 @@ export class Hold implements Deadline {
         root.#deadline?.extended(extension, this.session.renewer?.hasGrace === true);
         root.#scheduleDeadline(this.#now());
       },
-      // Dropping a rejected extend can only leave more time, so the timer need not move: it checks the deadline again
-      // when it fires.
+      // If the server rejects the extend, the lock's deadline can only move later. The timer can stay as it is, because
+      // it checks the deadline again when it fires.
       onRefused: () => root.#deadline?.notExtended(extension),
     });
     const extension: Extension = { operation, leaseMs, since: now };
@@ -387,8 +388,8 @@ export class Hold implements Deadline {
       // The session has ended but this lock is not marked as lost yet. That happens in the abort listener of another
       // lock of the session.
       if (this.session.endReason !== undefined) this.lose(this.session.endReason);
-      // The lock may have expired by the wall clock only, and by too little for the timer queue to notice a clock jump.
-      // So check its expiry here.
+      // The wall clock may have jumped just past this lock's expiry, by too little for the timer queue to notice the
+      // jump. So check the expiry here too.
       else if (this.#lossReason === undefined && this.root.#ownRemainingMs(now) <= 0) this.root.#expire(now);
       else if (this.#lossReason === undefined && this.#ownRemainingMs(now) <= 0) this.#expire(now);
     }
@@ -396,8 +397,8 @@ export class Hold implements Deadline {
   }
 
   /**
-   * Set if the server ended the lock while its holder still relied on it, and the holder has released it since. This
-   * happens after a steal, or a suspension that neither clock showed. Another holder may have run concurrently.
+   * The error for a lock that the application released without knowing that the server had already ended it, for
+   * example after a steal or an undetected host suspension. Another holder may have run concurrently.
    */
   get lossWhileHeld(): LockLost | undefined {
     return this.#lossWhileHeld === undefined ? undefined : this.#lostError(this.#lossWhileHeld, 'applied');

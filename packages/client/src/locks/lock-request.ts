@@ -139,8 +139,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#askFromMs = this.#timeoutAtMs - Math.min(ASK_BEFORE_MS, waitMs / 2);
     this.#scheduleCheck(now);
     if (signal !== undefined) onAbort(signal, this);
-    // A request that could fail, steal or skip because the lock is busy must wait for this client's pending release of
-    // it. A plain waiting request just queues behind the release, and a re-entrant one shares a held lock.
+    // If this client is still releasing the same lock, delay any request whose result depends on whether the lock is
+    // busy (no wait, `steal` or `skipIfRunning`). A plain waiting request or a re-entrant one needs no delay.
     const { options, wireNames } = this.spec;
     const onlyWaits = waitMs > 0 && options?.steal === undefined && options?.skipIfRunning === undefined;
     if (!onlyWaits && !this.isReentry) this.barrier = this.host.calls.releaseBarrier(CALLS.acquire, wireNames);
@@ -174,8 +174,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#answerUntilMs = Number.POSITIVE_INFINITY;
     this.session.requests.set(this.seq, this);
     this.spec.onWaiting?.();
-    // Schedule the self-deadlock check again. It applies only to a queued request, so it had no effect if it ran before
-    // this response.
+    // Schedule the self-deadlock check again. That check ignores a request until the server has queued it, so the check
+    // did nothing if its timer fired before this response.
     if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.host.timers.schedule(this, this.#stuckFromMs);
     const maxHoldMs = this.spec.options?.maxHoldMs;
     const { renewer } = this.session;
@@ -282,8 +282,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const { onceKey, latch } = this.spec.options ?? {};
     const mayBeDone = onceKey !== undefined || latch !== undefined;
     if (reason === 'unknown' && this.#state === 'waiting' && !this.#isCancelled && mayBeDone) {
-      // The request reached the front of the queue while the client was disconnected, and ended because the job was
-      // done or the latch was open. Sending it again returns that result.
+      // The waiting request ended while the client was disconnected, probably because its `once` job was done or its
+      // latch opened. Send the request again to get that result.
       this.#leaveQueue();
       this.session.requests.delete(this.seq);
       this.#askAnew();
@@ -317,8 +317,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   override succeeded(value: unknown): void {
     if (this.#state === 'over' || this.#state === 'held') return;
     const isSkipped = (value as { readonly skipped?: unknown } | null)?.skipped === true;
-    // If the wait has just timed out, the caller has not been rejected yet, and this result is more useful than a
-    // timeout.
+    // Resolve even if the wait has just timed out. The caller's promise is still pending then, and this result is more
+    // useful than a timeout error.
     if (!this.#isCancelled || this.#isTimedOut) this.deferred.resolve(isSkipped ? this.#answers.skipped : undefined);
     this.#finish();
   }

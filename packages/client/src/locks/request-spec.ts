@@ -48,7 +48,7 @@ export interface OwnHold {
 
 export interface OwnLock {
   readonly hold: { isHeld(now: Instant): boolean };
-  /** The requested name that this lock holds, as the application wrote it. */
+  /** The name, as the application wrote it, that the caller both holds and requests. */
   readonly name: string;
   /** Whether the `reentrant` option would let the request share this lock. */
   readonly isShareable: boolean;

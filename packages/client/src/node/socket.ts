@@ -35,7 +35,7 @@ const OPTIONS: Options = {
  * which may be IPv6 on a host without IPv6.
  */
 const STEADY: Options = { ...OPTIONS, autoSelectFamilyAttemptTimeout: 60_000 };
-/** Endpoints whose last dial failed, so that the next one waits longer for the first IP address (`STEADY`). */
+/** Endpoints whose last connection attempt failed. Their next attempt waits longer for the host's first IP address. */
 const steadyNext = new Set<string>();
 /**
  * The number of dials so far, for each endpoint whose host name has several addresses. Each dial starts at the next

@@ -59,8 +59,8 @@ export interface CredentialUsage {
    */
   readonly keyedLocks: number;
   /**
-   * The number of finished-job records and latches that count towards this credential, because it has the longest `use`
-   * prefix that matches their name. Null while the node is still counting.
+   * The number of finished-job records and latches that count towards this credential. Each counts towards the
+   * credential whose `use` right has the longest prefix of its name. Null while the node is still counting.
    */
   readonly records: number | null;
   /** The estimated memory use of the job records and latches in `records`, in bytes. */

@@ -109,8 +109,8 @@ export interface Welcome {
   /** Set if an operator has created this cluster to replace a lost one. Otherwise null or absent. */
   readonly succession?: Succession | null;
   /**
-   * The family ID (see `Succession`) that a replacement cluster would get, if this node's embedded instances created
-   * one after all had lost their record of this cluster.
+   * The family ID (see `Succession`) that a replacement cluster would report if the application instances that embed
+   * lockd all lost their data and bootstrapped a new cluster.
    */
   readonly nextFamily?: string;
   readonly limits: { readonly maxFrameBytes: number; readonly maxNameBytes: number; readonly window: number };
@@ -723,7 +723,9 @@ export interface SemaphoreInfo {
   readonly taken: number;
   /** The largest limit among the holders, the reservations and the first waiter. */
   readonly largestLimit: number;
-  /** The source of the limit that currently applies. Absent if it is a holder beyond the first 1,000. */
+  /**
+   * Which party set the semaphore limit that currently applies. Absent if that is a holder other than the first 1,000.
+   */
   readonly limitFrom?: 'holder' | 'waiter' | 'reservation' | 'setLimit';
   /** The session and the request ID (handle) of the holder or waiter that sets the limit. */
   readonly session?: number;

@@ -61,7 +61,7 @@ export function readMsgpack(bytes: Uint8Array, given: MsgpackRules, from = 0, to
     if (cursor !== end) throw new ProtocolError(`the frame has ${end - cursor} bytes after the end of the value`);
     return value;
   } finally {
-    // Otherwise this variable would keep the whole frame in memory.
+    // Drop the reference to the input, which would otherwise keep the whole frame in memory.
     source = NOTHING;
   }
 }

@@ -12,7 +12,7 @@ const ESCAPE = '\ufdd0';
 const LONE_SURROGATE = /[\ud800-\udfff]/gu;
 const LONE_SURROGATE_OR_ESCAPE = /[\ud800-\udfff\ufdd0]/gu;
 
-// Most names are ASCII; this test is cheaper than the replacement.
+// Detects names that may need escaping. Most need none, and this check is cheaper than running the replacement.
 const NEEDS_ESCAPE = /[\ud800-\udfff\ufdd0]/;
 
 function escapeUnit(unit: string): string {

@@ -4,7 +4,10 @@
  */
 import type { ClientMessage, ServerMessage } from './messages.ts';
 
-/** Maps each of `Names` to its position. A name may be followed by a colon and a remark. */
+/**
+ * Maps each field name in `Names` to its index. In an entry such as `name: remark`, only the part before the colon
+ * counts.
+ */
 export type Positions<Names extends readonly string[]> = {
   readonly [Index in keyof Names & `${number}` as Names[Index] extends `${infer Name}:${string}`
     ? Name

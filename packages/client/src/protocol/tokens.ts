@@ -39,8 +39,8 @@ export function tokenLinesIn(content: string): TokenLine[] {
 export function tokensIn(content: string): string[] {
   const lines = tokenLinesIn(content);
   const tokens = lines.filter(({ kind }) => kind === 'token' || kind === 'secret');
-  // If the file has no other token, use a line such as `#five`. A node can have that auth token from its settings,
-  // where `#` does not start a comment.
+  // If the file has nothing else, treat a one-word line such as `#five` as the auth token, not as a comment. A node can
+  // be configured with such a token outside a token file.
   const found = tokens.length > 0 ? tokens : lines.filter(({ kind }) => kind === 'label');
   if (found.length === 0) throw new Error('the file has only comments: write an auth token into it');
   return found.map(({ text }) => text);

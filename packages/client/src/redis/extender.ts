@@ -42,8 +42,8 @@ export class Extender {
     const { restMs, lengthMs } = grant;
     if (restMs === Number.POSITIVE_INFINITY) return Math.max(durationMs, requestTimeoutMs);
     const lateMs = Math.min(LATE_EXTEND_MS, requestTimeoutMs);
-    // If the known lease is over, or is about to end for a lock that another process has released, it sets no deadline.
-    // Use a fixed timeout, because libraries repeat their extend until the lease ends.
+    // The end of the lease is no useful deadline if it has passed, or if it is near and another process has released
+    // the lock. Use a short fixed timeout then. Lock libraries repeat their extend until the lease ends.
     if (restMs <= 0 || (grant.isReleasedElsewhere && restMs <= lateMs + MARGIN_MS)) return lateMs;
     return restMs - Math.min(MARGIN_MS, lengthMs / 20, restMs / 2);
   }
@@ -81,8 +81,8 @@ export class Extender {
     const ageMs = this.#port.stopwatch();
     let isOver = false;
     const restMs = (): number => (isOver ? 0 : timeoutMs - ageMs());
-    // Restrict the extend in Redis to the known lease only while that lasts. After its end, another process may have
-    // extended the lock.
+    // While the known lease lasts, make Redis ignore this extend if it arrives after that lease. Once the lease is
+    // over, set no such condition, because another process may have extended the lock.
     const during = grant.restMs > 0 ? grant.inRedis : undefined;
     grant.mayEndIn(durationMs);
     const results = [this.#keepTrying(restMs, (ms) => this.#extendInLockd(grant, durationMs, ms))];

@@ -3,8 +3,8 @@ import type { Stopwatch } from '../api/redis-port.ts';
 import type { RedisLease } from './old-redis.ts';
 
 /**
- * Expired locks are pruned once the adapter tracks more than this many names, or twice as many as after the last
- * pruning.
+ * The adapter first prunes expired locks when it tracks this many names. Later it also waits until the number has
+ * doubled since the last pruning.
  */
 const FEW_NAMES = 1000;
 /**
@@ -42,7 +42,7 @@ export class Grant {
   leastMs = 0;
   /** During a migration (the `also` option), the last lease that Redis has acknowledged. */
   inRedis: RedisLease | undefined;
-  /** Time since an extend reported the lock as lost although lockd may still have it. */
+  /** Returns the time since the adapter reported a failed extend as a lost lock. lockd may still hold that lock. */
   sinceGivenUpMs: (() => number) | undefined;
   /** The sequence number of the latest command that extends this lock. */
   latestExtend = 0;
@@ -136,8 +136,8 @@ export class Grants {
   }
 
   /**
-   * Whether the adapter considers itself the holder. A release of these names then targets this acquisition, and not
-   * whoever holds them when it arrives.
+   * Whether the adapter considers itself the holder of this lock. If so, it releases the lock by its fencing token, so
+   * that a delayed release cannot free a later holder's lock.
    */
   isOwn(grant: Grant): boolean {
     return grant.token !== null && (grant.restMs > 0 || this.isGivenUp(grant));

@@ -15,8 +15,8 @@ const PLACEHOLDER = '(locked in lockd)';
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
 /**
- * During a migration, the release in Redis waits at most this long for the release in lockd. If it came later, it could
- * delete the next holder's key.
+ * During a migration, a lock is released first in lockd and then in Redis. Redis is delayed by at most this long,
+ * because a late release there could delete the next holder's key.
  */
 const LOCKD_FIRST_MS = 50;
 
@@ -197,7 +197,8 @@ export class LockStore {
       } catch (error) {
         return await this.#giveUp(own.names, own.value, error);
       }
-      // If the lease ran out while this command was pending, the name may belong to the next holder.
+      // The extend failed. Unless another process released the lock, its lease has run out and the key may have a new
+      // holder, whose expiry must not change.
       if (!own.isReleasedElsewhere) return false;
     }
     return await this.#queues.run(keys.keys, () => this.#readAndExpire(key, durationMs, command));
@@ -210,7 +211,8 @@ export class LockStore {
     const known = this.#grants.of(key);
     if (known !== undefined && this.#grants.isOverdue(known) && known.token !== entry?.token) return false;
     if (entry === null) {
-      // An instance that uses only Redis may hold it.
+      // The key is free in lockd. During a migration, an application instance that uses only Redis may still hold it
+      // there.
       const old = this.#old;
       const value = (await old?.get(key)) ?? null;
       if (old === undefined || value === null || known?.value === value) return false;
@@ -224,8 +226,8 @@ export class LockStore {
     const grant = this.#grantOf(keys.keys, entry.value, [entry]);
     if (durationMs > 0) return await this.#extendGrant(keys, grant, durationMs, command);
     this.#refusals.forgetReads(keys.keys);
-    // Pass no known lease: the read has just found the lock, so the end of an earlier lease must not prevent the
-    // release in Redis.
+    // Release the key in Redis without a deadline (`undefined`). The read has just shown that the lock is held, so the
+    // end of a lease that this adapter knew earlier is irrelevant.
     return (await this.#releaseBoth(keys, grant.value, undefined, this.#releaseGrant(grant, keys.keys))) > 0;
   }
 
@@ -236,19 +238,21 @@ export class LockStore {
     const known = this.#grants.find(names, value);
     if (isOneGrant && known?.token === token) return known;
     const grant = new Grant(names, value, isOneGrant ? token : null, this.#port.stopwatch());
-    // Do not replace the records of known locks if the command names only part of a lock, or several locks.
+    // Remember this lock only if the keys belong to one acquisition that is not known yet. A command on part of a lock,
+    // or on several locks, must not overwrite what the adapter knows about them.
     if (isOneGrant && this.#grants.of(names[0] as string)?.token !== token) this.#grants.add(grant);
     return grant;
   }
 
   async #extendGrant(keys: RedisKeys, grant: Grant, durationMs: number, command: number): Promise<boolean> {
-    // A later extend overtook this one while this one was reading the lock. The later duration applies, so do nothing.
+    // A newer extend command was sent while this command was reading the lock. The newer duration must win, so do
+    // nothing.
     if (grant.latestExtend > command) return true;
     grant.latestExtend = command;
     if (grant.token === null) for (const name of grant.names) this.#grants.of(name)?.mayEndIn(durationMs);
     if (await this.#extender.extend(keys, grant, durationMs)) return true;
-    // During a migration, only one of lockd and Redis may have lost the lock, so remember that it still needs a
-    // release.
+    // During a migration, the lock may be lost in one store (lockd or Redis) but still held in the other. Remember it,
+    // so that it is still released.
     if (this.#old !== undefined && !grant.isReleasedElsewhere) grant.sinceGivenUpMs = this.#port.stopwatch();
     // Forget the lock only if this adapter never held it. Otherwise its holder may still send a `DEL`.
     else if (grant.lengthMs === 0) this.#grants.forget(grant);
@@ -275,8 +279,9 @@ export class LockStore {
   // Releasing locks.
 
   /**
-   * Resolves with the number of names that were released in lockd or Redis. A `value` of null (`DEL`) matches any
-   * holder, except the next holder of a lock that this adapter holds or has recently let expire.
+   * Releases a lock, and resolves with the number of keys that were released in lockd or Redis. A `value` of null
+   * (`DEL`) releases any holder's lock. But if this adapter holds the key or its lock has recently expired, `DEL`
+   * affects only that lock, never a later holder's.
    */
   release(keys: RedisKeys, value: string | null): Promise<number> {
     const names = namesOf(keys);
@@ -347,8 +352,8 @@ export class LockStore {
     const wasRefused = value !== null && this.#refusals.has(names, value);
     const release = (): Promise<number> =>
       this.#port.release(names, value, null).then((count) => {
-        // The released lock may have been this adapter's own, if its acquire was still pending at the call. Forget it
-        // in that case.
+        // If an acquire of this adapter was still pending when the release was called, the release may have freed that
+        // new lock. So forget every remembered lock that the release matches.
         for (const grant of names.map((name) => this.#grants.of(name)))
           if (grant !== undefined && (value ?? grant.value) === grant.value) this.#grants.forget(grant);
         return count;
@@ -375,13 +380,14 @@ export class LockStore {
     grant.isReleasing = grant.isReleaseSent = true;
     return released.then(
       (count) => {
-        // Check that the lock is still the known one: if this adapter has sent a new acquire since, a release by value
-        // could free that lock.
+        // If the release by fencing token found nothing although the lease still runs, release by value below. Skip
+        // that if this adapter has sent a new acquire since, because a release by value could free the new lock.
         const isHandedOver =
           count === 0 && isFirst && grant.leastRestMs > 0 && this.#grants.find(names, null) === grant;
         this.#grants.forget(grant);
         if (!isHandedOver) return count;
-        // Another process has released the lock, and may have taken it again with this value.
+        // Another process has released this adapter's lock, and may have acquired the key again with the same value.
+        // Redis would delete that new lock, so do the same.
         this.#refusals.forgetReads(names);
         return this.#port.release(names, grant.value, null);
       },
@@ -406,7 +412,7 @@ export class LockStore {
     // The cast is safe: only locks with a known fencing token are released in the background.
     const token = grant.token as number;
     grant.cleanup ??= (this.#port.releaseInBackground?.(names, value, token) ?? this.#port.release(names, value, token))
-      // Keep the record, with its lease ended, because the caller may repeat a release that has rejected.
+      // Keep remembering the lock, marked as ended, because the caller got an error and may send its release again.
       .then(() => grant.endLease())
       .finally(() => {
         grant.cleanup = undefined;
@@ -480,7 +486,7 @@ function isHeld(grant: Grant | undefined): grant is Grant {
   return grant !== undefined && grant.restMs > 0 && !grant.isReleasing && !grant.isReleasedElsewhere;
 }
 
-/** Whether lockd has refused a release, so that it must not happen in Redis either. */
+/** Whether `error` means that lockd refused a release for good. The key must then not be released in Redis either. */
 function isFinalRefusal(error: unknown): boolean {
   return error instanceof LockdError && error.code === 'LOCKD_CONFLICT';
 }

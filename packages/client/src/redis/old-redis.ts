@@ -113,7 +113,10 @@ export class OldRedis {
     }
   }
 
-  /** Resolves with undefined if the value does not hold all keys. */
+  /**
+   * Extends the lock in Redis, and resolves with its new lease. Resolves with undefined unless every key is set to
+   * `value`.
+   */
   extend(
     keys: RedisKeys,
     value: string,

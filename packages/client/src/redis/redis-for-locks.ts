@@ -132,8 +132,8 @@ function adapterFor(client: LockClient, store: LockStore, port: RedisPort, repor
       );
       return reply;
     },
-    // Yield to the event loop only after many replies. Yielding each time would let `close()` overtake a release that
-    // must load its script first.
+    // Yield to the event loop only after many replies. If every reply yielded, `close()` could finish between a
+    // library's `SCRIPT LOAD` and the release that follows it.
     async answerAtOnce(replyOf) {
       port.expectCommand();
       if (repliesAtOnce++ === 0)

@@ -2,12 +2,13 @@ import type { RedisEntry } from '../protocol/index.ts';
 import type { Port } from './port.ts';
 
 /**
- * How long a failed acquire is remembered. A later attempt counts as a first one, and is sent without a read before it.
+ * How long the adapter remembers that a lock was busy. Until then, a retry of the acquire first checks the lock with a
+ * cheap read.
  */
 const KEEP_MS = 60_000;
 /**
- * The most busy locks, and values of failed acquires, that are remembered. Forgetting one only costs an extra log
- * write.
+ * The maximum number of busy locks that the adapter remembers, and of lock values from failed acquires. Forgetting an
+ * entry only costs an extra write to the Raft log.
  */
 const MAX_REFUSALS = 10_000;
 
@@ -15,8 +16,8 @@ interface Refusal {
   readonly nameCount: number;
   ageMs: () => number;
   /**
-   * The latest read of a single-key lock. Its result is reused for all commands up to the number `command`, which were
-   * made before the read began.
+   * The latest read of a single-key lock. Commands with a sequence number up to `command` were issued before that read
+   * began, so they can reuse its result.
    */
   read: { readonly command: number; readonly entries: readonly (RedisEntry | null)[] } | undefined;
 }

@@ -57,8 +57,8 @@ class Analysis {
   #value: Input | string | undefined;
   #expiry: Expiry | undefined;
   /**
-   * The script arguments that are multiplied. Lua would fail unless they are numbers, so only the duration may be among
-   * them.
+   * The arguments that the Lua script multiplies by a number. Only the duration may be multiplied, because Lua would
+   * fail on a key or lock value that is not numeric.
    */
   readonly #multiplied: Input[] = [];
   readonly #reached = new Set<Statement>();
@@ -175,7 +175,7 @@ class Analysis {
 
   #areEqual(left: Value, right: Value): boolean {
     if (isLiteral(left) && isLiteral(right)) return left === right;
-    // A missing key reads as false, which equals no argument.
+    // In Lua, `GET` of a missing key returns false, which is never equal to a script argument.
     if (left === false || right === false) return false;
     const other = left === STORED ? right : right === STORED ? left : undefined;
     if (other === null) return false;

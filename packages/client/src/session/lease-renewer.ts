@@ -40,8 +40,8 @@ export class LeaseRenewer {
   #unansweredSince: Instant | undefined;
   #stamp = 0;
   /**
-   * The number of lock signals that must abort if the session is lost. The session counts as lost earlier by the time
-   * that takes.
+   * The number of lock signals that must abort if the session is lost. The client gives up the session early enough to
+   * abort them all before the TTL ends.
    */
   listenerCount = 0;
   readonly #sent = new Map<number, Instant>();

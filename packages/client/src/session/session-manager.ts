@@ -168,8 +168,8 @@ export class SessionManager {
     const session = this.#current;
     const { renewer } = session;
     if (renewer === undefined || session.isOver) return;
-    // After a pause, the process only needs to renew. Report the session as suspect only if that renewal is not
-    // answered.
+    // After a process pause, a renewal is overdue although the cluster may be healthy. So emit `suspect` only if the
+    // session is disconnected or a renewal has gone unanswered.
     const isSuspect =
       renewer.state(now) === 'suspect' && (this.#isSuspect || !session.isAttached || renewer.isUnanswered(now));
     if (isSuspect === this.#isSuspect) return;
@@ -320,8 +320,8 @@ export class SessionManager {
   ended(id: number, now: Instant): void {
     const session = this.find(id);
     if (session === undefined) return;
-    // The server did not end the session on its own if this answers the client's `close`, or if the client only
-    // inferred the end from a closed connection.
+    // Record whether the server ended the session unexpectedly. That is not the case if the client requested the end
+    // with `close`, had already given the session up, or only inferred the end from a closed connection.
     session.isEndedByService = this.#isLinked && session.closing === undefined && session.state(now) !== 'lost';
     if (session === this.#current && !this.#host.isClosing) this.#lose('session-ended', now, true);
     else session.end('session-ended', closedError());
@@ -356,8 +356,8 @@ export class SessionManager {
     if (session === undefined) return;
     if (number === 0) this.#attachRefused(session, refusal, now);
     else if (refusal.code === 'LOCKD_SESSION_EXPIRED') {
-      // The session has either ended or is not attached here. An attach finds out which, and then resends unanswered
-      // operations.
+      // This error means that the session has ended, or is not attached to this connection. Attach it again to find out
+      // which. If it still exists, its unanswered operations are then resent.
       const isAbandoned = session.isOver && session.closing?.seq !== number;
       if (session.isAttached && !isAbandoned) this.attach(session, now);
     } else {
@@ -483,8 +483,8 @@ export class SessionManager {
       if (this.#probes.size >= MAX_PROBES) this.#probes.clear();
       const id = this.#host.nextId();
       this.#probes.set(id, session);
-      // Query with an attach under epoch 1, which is always rejected. The error shows whether the session exists,
-      // without renewing it or skipping a `lockDelay`.
+      // Ask whether the session still exists by sending an `attach` with the stale epoch 1. The server always rejects
+      // it, so the session is unaffected, and the error code gives the answer.
       this.#host.send(['attach', id, session.id, session.nonce, 1]);
     }
     return false;

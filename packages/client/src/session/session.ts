@@ -59,7 +59,7 @@ export class Session {
   attachId = 0;
   /** Why the session's locks were lost. Undefined until the session has ended. */
   endReason: LossReason | undefined;
-  /** Whether the server ended the session at a time when this client could still rely on it. */
+  /** Whether the server ended the session while this client still considered it valid. */
   isEndedByService = false;
   /** Whether the cluster has responded that the session does not exist. See `SessionManager.confirmEnd`. */
   isEndConfirmed = false;
@@ -254,9 +254,8 @@ export class Session {
   }
 
   /**
-   * Returns the latest time that is known to precede a grant, from which its lease can safely be counted. `after` is
-   * the session's last operation that was in the log at the grant, so the grant is later than that operation's send
-   * time.
+   * Returns the latest time that is known to precede a grant, from which the lease can safely be counted. `after` is
+   * the sequence number of the session's last operation in the log before the grant, so it was sent before the grant.
    */
   notBefore(after: number, operation: Operation): Instant | undefined {
     const remembered =
@@ -279,9 +278,9 @@ export class Session {
   refused(seq: number, refusal: Refusal): Operation | undefined {
     const unanswered = this.#unanswered[seq & MASK];
     if (unanswered?.seq === seq && isWorthRetrying(refusal)) {
-      // Only the response to an operation that was sent once proves that it had no effect. An earlier copy on a broken
-      // connection may have been applied. Under a new number it would be applied twice, and an acquire would wait
-      // behind its own unknown grant. So keep the number until the state machine responds.
+      // An error proves that an operation had no effect only if the operation was sent once: an earlier copy may have
+      // been applied. Resending it under a new sequence number could then apply it twice, and an acquire would wait for
+      // its own lock. So keep the sequence number until the state machine responds.
       if (unanswered.isRepeated || refusal.outcome !== 'not-applied') return unanswered;
     }
     const operation = this.#answer(seq);
@@ -309,8 +308,8 @@ export class Session {
       token,
       detail,
       isAnswer && !operation.isRepeated,
-      // Only a notification is known to be sent right after the grant. The response to a resent acquire may come much
-      // later.
+      // Whether the leader pushed this grant as it happened. A response does not count, because the response to a
+      // resent acquire may describe a much older grant.
       !isAnswer && isLeader,
     );
   }
@@ -352,7 +351,7 @@ export class Session {
     }
   }
 
-  /** The program has released a lost lock, so its work under that lock is over. */
+  /** Records that the application has released a lost lock of a session that an operator is ending. */
   vacate(hold: object): void {
     if (this.lingering?.delete(hold) === true && this.lingering.size === 0) this.onVacated?.();
   }
@@ -446,8 +445,8 @@ export class Session {
   #answer(seq: number): Operation | undefined {
     const slot = seq & MASK;
     const operation = this.#unanswered[slot];
-    // A notification for a waiting acquire reuses its sequence number. That acquire was already answered, so no
-    // operation is found.
+    // There may be no such operation: the server's later notifications about a queued acquire carry the acquire's
+    // sequence number, although the acquire has already been answered.
     if (operation === undefined || operation.seq !== seq) return undefined;
     this.#unanswered[slot] = undefined;
     this.#unansweredCount--;

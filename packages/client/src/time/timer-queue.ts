@@ -13,7 +13,10 @@ export interface TimerQueueOwner {
   onTime(now: Instant): void;
   /** Whether no connection keeps the process alive. */
   readonly isAlone: boolean;
-  /** Whether a caller is waiting for something that has no timer of its own. Read only if `isAlone` is true. */
+  /**
+   * Whether a caller waits for a response without a timeout, so that the timer must keep the process alive. Used only
+   * if no connection does that (`isAlone`).
+   */
   readonly isAwaited: boolean;
   /** Whether the client holds locks, or waits for some. */
   readonly hasRequests: boolean;
@@ -22,9 +25,9 @@ export interface TimerQueueOwner {
 /** If the wall clock and the monotonic clock drift apart by more than this, all lock expiries are checked again. */
 const SKEW_TOLERANCE_MS = 20;
 /**
- * Timers stop while the host is suspended, and only the wall clock shows that. So the client polls the wall clock at
- * this interval while it has locks or waits. This plus the tolerance above is less than the margin of the shortest
- * lease (lease-clock.ts).
+ * How often the client polls the wall clock while it holds or waits for locks. Timers stop while the host is suspended,
+ * and only the wall clock reveals that. This interval plus `SKEW_TOLERANCE_MS` must stay below the safety margin of the
+ * shortest lease (lease-clock.ts).
  */
 const POLL_MS = 75;
 /** A pause of the process is reported as the cause of an expiry if it lasted at least this fraction of the lease. */
@@ -114,7 +117,8 @@ export class TimerQueue {
     this.#noteInterruptions(now);
     const last = this.#interruption;
     if (last === undefined || last.ms < leaseMs * INTERRUPTED_SHARE) return undefined;
-    // Blame only a recent pause. After an earlier one, there was still time to renew or release the lock.
+    // Report a process pause as the cause of the expiry only if it was recent. After an earlier pause, there was still
+    // time to renew or release the lock.
     return now.monotonicMs - last.endMs < leaseMs / 2 ? last : undefined;
   }
 

@@ -208,7 +208,8 @@ export class ScriptedCluster extends GatewayFixture {
 
   /** Ends a waiting or granted request without notifying its client. */
   drop(session: number, handle: number): void {
-    // Submitted as an operation of the client, with a sequence number that the client has not reached.
+    // Commit a cancel in the client's name. Use a high sequence number, so that it cannot collide with the client's
+    // own.
     this.command([OP.cancel, session, this.table.epochOf(session) as number, 1000 + handle, 0, handle]);
   }
 

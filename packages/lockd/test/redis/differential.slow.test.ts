@@ -22,8 +22,8 @@ let client: LockClient;
 const newAdapter = () => redisForLocks<Redis>(client, { onError: () => {} });
 
 /**
- * The adapter runs in virtual time. Redis gets durations multiplied by this factor, so that real time is negligible,
- * and the test shortens them whenever virtual time passes.
+ * The adapter runs in virtual time, and Redis in real time. Redis gets all durations multiplied by this factor, so that
+ * its keys never expire by themselves. The test shortens their TTLs whenever virtual time passes.
  */
 const SCALE = 10_000;
 /**
@@ -42,7 +42,9 @@ const EXTEND = `local value = redis.call('get', KEYS[1])
   return redis.call('pexpire', KEYS[1], ARGV[2])`;
 const shaOf = (lua: string): string => createHash('sha1').update(lua).digest('hex');
 
-/** A duration that `withScale` multiplies for the real Redis, in the unit of its command. */
+/**
+ * Marks a command argument as a duration, which `withScale` multiplies by `SCALE` before it is sent to the real Redis.
+ */
 class Scaled {
   readonly amount: number;
 
@@ -65,7 +67,8 @@ function calls(): fc.Arbitrary<Call> {
   const { scripts: redlock } = new Redlock5([newAdapter()]) as unknown as {
     readonly scripts: Record<`${'acquire' | 'extend' | 'release'}Script`, { readonly value: string }>;
   };
-  // The adapter changes a lock with several names only as a whole, so only Redlock's scripts write these two keys.
+  // Two keys that are always locked together, by Redlock's scripts. Other commands must not write them, because the
+  // adapter cannot change only part of a multi-key lock.
   const pair = ['x', 'y'];
   const key = fc.constantFrom('a', 'b', 'ü 1');
   return fc

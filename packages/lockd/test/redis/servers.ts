@@ -128,14 +128,14 @@ export class LockdProcesses {
 export class Proxies {
   readonly #servers: Server[] = [];
   readonly #sockets: Socket[] = [];
-  /** What happens when the silence ends. Undefined while bytes pass. */
+  /** The actions that are delayed until the proxies forward traffic again. Undefined while they are forwarding. */
   #held: (() => void)[] | undefined;
 
   /** Resolves to a port that leads to `port`. */
   async listen(port: number): Promise<number> {
     const server = createServer({ noDelay: true }, (near) => {
       this.#sockets.push(near.on('error', () => {}));
-      // A connection that is dialed during the silence never reaches the server.
+      // A connection that is opened while the proxies block traffic never reaches the server.
       if (this.#held !== undefined) return void this.#held.push(() => near.destroy());
       const far = createConnection({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {});
       this.#sockets.push(far);

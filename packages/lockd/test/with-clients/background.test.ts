@@ -39,7 +39,7 @@ test.each([
   [2, 1000, ['LOCKD_UNSUPPORTED']],
   [3, 20_000, ['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']],
 ])(
-  'in a cluster at feature level %i, level-3 calls that a client makes %i ms before it can first connect end with %j',
+  'calls made before a client can connect wait for the cluster: at feature level %i and after %i ms offline, level-3 calls end with %j',
   async (level, downMs, codes) => {
     expect(await earlyCalls(level, downMs)).toEqual(new Set(codes));
   },

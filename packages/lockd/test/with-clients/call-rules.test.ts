@@ -277,7 +277,7 @@ describe('close()', () => {
     },
   );
 
-  test('close({ drain }) allows new calls from a running withLock() callback, and only some calls from elsewhere', async () => {
+  test('during close({ drain }), a running withLock() callback can still make new calls, while other code can make only a permitted subset', async () => {
     const scene = await open();
     const { client, cluster } = scene;
     // Leave out `election.run`, because a closing client never becomes the leader.

@@ -67,7 +67,7 @@ test('a shared withLock() nested in a shared withLock() of the same name is gran
   expect([read, await cluster.advanceUntil(written)]).toEqual(['read', 'written']);
 });
 
-test('the other names of a stolen acquireAll, including re-entered ones, are free as soon as its client is notified', async () => {
+test('if one lock of an acquireAll() is stolen, its other locks, even re-entered ones, are freed as soon as the holder is notified', async () => {
   const all = await one.acquireAll(['x', 'y']);
   const inner = await one.acquire('y', { reentrant: all });
   await other.acquire('x', { steal: true });

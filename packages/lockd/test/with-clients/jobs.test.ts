@@ -48,7 +48,7 @@ describe('skipIfRunning', () => {
     expect(await keysOf(a, 'sync')).toEqual(['18:00']);
   });
 
-  test('cronJob() with skipIfRunning waits instead of skipping if a plain lock holds its name', async () => {
+  test('cronJob() with skipIfRunning waits, and does not skip, if its lock is held by withLock() rather than by another job', async () => {
     const { cluster, a, b } = await setUp();
     const maintenance = a.withLock('sync', () => cluster.sleep('5s'));
     await cluster.advance(100);

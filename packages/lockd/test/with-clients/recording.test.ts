@@ -104,8 +104,8 @@ describe.each([
         drain,
         'recorded',
       ],
-      // During a drain, an election leader waits only for the jobs inside its callback, so here its signal aborts
-      // immediately.
+      // An election leader's signal is delayed during a drain only for jobs that run inside the leader's callback. Here
+      // the election runs inside the job, so the signal aborts immediately.
       [
         'is held inside the job, its signal is read, and the job ends within the drain',
         around,
@@ -159,7 +159,7 @@ describe.each([
         'recorded',
       ],
     ])(
-      'a job is marked done only if no abort signal may have cut it short, when a second lock %s',
+      'a once() or cronJob() job is recorded as done only if no abort signal may have interrupted it (case: a second lock %s)',
       async (_what, program, event, outcome) => {
         expect(await run(program(), event)).toEqual({ job: outcome });
       },
@@ -226,12 +226,15 @@ describe.each([
       close,
       'recorded',
     ],
-  ])('a job is marked done only if nothing may have cut it short, when %s', async (_what, program, event, outcome) => {
-    await other.acquire('taken');
-    expect(await run(program(), event)).toEqual({ job: outcome });
-  });
+  ])(
+    'a once() or cronJob() job is recorded as done only if nothing may have interrupted it (case: %s)',
+    async (_what, program, event, outcome) => {
+      await other.acquire('taken');
+      expect(await run(program(), event)).toEqual({ job: outcome });
+    },
+  );
 
-  test('a job does not start if close() has already aborted the signal of an enclosing lock', async () => {
+  test('a once() or cronJob() job does not start if close() has already aborted the signal of an enclosing lock', async () => {
     const program = client.withLock('x', ({ signal }) => work(signal).then(() => job(() => work(signal))));
     expect([await run(program, close), started]).toEqual([{ job: 'client-closed' }, []]);
   });
@@ -335,7 +338,7 @@ describe.each([
         ['20s', 'recorded'],
         ['1s', 'client-closed'],
       ] as const)(
-        'during a drain of %s, an election leader’s new job is rejected only once the leader’s signal aborts',
+        'during close() with a drain of %s, a job that an election leader starts is rejected only after the leader’s signal has aborted',
         async (time, outcome) => {
           let wasAborted: boolean | undefined;
           const program = lead(({ signal }) => {

@@ -48,7 +48,7 @@ test('a re-entry cannot downgrade the exclusive lock around it', async () => {
   expect(await other.tryAcquire('x', { mode: 'shared' })).toMatchObject({ ok: true });
 });
 
-test('a shared re-entry that outlives its exclusive lock lets a nested shared lock pass a waiting writer', async () => {
+test('a caller that holds only a shared re-entry of its released exclusive lock gets another shared lock ahead of a waiting writer', async () => {
   const [reader, writer] = [await cluster.connect({ deadlockAfter: '3s' }), await cluster.connect()];
   const outer = await reader.acquire('x');
   const written = writer.withLock('x', () => 'written');

@@ -149,7 +149,7 @@ test.each(FAULTS.map((_, round) => round))(
         name !== 'minutely' || done.includes(label(name, tick)) || !(wasDuringRun(tick) || wasSuperseded(tick)),
     );
     expect(problems).toEqual([]);
-    // Only ticks that the wall clocks have jumped over are too late, and each is reported once.
+    // A run may be reported as missed only if the test's clock jumps skipped its scheduled time, and only once.
     const dropped = missed.map(([name, tick]) => label(name, tick));
     expect(expected.filter(([name, tick]) => dropped.includes(label(name, tick)))).toEqual([]);
     expect(dropped).toEqual([...new Set(dropped)]);

@@ -25,7 +25,7 @@ function cuttable(): { readonly transport: Transport; cut: boolean } {
   return line;
 }
 
-test('stealing one name of an acquireAll keeps the others reserved until the partitioned holder’s lease ends', async () => {
+test('if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed', async () => {
   const cluster = await TestNodes.start(1);
   const endpoints = [(await cluster.leader()).clientUrl];
   const line = cuttable();
@@ -45,7 +45,7 @@ test('stealing one name of an acquireAll keeps the others reserved until the par
   }
 });
 
-test('stealing one name of an acquireAll frees the others as soon as the holder is notified', async () => {
+test('if one lock of an acquireAll() is stolen, its other locks are freed as soon as the holder is notified', async () => {
   await using cluster = await testCluster();
   const [holder, thief] = [await cluster.connect(), await cluster.connect()];
   const both = await holder.acquireAll(['x', 'y']);
