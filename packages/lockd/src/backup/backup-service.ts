@@ -88,7 +88,7 @@ export class BackupService {
       if (this.#open.size >= MAX_OPEN)
         return refused('busy', `${MAX_OPEN} backups are being read from ${self}: try again when they are done`);
       const source = await storage.openSnapshot();
-      // If the node has stopped meanwhile, nothing would close the source later.
+      // Do not keep the snapshot open if the node has stopped meanwhile, because nothing would close it later.
       if (source !== undefined && source.metadata.index >= atLeast && !this.#isStopped) return this.#keep(source);
       await source?.close();
       if (!isAsked && driver.status().appliedIndex >= atLeast) {

@@ -9,8 +9,8 @@ const CLOCK_TOLERANCE_MS = 60_000;
 const INDEX_MAX = 2 ** 52;
 /**
  * Margin added to `--above`, the highest fencing token that the operator knows of. The old log may have continued past
- * that token, and clients refuse a cluster that begins below an index that they have seen. First indexes are times in
- * microseconds, so the margin is only one second, and a later recovery still begins above it.
+ * that token, and clients refuse a cluster that begins below an index that they have seen. A new log normally begins at
+ * the Unix time in microseconds, so this margin equals one second, and a later recovery still begins higher.
  */
 const ABOVE_MARGIN = 1_000_000;
 const YEAR_MS = 31_556_952_000;

@@ -34,7 +34,7 @@ const DROPPED = /socket hang up|ECONNRESET|EPIPE/;
 export async function livingPeers(members: readonly NamedAddress[], network: Network): Promise<LivingPeer[]> {
   const names = new Map(members.map(([name, address]) => [address, name]));
   const results = [...names].map(async ([address, name]): Promise<LivingPeer[]> => {
-    // Send the probe under another member's name, because versions before 0.3.0 answer only known members.
+    // Pretend to be another member of the same cluster, because nodes before 0.3.0 answer only members that they know.
     const [sender = 'recover'] = members.find(([other]) => other !== name) ?? [];
     const result = await new Promise<InquiryResult>((resolve) => {
       inquire(address, () => helloOf(sender), network, resolve);

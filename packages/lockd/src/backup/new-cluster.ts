@@ -19,7 +19,7 @@ export interface NewCluster {
   readonly family: string | undefined;
   /** ID of the cluster whose data is recovered. Empty or absent if it is unknown. */
   readonly source?: string;
-  /** State with which the cluster begins. `index` and `term` are those at which its log begins. */
+  /** The new cluster's initial lock table. The log begins at `index` and `term` below. */
   readonly table: LockTable;
   readonly index: number;
   readonly term: number;

@@ -5,18 +5,21 @@ import { durationText } from '../support/duration-text.ts';
 /** Minimum pause after a recovery. Sessions opened after the backup may have a longer TTL than any in the backup. */
 const PAUSE_MIN_MS = 60_000;
 /**
- * Upper bound on the recovery pause that keyed leases and already closed sessions can cause. Otherwise one session with
- * a TTL of a day would delay every later recovery by a day.
+ * A recovered cluster waits for old leases to expire before it grants locks. This caps the wait for HTTP and Redis
+ * locks and for already closed sessions. Otherwise one session with a TTL of a day would delay every later recovery by
+ * a day.
  */
 const PAUSE_CAP_MS = 600_000;
 
 /** Describes which of a lost cluster's leases expire during the pause before the recovered cluster grants locks. */
 export interface PauseCoverage {
-  /** Session TTLs and keyed leases of at most this length expire during the pause. */
+  /**
+   * Session TTLs, and leases of HTTP and Redis locks, of at most this length expire during the pause after a recovery.
+   */
   readonly coveredTtlMs: number;
   /** Longest session TTL recorded in the recovered data. Below cluster level 3, only open sessions are recorded. */
   readonly longestTtlMs: number;
-  /** Longest lease that a keyed lock ever had. Absent if there never was one. */
+  /** Longest lease that any HTTP or Redis lock ever had. Absent if there never was such a lock. */
   readonly longestKeyedLeaseMs?: number;
 }
 
@@ -46,8 +49,8 @@ export function pauseAssumptions(coverage: PauseCoverage): readonly string[] {
 }
 
 /**
- * Returns the output lines that explain which keyed locks stay reserved after a recovery. `withoutExpiry` lists the
- * unescaped names of the locks that had no lease.
+ * Returns the output lines that explain which HTTP and Redis locks stay reserved after a recovery. `withoutExpiry`
+ * lists the unescaped names of the locks that had no lease.
  */
 export function keyedReservations(
   { longestKeyedLeaseMs }: PauseCoverage,

@@ -25,7 +25,7 @@ export function recoveredState(table: LockTable, index: number, term: number): L
 }
 
 function* recoveredRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
-  // A recovered table keeps no nonces of ended sessions, so the `watermark` that tracks them starts at 0.
+  // `watermark` tracks the stored nonces of ended sessions. A recovery drops those nonces, so it is reset to 0.
   yield globalsRecord(state, { index, term, watermark: 0 });
   yield levelRecord(state.level);
   for (const completion of state.completions.values()) yield completionRecord(completion);
@@ -60,7 +60,7 @@ function reservationOf(state: TableState, holder: LockRequest): LockRequest | un
   const { extra, flags } = holder;
   if (extra === undefined) return undefined;
   const hasDelayEnded = holder.isReservation && (flags & FLAG.delayPending) === 0;
-  // As in `endHold`, the remaining `minHold` of a reentrant acquire is enforced as a lock delay.
+  // If a reentrant acquire's `minHold` has not elapsed yet, enforce it as a lock delay, as `endHold` does.
   const innerMinHoldMs = restMs(state, extra.innerMinHoldMs, extra.innerStep) > 0 ? extra.innerMinHoldMs : 0;
   const isKeyed = holder.session instanceof KeyedLock;
   const leaseMs = !isKeyed ? 0 : extra.leaseMs === 0 ? NO_EXPIRY_MS : withGrace(extra.leaseMs);

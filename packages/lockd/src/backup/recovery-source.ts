@@ -20,7 +20,7 @@ export interface RecoverySource {
   readonly table: LockTable;
   /** Client addresses of the members, by name. */
   readonly clientAddresses: ReadonlyMap<string, string>;
-  /** Peer addresses of the members, by name. Every source that lockd reads has them. */
+  /** Peer addresses of the members, by name. Always present if read from a backup or a data directory. */
   readonly peerAddresses?: ReadonlyMap<string, string>;
 }
 

@@ -25,7 +25,7 @@ export interface DeadlockDetectorDependencies {
 export class DeadlockDetector {
   readonly #dependencies: DeadlockDetectorDependencies;
   #nextMs = 0;
-  /** Time and log index at which each recent search began, oldest first. */
+  /** The start time of each recent deadlock search and the log index at that time, oldest first. */
   #marks: readonly { readonly atMs: number; readonly index: number }[] = [];
   #search: Iterator<Deadlock | undefined, void> | undefined;
   #hasFailed = false;

@@ -39,7 +39,7 @@ export interface HealthDependencies {
   readonly guard: Pick<SplitBrainGuard, 'alarms' | 'bootstrapWarning'>;
   readonly software: NodeVersion;
   readonly vitals: Pick<Vitals, 'status'>;
-  /** A function, because the gateway is created later. */
+  /** Returns the parts of the client gateway that report health. A function, because the gateway is created later. */
   readonly gateway: () => {
     readonly memory: Pick<MemoryGuard, 'whyFull'>;
     readonly records: Pick<RecordAdmission, 'conditions' | 'usage'>;
@@ -72,15 +72,15 @@ const INVALID_ACCESS_FILE =
   "the access file is invalid, so the node could not restart. Its last valid version is in force: see the node's log";
 
 /**
- * Maps the code for recent refusals to the code of the ongoing condition that causes them. If both apply, only the
- * ongoing condition is reported.
+ * Pairs each "requests were recently refused" code with the code of its ongoing cause, such as a full lock table. If
+ * both apply, only the cause is reported.
  */
 const LASTING_FORMS: Readonly<Record<string, ConditionCode>> = {
   'no-memory': 'table-full',
   'no-record-room': 'records-full',
 };
 
-/** The conditions whose messages are also in the status field `warnings`. */
+/** The health conditions whose messages are also listed in the `warnings` field of the node's status. */
 const WARNINGS: ReadonlySet<string> = new Set<ConditionCode>([
   'split-brain-risk',
   'membership',
@@ -185,7 +185,7 @@ export class Health implements StatusSource {
   /** Returns the encoded `HealthReport` for the peers. */
   report(): string {
     const { driver, gateway, accessFile } = this.#dependencies;
-    // Leave out elections and normal startup: they are over long before the next report would reach the peers.
+    // Do not report an election or a normal startup as a problem: either ends before the next report reaches the peers.
     const isStarting =
       driver.condition() === 'joining' && !driver.isFounding() && !driver.isDisowned() && !driver.isApart();
     const isBrief = ({ code }: Condition): boolean => code === 'no-leader' || (code === 'not-serving' && isStarting);
@@ -281,7 +281,8 @@ export class Health implements StatusSource {
     const reason = driver.conditionReason();
     if (reason !== undefined) {
       const remedy = this.withRemedy(driver.condition(), reason);
-      // The other nodes may be running, with a certificate problem as the real cause.
+      // A node that waits to bootstrap may be unable to reach running peers, for example because of a bad certificate.
+      // Report such causes first.
       const causes = driver.condition() === 'joining' && driver.isFounding() ? [problem?.(), this.#isolation()] : [];
       return [...causes, remedy].filter((text) => text !== undefined).join('; ');
     }

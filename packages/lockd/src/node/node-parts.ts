@@ -85,11 +85,13 @@ export interface ServiceEnvironment {
   /** Process id to report in the status. */
   readonly pid: number;
   /**
-   * Returns the wall-clock time since which a version with this cluster level has used the data directory. Default:
-   * now.
+   * Returns the wall-clock time at which the node first ran a version that supports its current cluster (feature)
+   * level. Default: now.
    */
   readonly upgradedSince?: (start: number) => Promise<number>;
-  /** A log whose first index is below this value was created by the first release (see `LevelKeeper`). */
+  /**
+   * If the log's first index is below this value, the cluster was created by lockd's first release (see `LevelKeeper`).
+   */
   readonly firstIndexMin?: number;
   /**
    * Interval between corruption checks, which compare the lock tables of all members, in milliseconds. Default: one
@@ -106,8 +108,8 @@ export interface ServiceEnvironment {
    */
   readonly hasSeats?: boolean | undefined;
   /**
-   * Family ID of the successor cluster that this node's embedded instances would create if they all lost this cluster.
-   * Clients receive it in the `Welcome` message.
+   * If all embedded instances lose this cluster, they create a replacement. This is the ID that will mark the
+   * replacement as this cluster's successor (its family ID). Clients receive it in the `Welcome` message.
    */
   readonly nextFamily?: string | undefined;
   /**
@@ -118,8 +120,8 @@ export interface ServiceEnvironment {
   /** Whether this is a permanent single-node cluster. Default false. */
   readonly isSingleNode?: boolean | undefined;
   /**
-   * If set, deadlines also advance while no node is running. Only for a permanent single-node cluster. Default:
-   * downtime does not count.
+   * Provides the machine's uptime, so that leases also expire while the node is down. Only for a permanent single-node
+   * cluster. Default: downtime does not count toward leases.
    */
   readonly machine?: Machine | undefined;
   /**
@@ -138,7 +140,7 @@ export interface ServiceEnvironment {
   readonly fileConditions?: (isAsked: boolean) => readonly Condition[];
   /** The accepted auth tokens, if some come from files. Default: those in the configuration. */
   readonly clientTokens?: ClientTokens | undefined;
-  /** Default: none. */
+  /** The file that defines client credentials and their permissions. Default: none. */
   readonly accessFile?: AccessFile | undefined;
   /** Options of the Raft driver that differ from its defaults. */
   readonly tuning?: Omit<Partial<DriverOptions>, 'id' | 'initialCluster' | 'seeds' | 'newClusterId'>;
@@ -169,7 +171,10 @@ export interface NodeParts {
   readonly histories: ClusterHistory;
   readonly leases: LeaseManager;
   readonly leaseDriver: LeaseDriver;
-  /** Makes deadlines advance while no node is running. Undefined unless the environment has a `machine`. */
+  /**
+   * Counts the time during which the node was down toward lease expiry. Undefined unless the environment has a
+   * `machine`.
+   */
   readonly downtime: Downtime | undefined;
   /** The connections of clients. */
   readonly gateway: Gateway;

@@ -236,8 +236,8 @@ export class NodeService {
     operations.stop();
     backups.stop();
     gateway.stop(reason, this.#successor());
-    // The log must record the closed connections. If this node is no longer the leader, it forwards the commands to the
-    // next leader, which may not be known yet.
+    // Wait until the commands that record the closed client connections have been sent. If this node is no longer the
+    // leader, it must forward them to the next leader, which may not be elected yet.
     await this.#until(() => gateway.route.waitingBytes === 0 && isDone(), DRAIN_MS);
     leaseDriver.stop();
     try {

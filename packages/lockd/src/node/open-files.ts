@@ -9,7 +9,7 @@ const RESERVED = 256;
 /** Maximum numbers of connections on the client port and the peer port. */
 export interface ConnectionShares {
   readonly clients: number;
-  /** Connections beyond `clients`, for probes and operators. */
+  /** Extra connections allowed above the `clients` limit, so that health probes and operators can still connect. */
   readonly overflow: number;
   readonly peers: number;
   /** A file descriptor with this number or higher means that few are left. */
@@ -28,8 +28,8 @@ export function connectionShares(openFiles: number): ConnectionShares {
     clients: openFiles - reserved - peers - overflow,
     overflow,
     peers,
-    // The kernel assigns the lowest free descriptor, so this also accounts for files opened by the log or by an
-    // embedding application.
+    // The kernel assigns the lowest free descriptor, so a high number shows that few are left, no matter whether the
+    // log, connections or an embedding application use them.
     scarceFromHandle: openFiles - overflow,
   };
 }

@@ -17,8 +17,8 @@ export class TimeKeeper {
   readonly #dependencies: TimeKeeperDependencies;
   #nextMs = 0;
   /**
-   * Deadline for proposing a timestamp for a session or grant that has none yet. A later operation may trigger the
-   * timestamp sooner.
+   * If a session or grant has no timestamp in the log yet: the time by which the leader must propose one. A later
+   * operation may cause it to be proposed sooner.
    */
   #overdueMs: number | undefined;
 
@@ -26,7 +26,10 @@ export class TimeKeeper {
     this.#dependencies = dependencies;
   }
 
-  /** False if `tick` would do nothing. Followers also keep `#overdueMs` up to date, in case they are elected. */
+  /**
+   * False if `tick` would do nothing. A follower also has work when `#overdueMs` must be set or cleared, because it
+   * needs that deadline if it becomes leader.
+   */
   hasWork(nowMs: number, isReadyLeader: boolean): boolean {
     if (isReadyLeader && nowMs >= this.#nextMs) return true;
     return this.#dependencies.table.lacksTimeNote !== (this.#overdueMs !== undefined);

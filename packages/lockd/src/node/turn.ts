@@ -15,8 +15,8 @@ import type { NodeParts } from './node-parts.ts';
 export function turn(node: NodeParts): void {
   const { turns, driver, gateway, leaseDriver, downtime, transport, timings } = node;
 
-  // Propose the clients' commands first, then the expiries of leases. A single node skips both until it has expired
-  // what became overdue while it was down.
+  // Propose the clients' commands first, then the expiries of leases. After a restart, a single-node cluster skips both
+  // until it has expired the leases that ran out while it was down.
   if (downtime === undefined || downtime.beginTurn()) {
     gateway.propose();
     leaseDriver.proposeExpiries();
@@ -50,13 +50,13 @@ export function turn(node: NodeParts): void {
   if (autopilot !== undefined && autopilot.hasWork(nowMs)) autopilot.tick();
   if (comparison.hasWork(nowMs, isReadyLeader)) comparison.tick();
   if (timeKeeper.hasWork(nowMs, isReadyLeader)) timeKeeper.tick();
-  // Breaking a deadlock may grant a lock. Wait until the log has recorded the node's downtime, or that downtime would
-  // be deducted from the new lease.
+  // After a restart, break no deadlock until the log has recorded how long the node was down. Breaking one may grant a
+  // lock, and the downtime would then be deducted from that lock's new lease.
   if (downtime?.isCatchingUp !== true && deadlocks.hasWork(nowMs)) deadlocks.tick();
   node.activity.tick(gateway.reads, driver.condition() === 'disk-full', nowMs);
 
-  // Set the timer for the next deadline, and send to the other nodes. While the node catches up on its downtime,
-  // ordinary expiries are suspended, so an overdue timer would fire in a loop.
+  // Set the timer for the next lease deadline, and send to the other nodes. Skip the timer while a restarted node is
+  // still accounting for its downtime: normal expiries are suspended then, so an overdue timer would fire in a loop.
   if (downtime?.isCatchingUp !== true) leaseDriver.arm();
   transport.flush();
 }
@@ -80,11 +80,12 @@ function follow(node: NodeParts, condition: NodeCondition, reason: string | unde
   node.conditionLog.log(condition, reason === undefined ? undefined : health.withRemedy(condition, reason));
   if (condition === 'joining') node.guard.probeIfPending();
   else if (condition !== 'serving') {
-    // Clients that stay connected here would wait for answers that never come.
+    // This node cannot serve clients any more. Disconnect them, or they would wait for answers that never come.
     node.gateway.disconnectAll(condition);
     node.diskHandover.check();
   }
-  // While an operator replaces this member, the other nodes must not mistake its old directory for the new one.
+  // Disconnect from the peers. Otherwise, when an operator replaces this member, they could mistake this node for its
+  // replacement.
   if (condition === 'damaged' || condition === 'quarantined' || condition === 'stopped')
     node.transport.stop('this node has stopped serving');
   if (condition === 'stopped' && !health.isStopping) environment.onFatal(reason ?? 'the node stopped');

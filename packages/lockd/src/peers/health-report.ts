@@ -5,7 +5,7 @@ import { payloadContent } from './app-payload.ts';
 /** A node's health, as it sends it to its peers. */
 export interface HealthReport {
   readonly conditions: readonly Condition[];
-  /** Requests that the node has refused since it started. */
+  /** Number of client requests that the node has refused since it started. */
   readonly refusedCount: number;
   /** Null if the node has no access file. */
   readonly accessFileHash: string | null;

@@ -30,8 +30,8 @@ export class PeerAddresses {
    */
   readonly #discovered = new Map<string, string>();
   /**
-   * Members that once advertised the same address as this node's settings have, so no proxy or tunnel is in between. If
-   * such a member advertises another address later, it has moved.
+   * Members whose advertised address once matched the one in this node's settings, which shows that no proxy or tunnel
+   * is in between. If such a member advertises another address later, it has moved.
    */
   readonly #direct = new Set<NodeId>();
   /** If this node leads: the address that was last proposed for each member, with the term. */

@@ -102,7 +102,8 @@ export class PeerConnection {
   }
 
   /**
-   * Probes a peer that should have connected but has not for a while. Its refusal may show that this node was removed.
+   * Probes a peer that should have dialed this node but has not done so for a while. If this node was removed from the
+   * cluster, it learns that from the peer's answer.
    */
   askIfMissed(): void {
     const nowMs = this.#context.options.clock.nowMs();
@@ -112,7 +113,8 @@ export class PeerConnection {
   }
 
   /**
-   * Handles a probe from a peer that this node should have dialed. If the peer advertises a new `address`, dials it.
+   * Handles a probe from a peer that is waiting to be dialed by this node. If the probe advertises an `address` that
+   * this node does not know, dials that address.
    */
   isAskedFor(address: string | undefined): void {
     if (this.dials && address !== undefined && !this.#addresses.includes(address)) this.#dial(false, address);

@@ -20,7 +20,9 @@ export interface LinkTraffic extends Pick<LinkEvents, 'onFrame' | 'onSent'> {
   onQuiet(peer: NodeId): void;
 }
 
-/** A node that runs on a copy of a member's data directory, or on the original directory after a move. */
+/**
+ * A node that appears to run on a copy of a member's data directory. It may also be the member itself, after a move.
+ */
 export interface SeenCopy {
   /** The member to which the directory belongs. */
   readonly name: NodeId;
@@ -275,8 +277,8 @@ export class PeerLinks {
     const own = { name, bootstrapHash, identity, requiredLevel: this.#requiredLevel };
     const isForeign = otherClusterOf(identity, hello.identity) !== undefined;
     const isInquiry = link.isInbound && hello.to === INQUIRY;
-    // Answer a recovered node of another cluster with a handshake too. It needs the handshake's `standing` to decide
-    // which of the two clusters stops, and a refusal has none.
+    // If the sender is a node of another cluster that was recovered from a backup, send it a handshake before refusing
+    // it. It needs the handshake's `standing` field to decide which of the two clusters must stop.
     if (isInquiry || (link.isInbound && isForeign && hello.standing?.recovery !== undefined))
       link.sendHello(this.#ownHello(false) as PeerHello);
     this.#reportOtherCluster(hello);
@@ -287,7 +289,8 @@ export class PeerLinks {
       !this.#peers.has(hello.name) &&
       hello.members?.[own.name] !== undefined
     ) {
-      // An unknown node lists this node as a member. This node's log may be behind, so record the sender's members.
+      // The sender is unknown here, but lists this node as a member of its cluster. This node's log may be out of date,
+      // so remember the members that the sender reports.
       const { members, peer: address } = hello;
       dependencies.app.onMembersReported(address === undefined ? members : { ...members, [hello.name]: address });
     }
@@ -301,8 +304,9 @@ export class PeerLinks {
     const peer = this.#peers.get(hello.name);
     if (refusal !== undefined || peer === undefined) {
       const { code, reason } = refusal ?? { code: 'unknown-node', reason: `unknown node ${hello.name}` };
-      // Record the refusal for the peer that was dialed, even if the node at its address gave another name. Never
-      // record it for a connected member just because a node of another cluster has the same name.
+      // Choose the peer whose state records this refusal. Prefer the peer that was dialed, even if another node
+      // answered. A connected member must not be affected by a node of another cluster that happens to have the same
+      // name.
       const named = isForeign && peer?.link !== undefined ? undefined : peer;
       this.#refuse(link, this.#peers.get(link.peer ?? '') ?? named, hello.name, code, reason);
       return;
@@ -326,7 +330,8 @@ export class PeerLinks {
       return;
     }
     if (!link.isInbound && (!peer.dials || this.#isApart)) {
-      // This connection was only a probe, so close it. The peer opens the real one, unless either node may be a copy.
+      // This node dialed only to probe the peer, so close the connection. The peer is expected to dial the real
+      // connection, unless either node may be running on a copied data directory.
       if (this.#isApart || hello.isApart === true) peer.answered();
       else peer.hasOnlyAnswered(dependencies.peerAddress ?? 'its address');
       link.goodbye('only asking');
@@ -363,8 +368,8 @@ export class PeerLinks {
    */
   #contest(peer: PeerConnection, rival: PeerLink, link: PeerLink, hello: PeerHello): void {
     const { clock } = this.#options;
-    // Continue an unanswered liveness check from an earlier handshake that timed out. If the earlier check was
-    // answered, start a new one, because the connected process may have died since.
+    // An earlier handshake may have timed out while the connected process was being checked for liveness. If that check
+    // is still unanswered, keep its start time. Otherwise start a new check, because the process may have died since.
     const before = this.#askedMs.get(rival);
     const isOpen = before !== undefined && rival.lastReceivedMs < before + PEER_LIMITS.rivalProofMs;
     const askedMs = isOpen ? before : clock.nowMs();
@@ -373,7 +378,8 @@ export class PeerLinks {
     const poll = (): void => {
       if (this.#isStopped || link.state !== 'handshake') return;
       if (peer.link !== rival) this.#onHello(link, hello);
-      // Only late messages prove liveness. Earlier ones may have been in flight when the process died.
+      // Only a message that arrives well after the ping proves that the process is alive. An earlier one may have been
+      // in flight when the process died.
       else if (rival.lastReceivedMs >= askedMs + PEER_LIMITS.rivalProofMs) {
         this.#askedMs.delete(rival);
         this.#sawCopy(peer, hello);
@@ -384,7 +390,8 @@ export class PeerLinks {
       } else if (clock.nowMs() - askedMs >= PEER_LIMITS.rivalTimeoutMs) this.#onHello(link, hello, true);
       else pollLater();
     };
-    // Timers run before the sockets are read, so poll only at the end of the event loop iteration.
+    // Node.js runs timers before it reads sockets. Poll at the end of the event loop iteration, so that an answer that
+    // is waiting in the socket is seen.
     const pollLater = (): void => {
       clock.after(RIVAL_POLL_MS, () => clock.endOfTurn(poll));
     };

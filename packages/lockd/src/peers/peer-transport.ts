@@ -321,8 +321,8 @@ export class PeerTransport implements Transport, AppSender {
     let taken = 0;
     while (taken < outbox.bulk.length) {
       const next = outbox.bulk[taken] as Queued;
-      // Always send if the buffer holds only a small frame: no `onSent` callback may follow to flush the queue later.
-      // The factor 2 allows for headers.
+      // Hold messages back only if the socket's buffer has more than a small frame (doubled, to allow for headers).
+      // Small frames get no `onSent` callback, so nothing would send the held messages later.
       const mayWait = bufferedBytes > 2 * SMALL_FRAME_BYTES;
       if (mayWait && bufferedBytes + next.byteLength > PEER_LIMITS.bulkWindowBytes) break;
       bufferedBytes += next.byteLength;

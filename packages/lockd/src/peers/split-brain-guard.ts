@@ -41,7 +41,10 @@ export class SplitBrainGuard {
   readonly #dependencies: SplitBrainGuardDependencies;
   /** The last contact with each other cluster, by its ID. */
   readonly #contacts = new Map<string, { readonly alarm: string; readonly atMs: number }>();
-  /** Members that must still answer a probe before this recovered node may serve. Undefined unless it is probing. */
+  /**
+   * Members that must still answer a probe before this node, recovered from a backup, may serve. Undefined unless
+   * probing.
+   */
   #awaited: Set<string> | undefined;
   /** Probed members whose last answer showed that they belong to another cluster, which has no leader. */
   readonly #leaderless = new Set<string>();
@@ -51,9 +54,9 @@ export class SplitBrainGuard {
   }
 
   /**
-   * If this node was recovered and is not serving yet, probes its members for a competing cluster. The node must
-   * already be listening. Of two nodes that start together, the later one then reaches the earlier one, so a refused
-   * connection needs no retry.
+   * If this node was recovered from a backup and is not serving yet, probes its members to find a competing cluster.
+   * Call it only once this node is listening. Then, if two such nodes start together, the later one always reaches the
+   * earlier one, so a refused connection needs no retry.
    */
   probeIfPending(): void {
     const { self, clock, driver, addresses } = this.#dependencies;
@@ -104,8 +107,9 @@ export class SplitBrainGuard {
     }
     this.#raiseAlarm(clusterId, hello);
     if (this.#awaited?.has(name) !== true) return;
-    // Stop probing a recovered node that is not serving yet either: it lost the tie-break, and quarantines itself. Also
-    // stop if the node sent no `standing`. Otherwise probe again, because its cluster may elect a leader.
+    // The other cluster is no threat if its node is also a recovered one that has not served yet: that node lost the
+    // tie-break, and stops itself. A node that sent no `standing` cannot be judged. Probe any other node again, because
+    // its cluster may still elect a leader.
     if (hello.standing === undefined || hello.standing.recovery?.state === 'pending') this.#answered(name);
     else this.#leaderless.add(name);
   }
@@ -117,8 +121,8 @@ export class SplitBrainGuard {
   }
 
   /**
-   * Returns a warning if initial members that lose their disks would bootstrap a second cluster while the other voters
-   * keep a quorum. Considers the settings of this node, and those that the other members last announced.
+   * Returns a warning about a split-brain risk: some initial members, if they lost their disks, would bootstrap a
+   * second cluster while the remaining voters still form a quorum. Uses the `--initial-cluster` setting of each member.
    */
   bootstrapWarning(): string | undefined {
     const { self, initialCluster, driver, transport } = this.#dependencies;

@@ -16,8 +16,8 @@ export interface PeerTransportOptions {
   /** Names in `--initial-cluster`. Sent to every peer. */
   readonly initialCluster?: readonly string[];
   /**
-   * Whether the autopilot adds all members. Refusals as an unknown node are then routine, because a new member often
-   * dials a peer that has not applied its addition yet.
+   * Whether members are added automatically, as with `embed()`. It is then normal for a new member to be refused as
+   * unknown, because it often dials a peer that has not applied the membership change yet.
    */
   readonly hasSeats?: boolean;
   /**

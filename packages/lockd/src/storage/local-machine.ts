@@ -9,8 +9,8 @@ const LINUX_UPTIME = '/proc/uptime';
 const LINUX_BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /**
- * Returns this machine's identity and uptime, and access to the `serving` file in `dataDir`, which records until when
- * the node may serve.
+ * Returns this machine's identity and uptime, and access to the `serving` file in `dataDir`. That file records the
+ * latest time at which the node may have been serving, so that a restart can compute the downtime.
  */
 export function localMachine(dataDir: string, clusterId: string): Machine {
   const path = join(dataDir, RECORD_FILE);

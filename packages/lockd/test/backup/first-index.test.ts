@@ -6,7 +6,7 @@ const TODAY_MS = 1_800_000_000_000;
 const MARGIN = 1_000_000;
 const known: KnownIndexes = { wallMs: TODAY_MS, sourceIndex: 5000, writtenMs: undefined, above: undefined };
 
-test('a recovered cluster’s first log index is the current time in microseconds, or higher if --above requires it', () => {
+test('a cluster recovered from a backup starts its log at the Unix time in microseconds, unless --above demands a higher index', () => {
   expect(firstIndex(known)).toEqual({ index: TODAY_MS * 1000 });
   expect(firstIndex({ ...known, above: 5000 })).toEqual({ index: TODAY_MS * 1000 });
   const above = TODAY_MS * 1000 + 5;
@@ -27,7 +27,7 @@ test.each([
   expect(firstIndex({ ...known, ...wrong })).toEqual({ problem: expect.stringContaining(problem) });
 });
 
-test('if the clock is behind the backup’s last index, --above sets where the recovered cluster’s fencing tokens begin', () => {
+test('`lockd recover --above` chooses the first log index if the clock, in microseconds, is below the backup’s last index', () => {
   const sourceIndex = TODAY_MS * 1000 + 10;
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex + 10 })).toEqual({ index: sourceIndex + 10 + MARGIN });
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex - MARGIN })).toEqual({ problem: expect.any(String) });

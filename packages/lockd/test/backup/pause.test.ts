@@ -46,11 +46,11 @@ test.each([
   },
 );
 
-test('a recovered cluster remembers the old cluster’s longest session TTL, so that a second recovery pauses as long', () => {
+test('a second recovery from backup delays new locks as long as the first, because the longest session TTL is preserved', () => {
   expect(pauseAfter(recoveredState(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
 });
 
-test('recovery warns only if the old cluster had a session TTL that is too long for the pause before new grants', () => {
+test('`lockd recover` suggests a longer --pause only if a session of the lost cluster could outlast the pause', () => {
   const linesFor = (table: LockTable, pauseMs = pauseAfter(table)) => pauseAssumptions(pauseCoverage(table, pauseMs));
   expect(linesFor(tableWith(3, 100_001, 'closed'))).toEqual([expect.stringContaining('TTL above 100 s')]);
   expect(linesFor(tableWith(3, 60 * MINUTE, 'closed'))).toEqual([

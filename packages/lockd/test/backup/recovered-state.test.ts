@@ -85,7 +85,7 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
     });
   });
 
-  test('after a recovery, a semaphore grant with a lockDelay keeps all its permits reserved, and the old limit applies', () => {
+  test('after recovery from a backup, a semaphore keeps its permit limit, and permits held with a lockDelay stay reserved', () => {
     const fixture = new TableFixture(undefined, level);
     fixture.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
 

@@ -176,7 +176,7 @@ test.each(LEVELS)(
   },
 );
 
-test('countdown latches whose keys together exceed one snapshot block survive a backup and recovery', async () => {
+test('countdown latches survive backup and recovery even if their total size exceeds one block of the snapshot file', async () => {
   const fixture = new TableFixture(undefined, LATEST_LEVEL);
   fixture.checkedCount = 0;
   const client = fixture.open('counter');

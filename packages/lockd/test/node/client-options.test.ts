@@ -102,7 +102,7 @@ test('a client with `background: true` and a wrong auth token emits a warning, a
 test('the SDK opens its connections through the `agent` option', async () => {
   const agent = new Agent();
   agent.createConnection = () => createConnection(Number(new URL(url).port), '127.0.0.1');
-  // The endpoint is not the node, so only the agent can reach it.
+  // The endpoint points at a dummy web server, so the client reaches the node only if it uses the agent.
   const { endpoint, seen } = await webServer(500);
   await using client = await connect({ endpoints: [endpoint], credentials, agent });
   expect(await client.withLock('a', () => 'ran')).toBe('ran');

@@ -234,7 +234,7 @@ test('every cause for which a node can refuse a request has a monitoring test ca
 
 describe('three nodes with an access file', { timeout: 120_000 }, () => {
   test.each(CAUSES)(
-    'a request refused for the cause %s ("%s") shows up in lockd status, on another node’s dashboard, and as a Prometheus alert',
+    'a refused client request is reported by lockd status, another node’s dashboard and a Prometheus alert (cause: %s, message: "%s")',
     async (_cause, text, headline, alert, refuse) => {
       const stage = await setUp();
       const { leader, follower, status } = stage;
@@ -312,7 +312,7 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     await expectAlert('LockdNodeWarning');
   });
 
-  test('lockd status shows a credential what uses up its quota, and hides the usage of other credentials', async () => {
+  test('lockd status shows the caller’s own quota usage, and hides the usage of other credentials', async () => {
     const { client, keyed, status, metrics } = await setUp();
     await job(client, 'a');
     for (let at = 0; at < 5; at++) await client.acquire(`billing/${at}`);

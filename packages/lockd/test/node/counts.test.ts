@@ -174,8 +174,8 @@ describe('frames and writes per operation, with the clock stopped', () => {
 
     const operations = rounds * clients.length * perClient;
     expect(counts.leader.frames_received).toBe(rounds * clients.length);
-    // The responses of one main loop iteration share a frame. A round of the test takes several iterations if its
-    // frames are not all read at once.
+    // The responses of one main loop iteration share a frame. Allow two frames per client and test round, because the
+    // leader may read a round's requests in more than one iteration.
     expect(counts.leader.frames_sent).toBeLessThanOrEqual(2 * rounds * clients.length);
     // The leader may append one extra entry with a timestamp.
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);

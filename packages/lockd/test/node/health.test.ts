@@ -90,7 +90,7 @@ test.each([
   [{ condition: 'quarantined', reason: 'a copy' }, /^a copy\. .*\/data/],
   [{ condition: 'damaged', reason: 'a bad block' }, /^a bad block\. Stop all processes/],
 ])(
-  'a single node in the state %j reports whether it refuses locks, with the reason and the remedy',
+  'the health report of a single-node cluster states whether locks are refused, why, and what to do (node state: %j)',
   (state, expected) => {
     const { condition, reason, full, isDiskStalled } = state as Record<string, unknown>;
     const health = new Health({

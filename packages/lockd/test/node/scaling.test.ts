@@ -59,7 +59,7 @@ test('two new nodes configured for a cluster of three do not bootstrap, but wait
   expect(others.map((node) => node.status().role)).toEqual(['learner', 'learner']);
 });
 
-test('nodes that all restart at new addresses use their configured addresses, not those from an earlier lockd member add', async () => {
+test('after all nodes restart at new addresses, their configuration overrides the old addresses stored by `lockd member add`', async () => {
   const ports = await freePorts(4);
   const [before, after] = [ports.slice(0, 2), ports.slice(2)].map(
     (pair) => new Map(pair.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`])),
@@ -91,7 +91,7 @@ test('two nodes that changed their addresses one after the other elect a leader 
     }
   };
   await settled();
-  // Each node that moves updates only its own entry in its member list.
+  // Restart two nodes at new ports. Each changes only its own address in its configured member list.
   for (const [node, port] of [
     [third, ports[3]],
     [first, ports[4]],

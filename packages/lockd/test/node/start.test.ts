@@ -20,8 +20,8 @@ test('a node refuses the data directory of another member, and leaves it usable 
   const start = async (name: string): Promise<void> => {
     const node = await LockNode.start(configurationOf(name));
     await until(`${name} to serve`, () => node.isServing);
-    // Wait until the log has recorded which member owns the directory, in one of its first entries. The first index is
-    // a multiple of 1,000.
+    // Wait until the log has recorded which member owns the directory, which happens within its first few entries. The
+    // log begins at a multiple of 1,000, so the remainder counts the entries applied since.
     await until(`${name} to be registered`, () => node.status().appliedIndex % 1000 >= 3);
     await node.stop();
   };

@@ -31,13 +31,13 @@ function leader() {
     }
     return fixture.index - before;
   };
-  // Log a first timestamp, because the lock table reports no age for anything that is older.
+  // Append an initial timestamp entry, because the lock table reports no age for anything created before the first one.
   fixture.apply([OP.noteTime, clock.wallMs()]);
   return { fixture, clock, idle };
 }
 
 test.each(['session', 'keyed lock'])(
-  'an idle leader logs one timestamp after an expiry passes a lock to a waiting %s, so that inspect can show its age',
+  'when an expired lock passes to a waiter (%s), an idle leader appends one timestamp entry so that inspect can show the lock’s age',
   (kind) => {
     const { fixture, clock, idle } = leader();
     const [dead, next] = [fixture.open('dead'), fixture.open('next')];
@@ -52,7 +52,7 @@ test.each(['session', 'keyed lock'])(
   },
 );
 
-test('an idle leader logs one timestamp after a session opens, so that the session’s age can be shown', () => {
+test('after a session opens, an idle leader appends one timestamp entry to the Raft log, so that the session’s age can be shown', () => {
   const { fixture, clock, idle } = leader();
   const { id } = fixture.open('idle');
   const openedAt = clock.wallMs();

@@ -115,7 +115,7 @@ describe.skipIf(!canSign)('a client port that requires certificates', () => {
   const clients = ['none', 'right', "a stranger's"] as const;
 
   test.each(versions.flatMap((version) => clients.map((client) => [version, client] as const)))(
-    'the client port trusts only client certificates of its CA with %s, also on resumed connections (client certificate: %s)',
+    'the client port trusts only client certificates from its own CA, also in resumed TLS sessions (%s, client certificate: %s)',
     async (version, client) => {
       const certified: boolean[] = [];
       const listener = await Listener.open({

@@ -158,7 +158,7 @@ test('a peer connection that receives nothing is terminated and dialed again', (
   expect(wires.length).toBeGreaterThan(1);
 });
 
-test('a peer that restarts after a power failure can reconnect, although its old process recently passed a liveness check', () => {
+test('a peer can reconnect after a power failure, even though its old connection still looks open and recently answered a ping', () => {
   const { clock, transport } = transportOf('b', 'a');
   const arrive = (start: string): Wire => {
     const wire = new Wire();

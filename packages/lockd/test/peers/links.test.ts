@@ -298,7 +298,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).toContain('unreachable b');
   });
 
-  test('a peer connection stays up while the node mistakenly dials another member at the same address', async () => {
+  test('a working peer connection stays up when the node mistakenly dials the same address to reach a different member', async () => {
     const [portA, portC] = (await freePorts(2)) as [number, number];
     const [a, c] = [new End('a', { b: portC, c: portC }), new End('c', { a: portA, b: portA })];
     await a.start(portA);
@@ -395,7 +395,7 @@ describe('a second process with a member’s data directory', () => {
     ['dials', 'a', 'b'],
     ['is dialled', 'c', 'b'],
   ])(
-    'a second process with a connected member’s data directory is refused, and the member stays connected (the member %s)',
+    'a second process that uses a copy of a member’s data directory is refused, and the member stays connected (the member %s)',
     async (_how, name, peer) => {
       const [portMember, portPeer, portCopy] = (await freePorts(3)) as [number, number, number];
       const member = start(name, { [peer]: portPeer }, 'first');
@@ -428,7 +428,7 @@ describe('a second process with a member’s data directory', () => {
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
-  test('a node on a copied data directory opens no peer connection until a peer dials the member at the new address', async () => {
+  test('a node started on a copied data directory stays disconnected from its peers until one of them dials its new address', async () => {
     const [portPeer, portMember, portCopy] = (await freePorts(3)) as [number, number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -486,13 +486,13 @@ describe('refused peers', () => {
     await until('the word', () => b.heard.includes('refused by a: removed'));
   });
 
-  test('embedded nodes log a refusal as info, not as an error, while one is not yet in the other’s configuration', async () => {
+  test('embedded nodes log a refused peer connection as info, not as an error, if the peer is not a known member yet', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', { b: portB }, 'same', {}, true), new End('b', {}, 'same', {}, true)];
     await b.start(portB);
     await a.start(portA);
     await until('the refusal', () => a.heard.includes('refused by b: unknown-node'));
-    // The test logger would append the refusal's code to a message of level error.
+    // The test logger appends the refusal's code only to errors, so these messages without a code were not errors.
     expect([a.logged, b.logged]).toEqual([['refused by a peer'], ['refused a peer']]);
   });
 

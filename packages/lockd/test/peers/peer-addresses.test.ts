@@ -73,7 +73,7 @@ describe('the address of a member', () => {
     expect(addresses.peerAddressOf(node('n4'))).toBe('four:1');
   });
 
-  test('a node dials a member’s newly advertised address only if the member previously advertised the configured one', () => {
+  test('a node dials a member’s new address only if it used to reach that member directly, and not through a configured proxy', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'two:1', client: undefined, isGiven: false });
     inLog.set('n3', { peer: 'behind:1', client: undefined, isGiven: false });

@@ -3,7 +3,7 @@ import { PEER_LIMITS } from '../../src/peers/limits.ts';
 import { PeerConnection } from '../../src/peers/peer-connection.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
-test('a peer that answers probes but never connects is reported as dialing a wrong address, unless its handshake was refused', () => {
+test('a peer that is reachable but never dials this node is reported as using a wrong address, unless a handshake was refused', () => {
   const logged: unknown[] = [];
   const clock = new FakeClock();
   const options = { name: 'n2', clock };

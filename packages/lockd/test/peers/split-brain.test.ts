@@ -105,15 +105,18 @@ test.each<[string, Side, Side, string | undefined]>([
     { ...side('n2', 3, true), listsOther: false },
     undefined,
   ],
-])('on contact with another cluster, %s', (_, own, other, cause) => {
-  expect(quarantineAfter(own, other, true)?.cause).toBe(cause);
-});
+])(
+  'when nodes of two different clusters meet, the split-brain check decides which one stops: %s',
+  (_, own, other, cause) => {
+    expect(quarantineAfter(own, other, true)?.cause).toBe(cause);
+  },
+);
 
-test('a newly bootstrapped node keeps serving if a larger cluster dials its address but asks for another node name', () => {
+test('a newly bootstrapped node does not assume a split brain if a larger cluster dials its address to reach a differently named node', () => {
   expect(quarantineAfter(bootstrapped, side('n2', 3, true), false)).toBeUndefined();
 });
 
-test('if two single-node clusters were recovered from the same cluster and contact each other, exactly one stops', () => {
+test('if a lost cluster was recovered twice, as two single-node clusters, exactly one of them stops when they meet', () => {
   const recovered = (clusterId: string): fc.Arbitrary<Side> =>
     fc
       .tuple(fc.constantFrom('n1', 'n2'), fc.constantFrom('pending', 'alone'), fc.nat(1), fc.boolean())

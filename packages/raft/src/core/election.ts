@@ -54,9 +54,9 @@ export class ElectionTimer {
   }
 
   /**
-   * Starts a fast election timeout after the connection to the leader has closed. To avoid split votes, the `survivors`
-   * (the remaining voters) are staggered by `rank`: rank 0 campaigns at once, and each other rank draws from the first
-   * half of its own slot in the range. `backlogMs` is added to the wait.
+   * Starts a short election timeout after the connection to the leader has closed. To avoid split votes, the timeout
+   * range is divided into one slot for each of the `survivors` (remaining voters). The voter with `rank` 0 campaigns at
+   * once, and each other voter at a random time in the first half of its slot. `backlogMs` is added to the wait.
    */
   hurry(nowMs: number, rank: number, survivors: number, backlogMs: number): void {
     this.#fastAttempts = FAST_ATTEMPTS;
@@ -68,8 +68,8 @@ export class ElectionTimer {
   }
 
   /**
-   * Draws the timeout of a pre-vote that begins now. Late answers to an earlier pre-vote still count, so the time of
-   * the first request is kept.
+   * Draws the timeout of a pre-vote that begins now. On a retry, the pre-vote's duration is still measured from the
+   * first attempt, because the answers that complete it may be late answers to that attempt.
    */
   startAttempt(nowMs: number): void {
     const askedMs = this.#askedMs ?? nowMs;

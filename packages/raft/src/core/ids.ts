@@ -24,19 +24,19 @@ export const ZERO_TERM = 0 as Term;
  */
 export const COUNTER_MAX: number = 9_007_199_253_692_416;
 
-/** Checked constructor: a safe integer, 0 or larger. Throws `InvariantViolation`. */
+/** Converts a number to a `LogIndex`. Throws `InvariantViolation` unless it is a safe integer, 0 or larger. */
 export function logIndex(value: number): LogIndex {
   invariant(Number.isSafeInteger(value) && value >= 0, () => `not a log index: ${value}`);
   return value as LogIndex;
 }
 
-/** Checked constructor: a safe integer, 0 or larger. Throws `InvariantViolation`. */
+/** Converts a number to a `Term`. Throws `InvariantViolation` unless it is a safe integer, 0 or larger. */
 export function term(value: number): Term {
   invariant(Number.isSafeInteger(value) && value >= 0, () => `not a term: ${value}`);
   return value as Term;
 }
 
-/** Checked constructor: a non-empty string of at most 255 characters. Throws `InvariantViolation`. */
+/** Converts a string to a `NodeId`. Throws `InvariantViolation` unless it has 1 to 255 characters. */
 export function nodeId(value: string): NodeId {
   invariant(value.length > 0 && value.length <= 255, () => `not a node id: ${JSON.stringify(value)}`);
   return value as NodeId;

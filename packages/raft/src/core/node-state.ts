@@ -32,9 +32,8 @@ export class NodeState {
   role: Exclude<Role, 'learner'> = 'follower';
   leader: NodeId | undefined;
   /**
-   * Set if this node is no longer a voter, and has rejected a current voter's vote request because its own log is
-   * longer. The candidate may not have seen the membership change. So this node may campaign once: if it wins, it
-   * replicates the change.
+   * Allows a node that is no longer a voter to campaign once. Set when it rejects a voter's vote request because its
+   * own log is longer: that voter may lack the membership change, and gets it if this node wins the election.
    */
   isMissed = false;
   /** When this node last received a message from `leader`. */
@@ -48,7 +47,9 @@ export class NodeState {
   #configuration: Configuration;
   /** The configuration as of the last compacted entry, which came from a compacted entry or from a snapshot. */
   #baseConfiguration: Configuration;
-  /** Whether `#baseConfiguration` is known to be confirmed (see `isConfigurationConfirmed`). */
+  /**
+   * Whether a quorum is known to have learned that `#baseConfiguration` is committed (see `isConfigurationConfirmed`).
+   */
   #isBaseConfirmed: boolean;
   /** While a snapshot is being installed: the durable index of the old log, which is still on disk. */
   #stableBeforeSnapshot: LogIndex = 0 as LogIndex;
@@ -63,8 +64,8 @@ export class NodeState {
     this.lane = new WriteLane(initial.hardState);
     this.log = new RaftLog({ index: initial.snapshotIndex, term: initial.snapshotTerm }, initial.runs);
     this.timer = new ElectionTimer(options.electionTimeoutMs, options.random, nowMs);
-    // Never start in a term below that of the last entry. A new node's hard state may have a lower term than its
-    // bootstrap entry, and no election may take place in that entry's term.
+    // Never start in a term below that of the last entry. A new node's stored term may be lower than the term of its
+    // bootstrap entry, and that term must never have an election.
     this.#term = Math.max(initial.hardState.term, this.log.lastTerm) as Term;
     this.#votedFor = initial.hardState.term === this.#term ? initial.hardState.votedFor : undefined;
     invariant(
@@ -76,8 +77,8 @@ export class NodeState {
       () => `applied index ${initial.appliedIndex} is beyond the log's end ${this.log.lastIndex}`,
     );
     const hint = Math.min(initial.hardState.commitIndex, this.log.lastIndex);
-    // The stored commit index may lag, but the log itself proves that some configurations are committed. Without them,
-    // this node could count votes under an obsolete configuration, and become a second leader.
+    // The stored commit index may lag. Raise it to the last configuration entry that the log proves to be committed.
+    // Otherwise this node could count votes under an obsolete configuration, and become a second leader.
     this.#commitIndex = Math.max(
       initial.appliedIndex,
       hint,
@@ -88,8 +89,9 @@ export class NodeState {
     this.#appliedIndex = initial.snapshotIndex;
     this.#configuration = initial.configuration;
     this.#baseConfiguration = initial.configuration;
-    // A snapshot does not record whether its configuration is confirmed. But leaders have terms of 2 or more, so a
-    // snapshot of term 1 has the bootstrap configuration, which needs no confirmation.
+    // A snapshot does not record whether a quorum knows that its configuration is committed, so assume that it does
+    // not. The exception is term 1, which has no leader: its configuration is the bootstrap one, committed by
+    // definition.
     this.#isBaseConfirmed = initial.snapshotTerm <= 1;
     this.trace({ type: 'start' });
     this.#takeEffect(initial.appliedIndex);
@@ -141,9 +143,8 @@ export class NodeState {
   }
 
   /**
-   * Whether a quorum has proof that the configuration in force is committed. The proof is a later configuration entry
-   * with the same voters. If the log no longer has these entries, the answer is true only if this node saw the proof
-   * before.
+   * Whether a quorum knows that the active configuration is committed. A leader shows that by appending a second
+   * configuration entry with the same voters. If those entries were compacted, this is true only if this node saw them.
    */
   get isConfigurationConfirmed(): boolean {
     const last = this.log.lastConfigurationIndex(this.log.baseIndex, this.log.lastIndex);
@@ -381,8 +382,8 @@ export class NodeState {
   }
 
   /**
-   * Whether the configuration entry at `index` has the same voters as the previous configuration, which proves that
-   * those voters are committed. True for the bootstrap entry at index 1.
+   * Whether the configuration entry at `index` repeats the voters of the previous one. A leader appends such an entry
+   * only after the previous one is committed, so it proves that commit. True for the bootstrap entry at index 1.
    */
   #isConfirmedAt(index: LogIndex): boolean {
     const { log } = this;

@@ -66,7 +66,7 @@ export class Progress {
   }
 
   probe(): void {
-    // If the snapshot arrived, the member needs no entries before its end.
+    // After a snapshot transfer, probe from the end of the snapshot, because the member needs no earlier entries.
     const atLeast = this.state === 'snapshot' ? Math.max(this.match, this.pendingSnapshot) : this.match;
     this.#enter('probe');
     this.next = (atLeast + 1) as LogIndex;

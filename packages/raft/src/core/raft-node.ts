@@ -246,10 +246,7 @@ export class RaftNode {
     return this.#state.possibleVoters();
   }
 
-  /**
-   * Whether a quorum has proof that the configuration in force is committed. If so, nodes that left the cluster are no
-   * longer needed.
-   */
+  /** Whether a quorum knows that the active configuration is committed. Only then may removed members be shut down. */
   get isConfigurationConfirmed(): boolean {
     return this.#state.isConfigurationConfirmed && !this.isChangePending;
   }

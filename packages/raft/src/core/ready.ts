@@ -52,9 +52,9 @@ export interface Ready {
 
 export interface ForgottenLog {
   readonly leader: NodeId;
-  /** The node has acknowledged everything up to here. */
+  /** The highest log index that this node had acknowledged to the leader. */
   readonly acknowledgedIndex: LogIndex;
-  /** The last entry that the node has. */
+  /** Index of the last entry that is actually in this node's log. */
   readonly lastIndex: LogIndex;
   /** Present if no entry is missing, but a committed entry has another term at the leader. */
   readonly conflict?: { readonly index: LogIndex; readonly term: Term; readonly leaderTerm: Term } | undefined;

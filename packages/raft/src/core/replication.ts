@@ -165,8 +165,8 @@ export class Replication {
     for (const progress of this.#peers.values()) {
       if (progress.state !== 'replicate' || progress.sentCommit >= commitIndex) continue;
       progress.wantsEmptyAppend = true;
-      // Record the commit index as sent now. If compaction prevents the append, it would otherwise be retried
-      // endlessly.
+      // Record the commit index as sent before the append goes out. Otherwise an append that cannot be sent, because
+      // the log was compacted, would be retried endlessly.
       progress.sentCommit = commitIndex;
     }
   }

@@ -68,8 +68,8 @@ export class WriteLane {
   /** Installs a snapshot as soon as the write in flight is done. */
   install(metadata: SnapshotMetadata): void {
     invariant(this.#install === undefined, 'a snapshot is being installed');
-    // The snapshot installation takes the next write number, but stores neither term nor vote. So if those are
-    // unwritten, held messages must wait for the write after the installation.
+    // Writes are numbered, and each held message waits for one number. The installation takes the next number, but does
+    // not store the term or vote. So if those are unwritten, make the messages wait for the write after it.
     if (this.#isHardStateDirty) {
       this.#held = this.#held.map(({ write, message }) => ({
         write: write > this.#lastWrite ? write + 1 : write,

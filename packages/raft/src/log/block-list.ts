@@ -256,8 +256,8 @@ export class BlockReader {
     const list = this.#list;
     const last = this.#last?.run;
     if (last !== undefined && list.lastIndex < this.#snapshotIndex) {
-      // The snapshot covers all blocks, so they are leftovers of a deletion. Missing newer entries are detected later,
-      // by comparison with the marker file that records the last synced write.
+      // The snapshot covers all stored entries, so they are only leftovers of a compaction. If newer entries were lost,
+      // a later comparison with the marker file, which records the last synced write, detects that.
       this.#forget();
     } else if (last !== undefined) {
       this.#keep(last, last.lastIndex);

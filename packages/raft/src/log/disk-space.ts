@@ -59,7 +59,10 @@ export class DiskSpace {
     return this.#freeBytes < this.#wantedBytes;
   }
 
-  /** Whether free space is so low that proposals are refused. The rest is kept for replicated and internal writes. */
+  /**
+   * Whether free space is so low that proposals are refused, to keep the remaining space for replicated and internal
+   * writes.
+   */
   get isReserveOnly(): boolean {
     return this.#freeBytes < this.#reserveBytes;
   }

@@ -197,7 +197,8 @@ export class LevelDisk implements Disk {
   }
 
   async hasDatabase(): Promise<boolean> {
-    // LevelDB leaves LOCK and LOG behind even if opening fails. Only these files prove that there was a database.
+    // LevelDB leaves LOCK and LOG behind even if opening fails, so only the files below prove that there was a
+    // database.
     for (const name of await this.#namesIn(this.#databasePath)) {
       if (name === 'CURRENT' || name.startsWith('MANIFEST-') || name.endsWith('.ldb') || name.endsWith('.log'))
         return true;

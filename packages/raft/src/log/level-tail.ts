@@ -96,7 +96,8 @@ class RecordScan {
       const type = block[at + 6];
       if (type !== FULL) this.#pieces.push(Buffer.from(block.subarray(at + HEADER_BYTES, end)));
       if (type === FULL || type === LAST) {
-        // Each fragment has a valid checksum, but the last ones may be stale data from a deleted file.
+        // A record may span several fragments. Even if each has a valid checksum, the last ones may be stale disk
+        // content from a deleted file, so check the record as a whole.
         if (type === LAST && this.#isWriteAhead && !isWholeBatch(Buffer.concat(this.#pieces))) return 'unfinished';
         this.#pieces = [];
         this.wholeBytes = this.#blockStart + end;
@@ -126,8 +127,8 @@ function isZero(block: Buffer, from: number, to: number): boolean {
 }
 
 /**
- * Whether a corrupt record can be a torn write: it includes the start of a page, which may never have been written, or
- * its part of a sector ends in a zero.
+ * Whether a corrupt record can be explained by a write that a power failure interrupted. That is so if the record
+ * crosses into a new page, which may never have been written, or if its bytes in some disk sector end with a zero.
  */
 function isTorn(block: Buffer, from: number, to: number): boolean {
   for (let at = from; at < to; ) {

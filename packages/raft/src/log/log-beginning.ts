@@ -22,7 +22,7 @@ export interface LogBeginning {
   readonly configuration: Configuration;
   /** The data format that the state needs. */
   readonly format: number;
-  /** The state at `index`. */
+  /** The content of the state machine at log index `index`. */
   readonly state: SnapshotReader;
 }
 

@@ -254,8 +254,8 @@ export class LogStore implements LogStorage {
     await this.#change('writing the marker', async ({ marker, place }) => {
       marker.moveTo(isInDoubt ? ELSEWHERE : place);
       await marker.flush();
-      // Keep a `damaged` file of an older version while the directory may be a copy: it stops such versions from using
-      // it.
+      // Older versions do not know the "may be a copy" flag. If one of them wrote a `damaged` file, keep that file
+      // while the flag is set, so that they still refuse the directory.
       if (!isInDoubt) await this.#disk.removeFile(FILES.damaged);
     });
   }
@@ -336,7 +336,7 @@ export class LogStore implements LogStorage {
       await registry.restore((offset, length) => source.read(offset, length));
       return registry.format;
     } catch {
-      // Restoring the snapshot will report that it is invalid.
+      // The snapshot is invalid. Ignore that here, because restoring the snapshot reports the error later.
       return FIRST_FORMAT;
     } finally {
       await source.close();

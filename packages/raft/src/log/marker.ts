@@ -114,8 +114,8 @@ function fieldsIn(json: string): readonly unknown[] {
 }
 
 /**
- * Whether the marker file is the original and not a copy: its recorded id `home` equals its current id `place` (see
- * `Disk.identify`), or either is unknown.
+ * Whether the marker file is the original and not a copy. Compares the file system ID stored in the file (`home`) with
+ * the file's actual ID (`place`, see `Disk.identify`). True if either is unknown.
  */
 export function isAtHome(home: string | undefined, place: string | undefined): boolean {
   if (home === undefined) return true;
@@ -203,7 +203,10 @@ export class MarkerWriter {
     });
   }
 
-  /** Sets the marker file's recorded id, or `ELSEWHERE` to flag a possible copy. Durable with the next `flush`. */
+  /**
+   * Sets the file system ID that is stored to detect copies. `ELSEWHERE` flags the directory as a possible copy.
+   * Durable with the next `flush`.
+   */
   moveTo(home: string | undefined): void {
     this.#current.home = home;
     this.#isDirty = true;

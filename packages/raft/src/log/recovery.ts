@@ -108,8 +108,8 @@ export async function openDirectory(
     const found = damageReason(error);
     if (found === undefined) throw error;
     const reason = (await isElsewhere(disk)) && !found.startsWith(TORN_COPY) ? `${TORN_COPY}: ${found}` : found;
-    // Record the damage for later starts, and ignore a failure to do so. Most damage is detected again anyway, though
-    // dropped records only while LevelDB keeps its `LOG`.
+    // Record the damage, so that later starts report it too. Ignore a failure to record it, because most damage is
+    // detected again anyway. (Records that LevelDB dropped are detected only as long as its `LOG` mentions them.)
     if (!(error instanceof Damaged && error.isDurable)) await rememberDamage(disk, reason).catch(() => undefined);
     return { damage: { reason } };
   }
@@ -176,8 +176,8 @@ async function readIdentity(
       `the data directory is from a later version: it has format ${identity.format}, which this version does not know`,
     );
   }
-  // The identity file is written last. Without it the directory was never used, unless other files show that it was
-  // lost.
+  // The identity file is written last when a directory is created. If it is missing, the directory was never used,
+  // unless other files contain data: then the identity file was lost.
   const missing = 'the directory has data, but its identity file is missing';
   if ((await disk.listFiles()).some((name) => name.startsWith(SNAPSHOT_PREFIX) && !name.endsWith('.tmp'))) {
     throw new Damaged(missing, true);
@@ -195,8 +195,8 @@ async function createDirectory(disk: Disk, instanceId: string): Promise<OpenDire
   const database = await disk.openDatabase({ create: true });
   try {
     await database.scan((key) => {
-      // An interrupted creation leaves only the instance record. Any other record means that the identity file was
-      // lost.
+      // An interrupted creation leaves only the record with the directory's ID. Any other record means that the
+      // directory was in use, and has lost its identity file.
       if (key !== KEYS.instance) throw new Damaged('the directory has data, but its identity file is missing', true);
     });
     await database.batch([{ type: 'put', key: KEYS.instance, value: encodeText(instanceId) }], { sync: true });

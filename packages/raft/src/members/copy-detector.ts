@@ -59,8 +59,8 @@ export class CopyDetector {
   /** Each peer's last answer to a probe. Versions before 0.3.0 do not report the `end` of their log. */
   readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogEnd | undefined }>();
   /**
-   * The most up-to-date log that a voter reported when this node resumed voting without a leader's admission. Cleared
-   * once this node has caught up with that log.
+   * If this node resumed voting without being admitted by a leader: the end of the most up-to-date log that any voter
+   * reported. Cleared once this node has caught up with that log.
    */
   #best: (LogEnd & { readonly of: NodeId }) | undefined;
   #objection: { readonly reason: string; readonly atMs: number } | undefined;
@@ -79,7 +79,10 @@ export class CopyDetector {
     return !this.isOpen && this.#best === undefined;
   }
 
-  /** Whether this node may be a stray copy, and so must only probe its peers and open no Raft connections. */
+  /**
+   * Whether this node may be running on a copy of a member's data directory, and so must only probe its peers and open
+   * no Raft connections.
+   */
   get isApart(): boolean {
     return this.isOpen && this.#isApart;
   }

@@ -39,7 +39,7 @@ export async function foundAt(
     clusterId,
     family: undefined,
     index,
-    // Every leader has a later term, so a log whose last term is 1 has no entries from a leader.
+    // Leaders are elected only from term 2 on, so term 1 marks a log that no leader has written to yet.
     term: term(1),
     configuration: { ...NO_MEMBERS, voters },
     format: FIRST_FORMAT,

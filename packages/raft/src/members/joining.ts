@@ -14,7 +14,7 @@ type JoinDecision =
    * Bootstrap the cluster with this cluster ID and first log index, which this node or another initial member chose.
    */
   | { readonly type: 'receive'; readonly beginning: Beginning }
-  /** The cluster exists and its leader has registered this directory. */
+  /** The cluster already exists, and its leader has registered this node's data directory. */
   | { readonly type: 'admitted' };
 
 /**
@@ -119,8 +119,8 @@ export class Joining {
 
   /** Records that a peer closed its link to this node, because another data directory is registered under this name. */
   disowned(by: NodeId, nowMs: number): void {
-    // Postdate the record so that it lasts `REFUSAL_VALID_MS`, because a peer that refuses this node is probed less
-    // often.
+    // Use a future timestamp, so that this answer stays valid for `REFUSAL_VALID_MS` instead of `ANSWER_VALID_MS`. A
+    // peer that refuses this node is probed less often, so its answer must last longer.
     const atMs = nowMs + REFUSAL_VALID_MS - ANSWER_VALID_MS;
     const phase = 'used';
     const verdict = 'another-instance';
@@ -144,7 +144,7 @@ export class Joining {
     this.#holders.add(by);
   }
 
-  /** Whether a peer has another data directory registered under this node's name. */
+  /** Whether a peer has recently reported that this node's name is registered with a different data directory. */
   isDisowned(nowMs: number): boolean {
     return [...this.#answers.values()].some(
       ({ verdict, atMs }) => verdict === 'another-instance' && nowMs - atMs <= ANSWER_VALID_MS,
@@ -244,7 +244,10 @@ export class Joining {
     };
   }
 
-  /** Decides where the log starts, for a bootstrap together with `others`. `begin` means that this node chooses. */
+  /**
+   * Decides at which index the new cluster's log starts. `others` are the members that bootstrap together with this
+   * node. The result `begin` means that this node must choose the index.
+   */
   #found(others: ReadonlyMap<NodeId, Answer>): JoinDecision | { readonly type: 'begin' } {
     const { id } = this.#options;
     const answers = [...others.values()];

@@ -113,12 +113,13 @@ export class Members {
   }
 
   /**
-   * Called when the Raft node starts. Marks the directory as used, and decides whether the node must wait for
-   * `activate`.
+   * Called when the Raft node starts. Marks the data directory as no longer empty. If the cluster was just recovered
+   * from a backup, makes the node wait for `activate` before it serves.
    */
   begins({ hardState, snapshot }: Recovered): void {
-    // A recovered cluster's first voter is pending while its term equals the initial snapshot's. Its first campaign
-    // persists a later term, so it is never pending again once it may have granted a lock.
+    // The first voter of a cluster recovered from a backup must wait for `activate` only while it is still in the term
+    // of the initial snapshot. Its first campaign persists a later term, so it never waits again once it may have
+    // served.
     this.#isPending =
       snapshot !== undefined &&
       snapshot.index === this.registry.origin?.firstIndex &&
@@ -146,7 +147,7 @@ export class Members {
     this.#registered = undefined;
     for (const node of this.registry.takeDeparted()) {
       this.#proposed.delete(node);
-      // The member may rejoin with another directory.
+      // Forget the removed member's data directory, because the member may rejoin with another one.
       if (node !== this.#options.id) this.#shown.delete(node);
     }
     this.learnClusterId();
@@ -174,16 +175,16 @@ export class Members {
       this.#registered = undefined;
       return false;
     }
-    // Register nothing during a membership change. A removed member's registration would apply to the next node with
-    // its name.
+    // Register no data directory during a membership change. If the change removes that member, the registration would
+    // wrongly apply to the next node that joins under the same name.
     if (configuration === this.#registered || node.isChangePending) return false;
     let hasProposed = false;
     const missing = membersOf(configuration).filter((member) => this.registry.instanceOf(member) === undefined);
     if (missing.length === 0) this.#registered = configuration;
     for (const member of missing) {
       if (this.#proposed.get(member) === term) continue;
-      // Skip a member that has disconnected: its name may now belong to a new data directory, which a registration of
-      // the old one would lock out permanently.
+      // Skip a member that has disconnected, because it may return with a new data directory. Registering the old
+      // directory would then lock the member out permanently.
       const shown = this.#shown.get(member);
       if (shown === undefined || shown.isMissed) continue;
       const entry = registrationEntry(member, shown.instanceId);
@@ -226,7 +227,8 @@ export class Members {
   /** Records the directory that the peer reported in its handshake. */
   remember(peer: NodeId, { instanceId, incarnation, start, clusterId, isInDoubt }: PeerIdentity): void {
     this.#shown.set(peer, { instanceId, clusterId, isMissed: false });
-    // A peer that knows that it may be an older copy gets repaired by the leader. So treat its start as the latest.
+    // A peer that declares that its data may be an old copy is brought up to date by the leader. So forget the earlier
+    // process starts of its directory, and accept its restart counter even if it is lower.
     if (isInDoubt === true) this.#starts.delete(instanceId);
     const seen = this.#starts.get(instanceId);
     if (
@@ -254,8 +256,8 @@ export class Members {
     const registered = this.registry.instanceOf(peer);
     // This node's record of the members' data directories may be stale if it has no leader, or its leader is this peer.
     const isLedByOthers = leader !== undefined && leader !== peer;
-    // With a stale registry, accept an unknown directory that may have replaced the registered one. It has this
-    // cluster's ID, so it was admitted at some time. It was never removed, so it is not older than the registered one.
+    // If the registry may be stale, accept an unregistered directory that may have replaced the registered one. That is
+    // plausible if the directory has a cluster ID (so a leader once admitted it) and was never removed.
     const mayBeLater = !isLedByOthers && clusterId !== undefined && !this.registry.hasRemoved(instanceId);
     if (this.registry.knowsAnother(peer, instanceId) && !mayBeLater) {
       return refuse(
@@ -279,8 +281,8 @@ export class Members {
       );
     }
     const known = this.#shown.get(peer)?.instanceId;
-    // The cluster has bootstrapped, but this member is not registered yet. If it returns with another directory, it may
-    // have lost a vote that it cast.
+    // Refuse a voter that returns with a different data directory before its first one was registered in the log. It
+    // may have voted with the first directory, and could now vote twice.
     if (
       registered === undefined &&
       known !== undefined &&
@@ -289,7 +291,8 @@ export class Members {
     ) {
       return refuse('another-instance', `${peer} has a new data directory (ID ${instanceId}, was ${known})`);
     }
-    // Refuse a removed peer only if this node's view is current. Otherwise the two may need each other for a quorum.
+    // Refuse a removed peer only if this node knows that the removal is final. Otherwise this node may still need that
+    // peer for a quorum.
     const isRemoved = this.registry.hasRemoved(instanceId) && !isMember(configuration, peer);
     if (isLedByOthers && isRemoved && node?.isConfigurationConfirmed === true) {
       return refuse('removed', `${peer} was removed from the cluster`);

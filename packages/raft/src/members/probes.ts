@@ -48,7 +48,7 @@ export class Probes {
     if ((!joining.isUnderWay && !copyDetector.isOpen) || nowMs - this.#lastAskedMs < ASK_INTERVAL_MS) return;
     this.#lastAskedMs = nowMs;
     const voters = copyDetector.isOpen ? (loop.node?.possibleVoters ?? []) : [];
-    // Also probe the peers that connected by themselves, because the leader may not be in this node's configured list.
+    // Probe the peers that have connected to this node too, because the leader may not be among the configured members.
     this.#send([...options.initialCluster, ...options.seeds, ...members.names(), ...voters], 'join-request');
     loop.wake();
   }
@@ -97,7 +97,8 @@ export class Probes {
   /** Returns the log's first index if the log has nothing but its bootstrap snapshot, and otherwise 0. */
   #beginningIn(status: RaftStatus | undefined): number {
     if (status === undefined || !hasOnlyBeginning(status) || status.lastIndex === 1) return 0;
-    // Report the index only if the voters are the initial members. A recovered cluster begins with one voter instead.
+    // Return the index only if the voters are the initial members, so that peers never adopt the first index of a
+    // cluster that was recovered from a backup. Such a cluster begins with a single voter.
     const { voters, learners } = status.configuration;
     const isFounded = learners.length === 0 && bootstrapHash(voters) === this.#bootstrapHash;
     return isFounded ? status.lastIndex : 0;

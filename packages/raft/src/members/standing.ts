@@ -8,7 +8,9 @@ export interface Standing {
   readonly voters: number;
   /** Whether this node leads, or has heard from a leader within its election timeout. */
   readonly hasLeader: boolean;
-  /** Undefined if the cluster was bootstrapped. */
+  /**
+   * Describes the recovery from a backup or data directory that created this cluster. Undefined if it was bootstrapped.
+   */
   readonly recovery: RecoveryStanding | undefined;
 }
 
@@ -18,7 +20,10 @@ export interface RecoveryStanding {
   readonly firstIndex: number;
   /** Whether clients of the lost cluster switch to this recovered cluster automatically. */
   readonly isSuccessor: boolean;
-  /** `pending`: this node is the only voter and has never served. `alone`: it is the only voter, and serves. */
+  /**
+   * `pending`: this node is the only voter and has never served. `alone`: it is the only voter, and serves. `member`:
+   * any other case.
+   */
   readonly state: 'pending' | 'alone' | 'member';
 }
 
@@ -42,7 +47,7 @@ export function standingOf(
     stall.lengthMs >= electionTimeoutMs &&
     nowMs - stall.endedAtMs < STALE_LEADER_TIMEOUTS * electionTimeoutMs;
   const { origin, succession } = members.registry;
-  // Fall back to `succession`, because version 0.2.0 does not record `origin`.
+  // Version 0.2.0 does not record a recovered cluster's `origin`, so fall back to the first index in `succession`.
   const firstIndex = origin?.firstIndex ?? succession?.firstIndex;
   const state = members.isPending ? 'pending' : voters.size === 1 && voters.has(id) ? 'alone' : 'member';
   return {

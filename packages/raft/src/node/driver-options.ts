@@ -134,11 +134,13 @@ export interface OpenDriver extends RaftDriver {
    * they have had time to answer.
    */
   isFounding(): boolean;
-  /** Whether peers must not treat this node as the member yet, because its directory may be a copy. */
+  /**
+   * Whether this node must stay disconnected from its peers, because its data directory may be a copy of a member's.
+   */
   isApart(): boolean;
   /** Why the node is in its `condition()`, for the operator. */
   conditionReason(): string | undefined;
-  /** Stops the node because its state has diverged from the other members'. An operator must repair it. */
+  /** Stops the node because its state has diverged from that of the other members. An operator must repair the node. */
   endDiffering(reason: string): void;
   /**
    * The facts by which two conflicting clusters decide which of them keeps serving. Undefined while the node has no

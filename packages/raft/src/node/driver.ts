@@ -375,7 +375,7 @@ class Driver implements ManualDriver {
     return false;
   }
 
-  /** Periodic checks for conditions that no message or deadline signals. */
+  /** Runs the periodic checks for problems that no incoming message or Raft timeout would reveal. */
   #tick(nowMs: number): void {
     this.#probes.probePeers(nowMs);
     this.#lifecycle.checkDoubt();

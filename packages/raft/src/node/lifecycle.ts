@@ -315,8 +315,8 @@ export class Lifecycle {
     const snapshotBytes = await snapshots.restore();
     if (begun !== epoch.current) return;
     if (this.stopIfMisplaced(members.registry)) return;
-    // Check uncommitted entries too. They are valid evidence, because a leader registers a data directory only under
-    // the name that it connected with.
+    // Also check the uncommitted entries for a registration of this directory under another member's name. Even an
+    // uncommitted one is proof, because a leader registers a directory only under the name that its node reported.
     const written = new Registry();
     for (const run of recovered.runs) written.apply(run);
     if (this.stopIfMisplaced(written)) return;
@@ -388,7 +388,7 @@ export class Lifecycle {
   #founded(recovered: Recovered, voters: readonly NodeId[]): void {
     const { options, raftOptions, probes, stallMonitor } = this.#parts;
     this.#startNode(recovered);
-    // A single-node cluster bootstraps during recovery, before `start` has started the stall monitor.
+    // Start the stall monitor here too, because a single-node cluster bootstraps before `start` would have started it.
     stallMonitor.start();
     if (recovered.snapshot !== undefined) probes.announceBeginning();
     // The first voter campaigns at once. Otherwise a new cluster would have no leader for up to two election timeouts.

@@ -96,9 +96,9 @@ export class PeerHandler implements TransportHandler {
     const nowMs = dependencies.clock.nowMs();
     const { role, leader, configuration } = loop.status();
     if (code === 'removed') {
-      // The peer's configuration may be stale: if a member was removed and added again, some nodes have seen only the
-      // removal. So ignore the peer if this node follows another leader. Otherwise only set the condition, for the
-      // operator. This node keeps receiving messages, and clears the condition when a leader contacts it.
+      // The peer reports that this node was removed, but may not have seen that it was added again. So ignore the
+      // report if this node follows a different leader. Otherwise show `removed` to the operator, but keep receiving
+      // messages: the condition is cleared when a leader contacts this node.
       if (loop.node !== undefined && (leader === undefined || leader === peer))
         condition.set('removed', `${peer} reports: ${reason}`);
       return;
@@ -108,7 +108,8 @@ export class PeerHandler implements TransportHandler {
     if (configuration.voters.length > 0 && !configuration.voters.includes(peer)) return;
     loop.wake();
     if (joining.isUnderWay) {
-      // Pass the refusal to `Joining`, which sets the condition's reason and would overwrite one that is set here.
+      // While this node is joining, `Joining` produces the status message and would overwrite one set here. So pass the
+      // refusal to it.
       joining.refused(peer, reason, nowMs);
       return;
     }
@@ -119,8 +120,8 @@ export class PeerHandler implements TransportHandler {
       : isOlder
         ? `${peer} has been in contact with a newer copy of this data directory: ${reason}`
         : `${peer} refuses this node: ${reason}`;
-    // If this node leads, or is in contact with a leader, a majority accepts its data directory as the genuine one. The
-    // refusing peer must then have been in contact with a copy.
+    // The peer claims that this node's data directory is a copy. Ignore the claim if this node leads or is in contact
+    // with a leader: a majority then accepts this directory, so the other directory that the peer saw is the copy.
     const isCertain = role === 'leader' || (isElsewhere ? leader !== undefined : copyDetector.isProven);
     if ((isElsewhere || isOlder) && !copyDetector.isOpen && !isCertain) lifecycle.putInDoubt(objection);
     if (copyDetector.isOpen) {
@@ -141,8 +142,8 @@ export class PeerHandler implements TransportHandler {
 
   #remember(peer: NodeId, identity: PeerIdentity): void {
     const { members, loop } = this.#parts;
-    // A peer that may have lost data invalidates its earlier acknowledgements. Discard them only once per start of the
-    // peer, because those that it sends afterwards are reliable.
+    // If a peer may have lost data, the leader must discard its earlier acknowledgements. Do so only once for each
+    // process start of the peer, because the acknowledgements that it sends afterwards are reliable.
     if (identity.isInDoubt === true && this.#startsInDoubt.get(peer) !== identity.start) {
       this.#startsInDoubt.set(peer, identity.start);
       loop.input({ type: 'peer-doubted', peer });

@@ -6,7 +6,7 @@ const TICK_INTERVAL_MS = 50;
 /** A gap of at least this many milliseconds between two periodic checks counts as a stall of the event loop. */
 const STALL_MIN_MS = 100;
 
-/** Runs the periodic checks that no message or deadline triggers, and detects stalls of the event loop. */
+/** Runs a timer for the driver's periodic checks, and detects stalls of the event loop. */
 export class StallMonitor {
   readonly #clock: Clock;
   readonly #epoch: Epoch;

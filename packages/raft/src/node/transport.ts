@@ -78,9 +78,9 @@ export interface JoinProbe {
   /** An operator has forced the sender to bootstrap the cluster without waiting for every initial member. */
   readonly isToldToFound?: boolean | undefined;
   /**
-   * The first index of the sender's log, if the log has only its bootstrap snapshot. Such a sender reports the phase
-   * `used`, because older versions would bootstrap a second cluster with a `fresh` node. 0 if the sender has no log yet
-   * and can adopt a peer's first index. Undefined if it cannot.
+   * The sender's first log index, if its log has only the bootstrap snapshot. 0 if the sender has no log yet and can
+   * adopt a peer's first index. Undefined if it cannot adopt one. A sender with only that snapshot reports the phase
+   * `used`, because older versions would bootstrap a second cluster together with a `fresh` node.
    */
   readonly beginning?: number | undefined;
 }
@@ -115,9 +115,9 @@ export interface Transport {
 export type PeerVerdict =
   | { readonly accept: true }
   /**
-   * `superseded` means that this node has seen a later start of the same directory. `removed` means that the directory
-   * belonged to a member that was removed. Only older versions send `rolled-back`. Do not send it: they permanently
-   * mark their directory as damaged when they receive it.
+   * `superseded` means that the peer's data directory is an outdated copy: this node has seen a later start of it.
+   * `removed` means that the directory belonged to a removed member. Never send `rolled-back`, which only older
+   * versions use: on receiving it, they permanently mark their directory as damaged.
    */
   | {
       readonly accept: false;

@@ -258,8 +258,8 @@ export class TurnLoop {
     if (this.#timer.takeTick() && nowMs >= node.nextDeadlineMs()) node.step({ type: 'tick' }, nowMs);
     if (this.#isNewlyElected(node)) return;
     this.#carryOut(node, nowMs);
-    // A snapshot can begin only when everything applied is durable here. If the other nodes' disks are faster and the
-    // load continues, that requires pausing the apply loop for a while.
+    // Pause applying while a snapshot is due. A snapshot can begin only when all applied entries are durable on this
+    // node, which under constant load might never happen if the other nodes' disks are faster.
     const mayApply = !this.#applyLoop.isIdle && this.#installation.underWay === undefined && !this.#snapshots.isDue;
     // Applying an entry may stop the node, so check afterwards that it is still running.
     const hasApplied = this.#node === node && mayApply && this.#applyLoop.run(node);

@@ -177,7 +177,8 @@ export class SnapshotMaker {
     if (job === undefined) return;
     job.reader.cancel();
     const sink = await job.sink.catch(() => undefined);
-    // Wait for a snapshot commit in progress. It cannot be canceled, and the caller may be about to commit a later one.
+    // If the snapshot is already being committed, wait for that. The commit cannot be canceled, and must not overwrite
+    // a later snapshot that the caller is about to commit.
     const isNamed = await job.naming?.then(
       () => true,
       () => false,
@@ -220,7 +221,8 @@ export class SnapshotMaker {
   }
 
   /**
-   * Returns a size estimate for the next snapshot. It expires once the log has grown by twice the snapshot threshold.
+   * Returns `byteLength` as the size estimate for the next snapshot. The estimate expires once the log has grown by
+   * twice the amount that triggers a snapshot.
    */
   #expect(byteLength: number): { readonly byteLength: number; readonly untilBytes: number } {
     const { minBytes, ratio } = this.#options;

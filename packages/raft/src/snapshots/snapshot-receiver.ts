@@ -143,7 +143,8 @@ export class SnapshotReceiver {
       const isTooLarge = !(await this.#options.hasRoomFor(byteLength - nextOffset));
       this.#tooLarge = isTooLarge ? { index: chunk.index, byteLength } : undefined;
       if (isTooLarge) {
-        // Send no response. After a refusal the leader would retry at once, but after a timeout only every few seconds.
+        // Do not answer the leader. It would retry at once after a refusal, but retries only every few seconds after a
+        // timeout.
         await this.#abort();
         return;
       }

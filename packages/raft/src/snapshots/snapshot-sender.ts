@@ -16,7 +16,9 @@ interface Sending {
   readonly source: SnapshotSource;
   readonly configuration: Uint8Array;
   readonly term: Term;
-  /** Everything before this offset has arrived. Undefined until the peer has reported the offset at which to start. */
+  /**
+   * The follower has received all bytes before this offset. Undefined until it has reported where the transfer starts.
+   */
   acknowledged: number | undefined;
   sent: number;
   /** The largest snapshot offset that the follower has acknowledged so far. */

@@ -41,7 +41,7 @@ export class SafetyChecker {
   observe(event: TraceEvent): void {
     const { state } = event;
     const member = this.#memberOf(state.node);
-    // A member cannot be checked while it is being constructed.
+    // Skip the `start` event: it is emitted while the member is still being constructed, and so cannot be inspected.
     if (member === undefined || event.type === 'start' || !member.isUp) return;
     if (event.type === 'role' && state.role === 'leader') this.#becameLeader(member, state.term);
     else if (event.type === 'append') this.#appended(member, event.from, state.lastIndex);

@@ -42,7 +42,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         }
       });
 
-    test('log storage in a new directory is empty, and reports a start count (incarnation) of 1', async (scene) => {
+    test('log storage in a new directory is empty, and reports that it has been opened once', async (scene) => {
       const recovered = await scene.start();
       equal(recovered.isEmpty, true);
       equal(recovered.runs.length, 0);
@@ -114,7 +114,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(describeRuns((await scene.end(ending)).runs), '1:a 2:x');
       });
 
-      test(`log storage recovers a term and vote that were written without entries after a ${ending}`, async (scene) => {
+      test(`after a ${ending}, log storage recovers a term and vote that were written without any log entries`, async (scene) => {
         await scene.start();
         await scene.persist([], { term: 7, vote: 'n3', commit: 0 });
         const recovered = await scene.end(ending);

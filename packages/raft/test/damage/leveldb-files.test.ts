@@ -314,10 +314,13 @@ describe('messages for the operator', () => {
       /STORAGE_FORMAT_NEWER.*format 2/,
     ],
   ];
-  test.each(cases)('the error for a data directory with %s names the cause', async (_name, spoil, expected) => {
-    const outcome = await outcomeAfter('crashed', spoil);
-    expect(outcome.type === 'refused' ? outcome.reason : outcome.type).toMatch(expected);
-  });
+  test.each(cases)(
+    'the error for an unusable data directory names the cause (the directory has %s)',
+    async (_name, spoil, expected) => {
+      const outcome = await outcomeAfter('crashed', spoil);
+      expect(outcome.type === 'refused' ? outcome.reason : outcome.type).toMatch(expected);
+    },
+  );
 });
 
 async function removeMatching(directory: string, pattern: RegExp): Promise<void> {

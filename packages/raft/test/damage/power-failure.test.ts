@@ -114,7 +114,9 @@ const withWal =
   (directory: string): Promise<void> =>
     writeFile(path.join(directory, 'log', walName), Buffer.concat([wal, Buffer.alloc(room)]));
 
-/** Preallocated bytes at the end of the write-ahead file: more than one block, or none. */
+/**
+ * Test cases for the preallocated space at the end of LevelDB's write-ahead file, in bytes: over one block, and none.
+ */
 const ROOMS = [50_000, 0];
 
 /** Each page boundary within the bytes from `from` to `to`, and `from` itself. */
@@ -201,7 +203,7 @@ describe('a power failure during a write', () => {
   );
 });
 
-test('after a torn write to the file that records the last synced entry, recovery uses that file’s second copy of the record', async () => {
+test('recovery survives a torn write to the file that records the last synced entry, because the file stores its data twice', async () => {
   const older = await readFile(path.join(synced, 'marker'));
   const newer = await readFile(path.join(root, 'running', 'marker'));
   for (const slot of [0, PAGE_BYTES]) {

@@ -83,7 +83,7 @@ describe('a data directory that was moved to another disk', () => {
     expect(leader.machine.texts).toEqual(['a']);
   });
 
-  test('without a leader, nodes with moved data directories wait until all members answer or the operator confirms the move', async () => {
+  test('nodes whose data directories were moved elect no leader until all members are reachable or the operator confirms the move', async () => {
     const { cluster } = await founded();
     for (const id of IDS) move(cluster, id);
     for (const id of ['n1', 'n2']) await cluster.start(id);
@@ -136,7 +136,7 @@ describe('two members restored from old copies, and one up-to-date member', () =
     },
   );
 
-  test('two members restored from old copies elect no leader after the member with the newer log stops, even if they restart', async () => {
+  test('two members restored from old backups elect no leader once they know that the stopped third member has a newer log', async () => {
     const cluster = await restored(1);
     cluster.network.filter = (from, _to, { kind }) => from !== 'n3' || kind === 'probe';
     await cluster.clock.advance(12_000);
@@ -181,7 +181,8 @@ describe('a data directory that has lost acknowledged entries', () => {
     propose(leader, 'b', 'c');
     await cluster.clock.advance(500);
     cluster.end(follower, 'kill');
-    // The backup was made since the node's last start, so its start count matches. Only the log shows the rollback.
+    // The node has not restarted since the backup, so its restart counter cannot reveal the rollback. Only the missing
+    // log entries can.
     rollBack();
     await cluster.start(follower);
     await cluster.clock.advance(2000);
@@ -193,7 +194,7 @@ describe('a data directory that has lost acknowledged entries', () => {
     expect(cluster.members.get(follower)!.disk.names().files).not.toContain('damaged');
   });
 
-  test('a node that a peer has refused as an outdated copy still waits for a leader to admit it after a power failure', async () => {
+  test('a node that was told that its data directory is an outdated copy remembers that after a power failure, and waits for a leader', async () => {
     const { cluster, follower } = await founded();
     const others = IDS.filter((id) => id !== follower);
     for (const id of others) cluster.end(id, 'kill');
@@ -228,7 +229,7 @@ describe('data directories written by early releases', () => {
     'n3 says that this data directory was rolled back to an older copy: n1 comes with start 2, after start 3',
     'the log ends at index 12, but n2 knows that 14 was acknowledged',
   ])(
-    'a data directory that an older release marked as damaged with the reason "%s" serves again once a leader admits it',
+    'a node serves again, once a leader admits it, if an older release marked its directory as damaged only on a peer’s claim ("%s")',
     async (words) => {
       const { cluster, follower } = await founded();
       cluster.end(follower, 'kill');
@@ -245,7 +246,7 @@ describe('data directories written by early releases', () => {
     },
   );
 
-  test('a data directory that an older release marked as damaged on a peer’s report stays damaged if it is also corrupt', async () => {
+  test('a corrupt data directory stays marked as damaged, even if an older release set the mark only because of a peer’s claim', async () => {
     const { cluster, follower } = await founded();
     cluster.end(follower, 'kill');
     const { disk } = cluster.members.get(follower)!;

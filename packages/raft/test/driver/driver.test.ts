@@ -111,7 +111,7 @@ describe('one turn of the driver loop', () => {
     expect(leader.record.turns - turns).toBeGreaterThan(15);
   });
 
-  test('an idle follower runs its driver loop once for each heartbeat, and not for postponed election timeouts', async () => {
+  test('an idle follower wakes its main loop only for heartbeats, and not for election timers that those heartbeats have reset', async () => {
     const cluster = new Cluster({ raft: { heartbeatMs: 100, electionTimeoutMs: 500 } });
     const leader = await cluster.startAll();
     await cluster.clock.advance(5000);
@@ -186,7 +186,7 @@ describe('a stalled event loop', () => {
     }
     expect(sent.filter(({ type }) => type === 'vote-request')).toEqual([]);
     expect(driver.lastStall()?.lengthMs).toBeGreaterThanOrEqual(1500);
-    // Control: without waiting heartbeats, the node does campaign.
+    // As a control, stall again with no heartbeats waiting in the sockets. The node must then campaign.
     manual.stall(1500);
     await manual.advance(10);
     expect(sent.some(({ type }) => type === 'vote-request')).toBe(true);
@@ -531,7 +531,7 @@ describe('disk faults', () => {
     rollBack();
     await cluster.start(victim.id);
     const rolledBack = cluster.members.get(victim.id)!.node!;
-    // The peers have already seen another process with this start count, which reveals the rollback.
+    // The peers detect the rollback, because they have already seen another process with the same restart counter.
     await cluster.clock.advance(1000);
     expect(rolledBack.driver.condition()).toBe('joining');
     expect(rolledBack.driver.conditionReason()).toMatch(
@@ -544,7 +544,7 @@ describe('disk faults', () => {
     expect(rolledBack.machine.texts).toEqual(['a']);
   });
 
-  test('a node refuses a peer whose data directory has a lower start count than before, unless the peer admits that it may be a copy', async () => {
+  test('a node refuses a peer whose restart counter has gone backwards, unless the peer declares that its data may be an old copy', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
@@ -553,7 +553,7 @@ describe('disk faults', () => {
     const verdict = leader.driver.handler.onPeerIdentity(victim.id, identity);
     expect(verdict).toMatchObject({ accept: false, code: 'superseded' });
     expect(leader.driver.handler.onPeerIdentity(victim.id, { ...identity, isInDoubt: true })).toEqual({ accept: true });
-    // From now on, the leader accepts the lower start count as the current one.
+    // From now on, the leader accepts the lower restart counter (`incarnation`) as the current one.
     expect(leader.driver.handler.onPeerIdentity(victim.id, identity)).toEqual({ accept: true });
   });
 });
@@ -603,7 +603,7 @@ describe('bootstrap and membership', () => {
       return cluster;
     }
 
-    test('a wiped majority does not bootstrap again if the member with the data reconnects a little later', async () => {
+    test('two of three members that lost their disks do not bootstrap a new cluster if the third reconnects a few seconds later', async () => {
       const cluster = await withLostMajority();
       await cluster.clock.advance(3000);
       cluster.network.heal();
@@ -611,7 +611,7 @@ describe('bootstrap and membership', () => {
       expect(conditions(cluster)).toEqual(['joining', 'joining']);
     });
 
-    test('a wiped majority does not bootstrap again if the member with the data answered once and then went down', async () => {
+    test('two of three members that lost their disks do not bootstrap a new cluster if the third reported its data and then went down', async () => {
       const cluster = await withLostMajority();
       cluster.network.heal();
       await cluster.clock.advance(500);
@@ -621,7 +621,7 @@ describe('bootstrap and membership', () => {
       expect(cluster.members.get('n2')?.node?.driver.conditionReason()).toMatch(/^waiting for n1, which may hold/);
     });
 
-    test('a wiped majority bootstraps without the unreachable third member only if the operator forces it', async () => {
+    test('two of three members that lost their disks bootstrap a new cluster without the third only if the operator forces it', async () => {
       const cluster = await withLostMajority();
       cluster.end(survivor, 'kill');
       await cluster.clock.advance(60_000);
@@ -633,7 +633,7 @@ describe('bootstrap and membership', () => {
       expect(conditions(cluster)).toEqual(['serving', 'serving']);
     });
 
-    test('a forced bootstrap does not proceed while a reachable member holds data', async () => {
+    test('a cluster bootstrap that the operator forces does not proceed while a reachable member still has data', async () => {
       const cluster = await withLostMajority();
       cluster.end('n3', 'kill');
       cluster.network.heal();
@@ -642,7 +642,7 @@ describe('bootstrap and membership', () => {
       expect(conditions(cluster)).toEqual(['joining', 'joining']);
     });
 
-    test('if one initial member runs an older release, a majority bootstraps the cluster after five seconds without the rest', async () => {
+    test('if one initial member runs an older release, a majority bootstraps the cluster after waiting five seconds for the missing members', async () => {
       const cluster = new Cluster();
       cluster.network.filter = (from, _to, payload) => {
         if (from === 'n1' && payload.kind === 'probe') {
@@ -777,11 +777,13 @@ describe('bootstrap and membership', () => {
     const judge = (incarnation: number, [start, ...earlierStarts]: readonly string[]) =>
       leader.driver.handler.onPeerIdentity(victim.id, { instanceId, clusterId, incarnation, start, earlierStarts });
     expect(judge(4, ['d', 'c', 'b'])).toEqual({ accept: true });
-    // This peer runs on a copy that was made during start 2, and has been started three times since.
+    // This peer runs on a copy that was made during the directory's second run ('b'), and has been started three times
+    // since.
     expect(judge(5, ['z', 'y', 'x', 'b'])).toMatchObject({ accept: false, code: 'superseded' });
-    // This peer runs on the original directory, after a start that the leader did not see.
+    // This peer runs on the original directory, and has restarted twice since the leader last accepted it.
     expect(judge(6, ['f', 'e', 'd', 'c'])).toEqual({ accept: true });
-    // After this many starts, the lists of start IDs no longer overlap, so a rollback cannot be detected.
+    // A peer reports only the IDs of its latest process starts. After 40 starts, none of them is known to the leader,
+    // so a rollback cannot be detected.
     expect(judge(40, ['w', 'v'])).toEqual({ accept: true });
   });
 
@@ -799,7 +801,7 @@ describe('bootstrap and membership', () => {
     expect(leader.driver.handler.onPeerIdentity(gone.id, identity)).toMatchObject({ code: 'superseded' });
   });
 
-  test('a peer is refused as a rolled-back copy if it repeats a known start count with a different random start ID', async () => {
+  test('a peer is refused as a restored copy if a new process reports the same restart counter as an earlier process', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -811,7 +813,7 @@ describe('bootstrap and membership', () => {
     expect(verdict).toMatchObject({ accept: false, code: 'superseded' });
   });
 
-  test('a node accepts an unknown data directory from its leader, or from any member while it has no leader and may be stale', async () => {
+  test('a node accepts a member with an unregistered data directory only if that member is the leader or no leader is known', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -946,7 +948,7 @@ describe('bootstrap and membership', () => {
     expect(hasStopped).toBe(true);
   });
 
-  test('a member that connects while it is being removed does not keep a new data directory from joining under its name', async () => {
+  test('a node with a new data directory can reuse the name of a removed member that connected just before its removal', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -1156,7 +1158,7 @@ describe('three nodes that are killed and lose power', () => {
       expect(await torture(seed, { fillsDisks: true }), `seed ${seed}`).toBeUndefined();
   }, 240_000);
 
-  test('the crash test fails if disks acknowledge writes before they sync', async () => {
+  test('the randomized cluster crash test detects an injected bug: disks that acknowledge writes before syncing', async () => {
     let caughtAt: number | undefined;
     for (let seed = 1; seed <= 25 && caughtAt === undefined; seed++) {
       const outcome = await torture(seed, { acknowledgesBeforeSync: true }).catch((error: unknown) => String(error));

@@ -97,7 +97,7 @@ describe('three nodes on LevelDB', () => {
     }
   });
 
-  test('a restarted node keeps its data directory ID and its entries, and increments its start count', async () => {
+  test('a restarted node keeps its data directory ID and its log entries, and increments its restart counter', async () => {
     const leader = await startAll();
     propose(leader, 'before');
     await until(() => nodes.every(({ machine }) => machine.commands.length === 1));
@@ -121,7 +121,7 @@ describe('three nodes on LevelDB', () => {
     }
     await until(() => leader.machine.commands.length === texts.length);
     for (const node of [...nodes]) await crash(node);
-    // crash() leaves a copy of the directory, so the nodes need `moved`.
+    // crash() replaces each data directory by a copy. Without `moved`, the nodes would detect that and wait.
     await startAll({ moved: true });
     await until(() => nodes.every(({ machine }) => machine.texts.join() === texts.join()));
   });

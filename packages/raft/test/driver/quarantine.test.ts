@@ -60,7 +60,7 @@ async function recovered(founder: string): Promise<Cluster> {
   return cluster;
 }
 
-test('a node recovered from a backup does not serve until activate() is called, and both states survive a restart', async () => {
+test('a node recovered from a backup serves only after activate() is called, and remembers across restarts whether it was activated', async () => {
   const cluster = await recovered('n1');
   const state = (): unknown[] => {
     const { driver } = nodeOf(cluster, 'n1');

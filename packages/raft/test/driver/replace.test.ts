@@ -18,7 +18,7 @@ class Replacement {
   readonly cluster = new Cluster({}, { syncDelayMs: () => 1, delayMs: () => 1 });
   /** The longest list of commands that any node has applied. None of them may be lost. */
   acknowledged: readonly string[] = [];
-  /** The number of distinct states that the replacement has gone through so far. */
+  /** The number of stages (such as removed, added, promoted) that the member replacement has gone through so far. */
   situations = 0;
   isDone = false;
   #isRemoved = false;
@@ -29,7 +29,8 @@ class Replacement {
   readonly #victim: Victim;
 
   /**
-   * `victim` loses power when the replacement reaches its state number `crashAt`, counted from 1. With 0, no node does.
+   * `victim` loses power when the member replacement reaches stage number `crashAt`, counted from 1. With 0, no node
+   * does.
    */
   constructor(crashAt: number, victim: Victim) {
     this.#crashAt = crashAt;
@@ -79,7 +80,7 @@ class Replacement {
     } else this.isDone = driver.isConfigurationConfirmed() && driver.instanceOf(LOST) !== undefined;
   }
 
-  /** Counts the states of the replacement, and crashes the victim when the count reaches `crashAt`. */
+  /** Counts the stages of the member replacement, and crashes the victim when the count reaches `crashAt`. */
   #observe(leader: TestNode): void {
     const { driver } = leader;
     const { configuration } = driver.status();
@@ -190,7 +191,7 @@ test('wiped initial members that rejoin as learners do not use the bootstrap con
   expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([['a'], ['a'], ['a']]);
 });
 
-test('a wiped initial member does not bootstrap a second cluster with another wiped member that has already rejoined', async () => {
+test('two initial members that lost their disks do not bootstrap a second cluster if one has already rejoined the existing cluster', async () => {
   const cluster = new Cluster();
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();
@@ -240,7 +241,8 @@ describe('a wiped member whose partial log still lists it as a voter', () => {
     cluster.end(survivor.id, 'losePower');
     network.filter = () => true;
     await clock.advance(1500);
-    // Without a leader, each node's record of the members' directories may be stale, so each accepts the other.
+    // Reconnect the two nodes. They accept each other's new data directories, because without a leader neither can tell
+    // whether its own member registry is current.
     network.heal();
     await clock.advance(5000);
     expect(leaderOf(cluster.nodes)).toBeUndefined();
@@ -286,7 +288,7 @@ describe('a wiped member whose partial log still lists it as a voter', () => {
   });
 });
 
-test('a member that joined with an empty disk still tells its peers that it has data while its disk is full', async () => {
+test('a newly joined member whose disk fills up does not report itself as empty to peers that want to bootstrap', async () => {
   const cluster = new Cluster({ minFreeBytes: 1000 });
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();

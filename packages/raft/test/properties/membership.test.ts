@@ -72,7 +72,7 @@ describe('a change of configuration', () => {
       fc.property(start, changes, (from, list) => {
         const joint = throughJoint(from, list);
         const simple = oneByOne(from, list);
-        // Single changes can fail on an intermediate state without voters, which a joint change avoids.
+        // Compare only if both succeed: changes made one by one can fail at an intermediate step that has no voters.
         if (joint !== undefined && simple !== undefined) expect(joint).toEqual(simple);
       }),
     );
@@ -151,9 +151,12 @@ describe('a change of configuration', () => {
         autoLeave: true,
       },
     ],
-  ])('a Raft membership change %s', (_, list, expected) => {
-    expect(resultOf(changeConfiguration(configurationOf(['a', 'b', 'c'].map(nodeId)), list))).toMatchObject(expected);
-  });
+  ])(
+    'changeConfiguration() computes the Raft configuration that results from a membership change: it %s',
+    (_, list, expected) => {
+      expect(resultOf(changeConfiguration(configurationOf(['a', 'b', 'c'].map(nodeId)), list))).toMatchObject(expected);
+    },
+  );
 
   test('a configuration change is refused if no voter would remain, or while the configuration is joint', () => {
     const single = configurationOf([nodeId('a')]);

@@ -105,7 +105,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     ['a', 'c'],
   ] as const;
   test.each([1, 2, 3, 4, 5, 6, 7])(
-    'a connected majority of three nodes keeps a stable leader under partial partition number %i (known bug 10)',
+    'three nodes keep a stable leader under any partial partition that leaves a majority connected (link mask %i, known bug 10)',
     (mask) => {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed: mask });
       LINKS.forEach(([from, to], position) => {
@@ -238,7 +238,7 @@ describe('fast failover when the link to the leader closes', () => {
     expect(cluster.transcript()).toEqual([]);
   });
 
-  test('when its connection to the leader closes, a follower starts a pre-vote at once, and retries three times within 80 ms each', () => {
+  test('a follower starts a pre-vote as soon as its connection to the leader closes, and retries three times at most 80 ms apart', () => {
     for (let seed = 1; seed <= 20; seed += 1) {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed });
       cluster.elect('a');

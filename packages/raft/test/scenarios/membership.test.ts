@@ -207,7 +207,7 @@ describe('removal', () => {
     expect(cluster.leader).toBeUndefined();
   });
 
-  test('a read that waits for the only follower’s heartbeat response is confirmed once that follower is removed', () => {
+  test('in a two-node cluster, a read that waits for the follower’s heartbeat response completes once that follower is removed', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.elect('a');
     cluster.lose = ({ type }) => type === 'heartbeat-response';
@@ -285,7 +285,7 @@ describe('removal', () => {
     }
   });
 
-  test('a leader that restarts from a snapshot appends its configuration exactly once more, to prove that it is committed', () => {
+  test('a leader that restarts from a snapshot appends the current membership once more, so that a quorum learns that it is committed', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('c'));
@@ -364,7 +364,7 @@ describe('nodes with a stale configuration', () => {
     const cluster = new CoreCluster(['a']);
     for (const name of ['b', 'c']) cluster.addEmpty(name);
     cluster.elect('a');
-    // a was once the only voter. Its log also holds the later configurations.
+    // a starts as the only voter, and then adds b and c. Its log keeps all three configurations.
     for (const name of ['b', 'c']) {
       change(cluster, add(name));
       cluster.advance(300);

@@ -242,11 +242,11 @@ describe('a store whose disk loses power at random moments', () => {
     expect(changes.cut - changes.happened).toBeGreaterThan(SEEDS / 2);
   }, 1_200_000);
 
-  test('the power failure test fails if the disk acknowledges writes before it syncs', async () => {
+  test('the randomized power failure test of the log store detects an injected bug: acknowledging writes before syncing', async () => {
     expect(await firstCaught({ acknowledgesBeforeSync: true })).toBeLessThan(50);
   }, 60_000);
 
-  test('the power failure test fails if overwriting log entries does not delete the stored entries after them', async () => {
+  test('the randomized power failure test of the log store detects an injected bug: keeping the entries after an overwritten one', async () => {
     expect(await firstCaught({ keepsBlocksAbove: true })).toBeLessThan(50);
   }, 60_000);
 });
@@ -438,7 +438,7 @@ describe('damage', () => {
     expect(made.disk.names().keys.slice(0, 5)).toEqual(blocks.slice(5));
   });
 
-  test('recovery tolerates one corrupt copy of the record of the last synced write, but refuses two corrupt copies', async () => {
+  test('the last synced write is recorded twice on disk, and recovery fails only if both records are corrupt', async () => {
     const made = await filled();
     made.disk.flipBit({ file: 'marker' }, 10);
     expect(await reasonOf(made)).toBe('whole');
@@ -448,7 +448,7 @@ describe('damage', () => {
     expect(await reasonOf(both)).toMatch(/both slots/);
   });
 
-  test('recovery detects lost votes even if one of the two copies of the record of the last synced write is corrupt', async () => {
+  test('recovery detects a lost vote even if the file that records the last synced write is partly corrupt', async () => {
     for (const byte of [10, 4106]) {
       const made = scene();
       const { store } = await made.open();
@@ -614,7 +614,7 @@ test('openSnapshot returns the newer snapshot if the current one is replaced whi
 });
 
 describe('the marker file', () => {
-  test('a starting node reads its directory’s start count only after the previous process has released the directory', async () => {
+  test('a node reads its restart counter from disk only after the previous process has unlocked the data directory', async () => {
     const made = scene();
     const { store: first } = await made.open();
     const disk = made.disk.mount();
@@ -631,7 +631,7 @@ describe('the marker file', () => {
     expect((await made.open()).outcome).toMatchObject({ incarnation: 3 });
   });
 
-  test('with markerLagMs 0, as on macOS, the record of the last synced index is updated before each write is acknowledged', async () => {
+  test('with markerLagMs 0, as on macOS, the file that records the last synced index is updated before each write is acknowledged', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const store = new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'i', markerLagMs: 0 });
     await store.recover();
@@ -644,7 +644,7 @@ describe('the marker file', () => {
     }
   });
 
-  test('the record of the last synced write is updated at most every 10 ms for entries, but at once for a vote', async () => {
+  test('the file that records the last synced write is updated at most every 10 ms for log entries, but immediately for a vote', async () => {
     const made = scene();
     const { store } = await made.open();
     const before = made.disk.syncs;

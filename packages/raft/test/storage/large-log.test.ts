@@ -65,7 +65,7 @@ describe('a log of very many blocks', () => {
     expect(await open().recover()).toMatchObject({ runs: [], snapshot: { index: BLOCKS * 2 } });
   });
 
-  test('a large log opens if a crash undid all deletions of its compaction except one', async () => {
+  test('a large log opens even if a crash during compaction left a gap among the entries that the snapshot covers', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const open = (): LogStore =>
       new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'instance', maxBlockBytes });

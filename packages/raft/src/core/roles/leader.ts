@@ -259,10 +259,11 @@ export class Leader implements RoleBehaviour {
   }
 
   /**
-   * Takes the next step after a change is applied. First it leaves a joint configuration. Then it confirms the
-   * configuration by appending it once more: with that entry, a quorum of the new voters has proof that the change is
-   * committed. Until then the old voters are still needed. At last, a leader that is no longer a voter steps down
-   * (thesis §4.2.2). It makes a voter campaign first, so that no election timeout passes without a leader.
+   * Takes the next step after a membership change is applied:
+   * 1. Leave the joint configuration, if there is one.
+   * 2. Append the configuration once more, so that a quorum of the new voters learns that the change is committed.
+   *    Until then, the old voters are still needed.
+   * 3. If this leader is no longer a voter, make a voter campaign at once, and step down (thesis §4.2.2).
    */
   #settleChange(): void {
     if (!this.#isRetiring) this.#advanceChange();
