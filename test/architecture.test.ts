@@ -188,7 +188,7 @@ describe('the architecture rules', () => {
     expect(check({ ...files, ...across })).toEqual(['cycle packages/lockd/src/a.ts']);
   });
 
-  test('the architecture check allows a cycle of type imports among three files, and among more only with a listed exception', () => {
+  test('the architecture check allows a cycle of type imports of up to three files, and a larger one only if it is listed as an exception', () => {
     const ring = (...names: readonly string[]): Record<string, string> =>
       Object.fromEntries(
         names.map((name, index) => {

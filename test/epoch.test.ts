@@ -25,7 +25,7 @@ function uncheckedAwaits(source: string): string[] {
   return forgotten;
 }
 
-test('the Raft driver checks after each await whether the node has stopped or restarted', () => {
+test('after each await, the Raft driver’s code checks that the node has not stopped or restarted meanwhile', () => {
   const sources = [...modulesOf(readRepository())].filter(([path]) => path.startsWith('packages/raft/src/'));
   expect(sources.some(([, text]) => text.includes('const begun ='))).toBe(true);
   const forgotten = sources.flatMap(([path, text]) => uncheckedAwaits(text).map((line) => ({ path, line })));
@@ -33,7 +33,7 @@ test('the Raft driver checks after each await whether the node has stopped or re
   expect(forgotten.map(({ line }) => line)).toEqual(expect.arrayContaining([...EXCEPTIONS.keys()]));
 });
 
-test('the source scan for missing restart checks in the Raft driver reports an await that no check follows', () => {
+test('the static check of the Raft driver’s source reports an await that is not followed by a test for a node restart', () => {
   const method = (check: string): string =>
     ['  async go() {', '    const begun = epoch.current;', '    await work();', check, '    write();', '  }'].join(
       '\n',

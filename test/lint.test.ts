@@ -7,7 +7,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-// Checks that the lint rules are active, because a skipped rule would also report nothing.
+// These tests prove that the lint rules are active. A clean lint run alone does not, because a disabled rule reports
+// nothing either.
 describe('the linter, run on a package that breaks the rules', () => {
   let folder: string;
   let found: readonly string[];

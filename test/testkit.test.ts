@@ -4,7 +4,8 @@ import { expect, test } from 'vitest';
 import { freePorts as examplePorts } from '../examples/support/ports.js';
 import { claimPorts, neighbouringPorts, reservePorts } from '../tools/testkit/index.js';
 
-// The examples have their own port finder. It avoids the ports of tests only if it reserves ports in the same way.
+// The examples have their own port finder, so it is tested too. It must reserve ports in the same way as the test kit,
+// or examples and tests could pick the same port.
 test.each([
   ['neighbouringPorts', neighbouringPorts],
   ['reservePorts', reservePorts],

@@ -15,11 +15,11 @@ if (chromium === undefined) process.stderr.write('skipped: the test of a page th
 test.skipIf(chromium === undefined).each([
   ['a lock', "await client.acquire('seat');"],
   [
-    'the lock of a running tick',
+    'the lock of a running scheduled job',
     "await new Promise((started) => client.schedule('seat', '* * * * * *', { timeZone: 'Europe/Berlin' }, () => new Promise(() => started())));",
   ],
 ])(
-  'navigating away from a web page releases %s long before the session expires',
+  'navigating away from a web page releases the page’s lock without waiting for the session to expire (case: %s)',
   async (_what, takeLock) => {
     const cluster = await TestNodes.start(1);
     const endpoints = [(await cluster.leader()).clientUrl];

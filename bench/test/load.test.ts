@@ -56,7 +56,7 @@ describe('closed-loop load', () => {
       new Promise((resolve) => {
         answer = resolve;
       });
-    // Acquires resolve when the measurement begins, and then not again until it ends.
+    // The fake driver answers pending acquires only twice: when the measurement begins, and when it ends.
     let gate = nextAnswer();
     const driver: LockDriver = {
       acquire: () => gate,

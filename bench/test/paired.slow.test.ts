@@ -61,7 +61,7 @@ test('the benchmark option --against measures acquire() and withLock() in both o
   expect(working(data)).toHaveLength(4);
 }, 600_000);
 
-test('the call-counting benchmark reports one withLock() call per operation in the client, and thread-pool jobs on the leader and followers', async () => {
+test('the benchmark that counts function calls finds one withLock() call per operation, and thread-pool jobs on the leader and followers', async () => {
   const { data } = await runCounts(contextOfTest(), { seconds: 3.5, top: 5000 });
   const { totals, mostCalled } = data as Record<'totals' | 'mostCalled', Record<string, Record<string, number>>>;
   expect(Object.entries(mostCalled).find(([name]) => name.endsWith(' withLock'))?.[1]['client']).toBeCloseTo(1, 0);

@@ -10,7 +10,8 @@ const main = fileURLToPath(new URL('../dist/jepsen/main.js', import.meta.url));
 test('a short Jepsen-style run passes against embedded instances, with at least one deploy and one leader partition', async () => {
   const out = mkdtempSync(join(tmpdir(), 'lockd-jepsen-'));
   onTestFinished(() => rmSync(out, { recursive: true, force: true }));
-  // With this seed, the partition is injected before the deploy. The deploy counts even if it outlasts the 20 seconds.
+  // With this seed, the partition comes before the deploy. The run waits for a deploy that has begun, so both count
+  // even if they take longer than the 20 seconds.
   const args = [
     ...['--embedded', '--seconds', '20', '--seed', '1', '--clients', '2', '--out', out],
     ...['--faults', 'deploy,isolate-leader', '--workload', 'exclusive,fifo,lease'],

@@ -48,7 +48,7 @@ test.skipIf(!existsSync(main))(
 );
 
 test.skipIf(!existsSync(main))(
-  'run against etcd as a control, the harness detects paused clients that use expired locks, or reports that etcd is not installed',
+  'the harness detects that paused etcd clients use expired locks, which shows that it can find violations (needs etcd)',
   { timeout: 240_000 },
   async () => {
     const { code, text } = await run([

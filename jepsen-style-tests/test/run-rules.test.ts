@@ -121,7 +121,7 @@ describe('minimum activity for a valid run', () => {
     expect(isEnough(30, 20_000, faults, [record('bridge', false)]).missing).toEqual(['no fault worked at all']);
   });
 
-  test('a Jepsen-style run must check a minimum number of expiries and steals, unless it is too short or lacks the workloads for them', () => {
+  test('a Jepsen-style run is inconclusive if it checked too few expiries or steals for its length and workloads', () => {
     const judged = (ends: number, thefts: number): readonly Verdict[] =>
       [['expiry upper bound', ends] as const, ['stolen and told', thefts] as const].map(([check, count]) => ({
         check,
@@ -163,7 +163,7 @@ test('the kill-client fault waits for a client process to start if none is runni
   expect(told).toEqual(['c5 true']);
 });
 
-test('the fault that pauses a lock holder mid-write tries the next holder if the first had already finished its write', async () => {
+test('the fault that pauses a lock holder between its read and its write picks another holder if the first has already written', async () => {
   const calls: string[] = [];
   const victims = ['c1', 'c2'].map((name): Victim => {
     const pause = (): Promise<boolean> => Promise.resolve(calls.push(`${name} stops`) > 0);
@@ -289,7 +289,7 @@ describe('verdicts of a run', () => {
     expect(run(['a']).get('fenced set')).toBe('fail');
   });
 
-  test('the harness fails a run if a set without fencing tokens loses no element although lock holders were paused mid-write', () => {
+  test('the harness’s self-test fails if pausing lock holders causes no lost update in data that has no fencing tokens', () => {
     const run = (stored: string[], frozen: number): string | undefined =>
       facts((c) => c.added.set('unfenced', ['a', 'b']), {
         stored: new Map([['unfenced', stored]]),
@@ -510,7 +510,7 @@ describe('a steal', () => {
     ...more,
   });
 
-  test('the history checker models stealing a lock as a possible release by its current holder, but not by earlier or later holders', () => {
+  test('the history checker treats a steal as possibly ending the current holder’s lock, but not that of an earlier or later holder', () => {
     const releases = thefts([
       acquire('c1/1', 1, 0),
       { ...acquire('c1/1', 1, 20), op: 'release', token: null },

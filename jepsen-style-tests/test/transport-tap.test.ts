@@ -12,7 +12,7 @@ describe('TransportTap, which observes the SDK’s connections', () => {
     expect(tap.disconnects).toBe(1);
   });
 
-  test('the harness’s connection observer considers a client connected until the send time of its latest answered request', () => {
+  test('the harness records a client as certainly connected only up to the time at which it sent its last answered request', () => {
     const { tap, connection, handler, time } = tapped();
     const release = (seq: number): void => {
       connection.send(jsonCodec.encode([['release', 7, seq, 0, 1]]));

@@ -77,8 +77,8 @@ export function plugNPlayChecks(yarn, project) {
       const env = { PORT: `${await reservePorts(1)}` };
       const first = await whileRunning(['node', 'job.mjs'], env, 'started', () => {});
       if (!/^ran$/m.test(first)) throw new Error(`the job did not finish:\n${first}`);
-      // Simulate a kill during startup by leaving the `opening` file. The next start then first opens the log in a
-      // child process.
+      // Create the `opening` file, which a node leaves behind if it is killed during startup. That makes the next start
+      // test the database in a child process, which must work under Yarn too.
       writeFileSync(join(project, 'embedded', 'raft', 'opening'), '');
       const second = await run(['node', 'job.mjs'], env);
       if (!/^skipped$/m.test(second)) throw new Error(`the job was not recorded:\n${second}`);

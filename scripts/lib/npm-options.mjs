@@ -22,7 +22,7 @@ export function optionsKeptByNpm(program, args, env = process.env) {
   const settings = Object.keys(env).filter((name) => name.startsWith(PREFIX));
   const given = new Set(settings.map((name) => name.slice(PREFIX.length).replaceAll('_', '-')));
   for (const name of OF_NPM) given.delete(name);
-  // Usually no option was consumed, so the program's help text need not be read.
+  // In the usual case, npm has consumed no option. Return early, because running the program with `--help` takes time.
   if (given.size === 0) return undefined;
   const { stdout } = spawnSync(process.execPath, [...program, ...args, '--help'], { encoding: 'utf8' });
   const names = new Set([...stdout.matchAll(/--([a-z][a-z-]+)/g)].map(([, name]) => name));

@@ -128,7 +128,8 @@ const nativeLevel = {
       const files = readdirSync(folder, { recursive: true })
         .map(String)
         .filter((file) => file.endsWith('.node'));
-      // The tracer of Next.js follows a URL in a getter, but not one that is the whole body of an arrow function.
+      // Use getters, not arrow functions. Next.js copies the file that a `new URL()` names into its build output, but
+      // misses a URL that is the whole body of an arrow function.
       const entries = files
         .sort()
         .map((file) => `get '${file}'() { return new URL('../prebuilds/${file}', import.meta.url); }`);

@@ -16,7 +16,7 @@ export async function apiPages() {
   // The order matters: a type is documented under the first entry point that exports or uses it.
   const { client: clientFile, service: serviceFile, ...files } = entriesOf({ sources: 'packages/lockd' });
   const modules = await convert({ client: clientFile, ...files, service: serviceFile });
-  // List only the exports of `lockd/service`, because the types that they use include the whole server.
+  // For `lockd/service`, list only the exports and not the types that they use, which would pull in the whole server.
   const serviceExports = modules.pop().exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
   // Also document the types that are used but not exported. The loop visits what it adds.
   const shown = new Set(modules.flatMap(({ exports }) => exports));

@@ -66,7 +66,8 @@ export function lockTableCases(): readonly MicroCase[] {
         return {
           run(operations) {
             for (let done = 0; done < operations; done++) {
-              // Grants are first come, first served, so the current holder is always the next entry of `sessions`.
+              // The lock is granted in FIFO order, so the sessions hold it in turn, in the order of the `sessions`
+              // array.
               const session = sessions[turn++ % sessions.length] as (typeof sessions)[number];
               table.apply(table.encode.release(session.id, ++session.seq, handles.shift() as number));
               wait(session);

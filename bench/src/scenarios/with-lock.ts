@@ -56,7 +56,10 @@ const EMBEDDED = {
   machine: "withLock, embed() with 'this-machine'",
 } as const;
 
-/** Maps APIs to their own baselines. Comparing them with `redlock.using` would be unfair, because it does more work. */
+/**
+ * The baseline of each lock API that is not compared with the default baseline, `redlock.using`. That comparison would
+ * be unfair, because `redlock.using` does more work than these APIs.
+ */
 const BASELINES: Readonly<Record<string, string>> = { [UNAWAITED]: UNAWAITED_BASELINE, [EMBEDDED.machine]: LOCKFILE };
 
 function baselineOf(name: string): string {

@@ -6,7 +6,7 @@ import type { Scratch } from '../processes/scratch.ts';
 import { nodeFlagForProbe } from './node-probe-client.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
 
-/** A node with millions of locks needs minutes to restore them on a busy machine. */
+/** How long to wait for a node to start. Restoring millions of locks takes minutes on a busy machine. */
 const START_DEADLINE_MS = 300_000;
 const STATUS_DEADLINE_MS = 60_000;
 const LEADER_DEADLINE_MS = 60_000;

@@ -53,8 +53,8 @@ export function checkExpiryBound(lines: readonly HistoryLine[], options: ExpiryB
       if (expire === undefined || next.queued === undefined || next.disconnected === true) continue;
       const freeNs = latestFreeNs(grant, expire, released.get(grant.owner), next.return, options);
       if (freeNs === undefined || next.queued > freeNs) continue;
-      // A client whose acquire got no response may have held the lock between the two grants, until its cancellation
-      // arrived or its session ended. In that case the waiter's delay is legitimate.
+      // A third client, whose acquire got no response, may have held the lock between `grant` and `next` without
+      // knowing it. That would explain why the waiter `next` got the lock late, so the delay is no violation.
       const mayHaveHeld = ({ call, until }: HistoryLine): boolean =>
         call < next.return && (until ?? call + UNANSWERED_NS) + options.ttlNs + slackNs > grant.return;
       if (unknown.some(mayHaveHeld)) continue;
@@ -89,8 +89,8 @@ function latestFreeNs(
   // The lock may be granted long after the request. The response is the only upper bound on the time of the grant, so
   // deadlines are counted from the response, or from a later leader change.
   const after = (lengthNs: number): number => Math.max(grant.return, leaderNs) + lengthNs;
-  // The SDK also sends a release for a lock that it has already lost. Such a release is ignored here, because the lock
-  // must still come free by its deadline.
+  // Decide whether the holder really released the lock. The SDK also sends a release as cleanup after it has lost a
+  // lock. That release does not count, so the lock must still become free by its expiry deadline.
   const isGivenBack = release !== undefined && (release.result !== 'unknown' || expire.told === undefined);
   if (isGivenBack) {
     // The holder released the lock, so only `minHold` can still reserve the name.

@@ -17,8 +17,8 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
   for (const [key, ofKey] of groupBy(lines, (line) => line.key)) {
     const endings = endingsOf(ofKey);
     const requests = ofKey.filter((line) => line.op === 'acquire' && line.owner !== null);
-    // A waiter whose response was lost may have been granted the lock, and have lost it to a steal. Then it is no
-    // longer waiting.
+    // If any request steals this lock, ignore the waiters that never saw a grant. Such a waiter may have left the queue
+    // unnoticed: it was granted the lock, the response was lost, and the lock was then stolen.
     const mayBeStolen = requests.some(({ steal }) => steal === true);
     const waiters = requests
       .filter(
@@ -39,15 +39,15 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
       }
       for (let i = live.length - 1; i >= 0; i--) {
         const earlier = live[i] as (typeof waiters)[number];
-        // The earlier request stopped waiting before `later` was sent. Calls are visited in order, so no remaining
-        // request can overtake it either.
+        // Drop `earlier` from the list if it stopped waiting before `later` was sent. The remaining requests were sent
+        // even later, so none of them can have overtaken it.
         if (overNs(earlier) < later.call) {
           live.splice(i, 1);
           continue;
         }
         findings.judged++;
-        // Two shared requests may hold the lock together, with the same token. If the earlier request got no response,
-        // its token is unknown, so the order cannot be checked.
+        // Skip two shared requests that may have held the lock together, because their order does not matter. That is
+        // the case if their fencing tokens are equal, or if the token of the earlier request is unknown.
         if (
           modeOf(earlier) === 'shared' &&
           modeOf(later) === 'shared' &&
@@ -72,8 +72,8 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
 }
 
 /**
- * The earliest instant at which the request may have left the wait queue. For a granted request this is the time of the
- * response, and the caller determines the order from the fencing tokens.
+ * Returns the earliest instant at which the request may have left the wait queue. For a granted request it returns the
+ * time of the response instead, because the order of grants is checked by their fencing tokens.
  */
 function overNs(waiter: HistoryLine): number {
   if (waiter.result === 'ok') return waiter.return ?? Infinity;

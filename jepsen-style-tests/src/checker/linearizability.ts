@@ -103,13 +103,13 @@ type Operation = {
   /** When the answer came. Infinity if there was none. */
   readonly returnNs: number;
   /**
-   * If true, the linearizability search applies this operation only at its response. An earlier position could not make
-   * the history valid.
+   * If true, the linearizability search tries this operation only at the time of its response. That saves work, and is
+   * safe because no valid order needs the operation to take effect earlier.
    */
   isLazy: boolean;
   /**
-   * If true, the linearizability search applies this operation at its call. A later position could not make the history
-   * valid.
+   * If true, the linearizability search tries this operation only at the time of its call. That saves work, and is safe
+   * because no valid order needs the operation to take effect later.
    */
   isEager: boolean;
 } & (
@@ -146,7 +146,10 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
   const maxConfigurations = options.maxConfigurations ?? DEFAULT_MAX_CONFIGURATIONS;
   const { operations, owners, lastUseNs } = operationsOf(lines);
 
-  /** Returns the id under which `owner` is among `holders`. An owner that changes its lock mode has one id per mode. */
+  /**
+   * Returns the id of `owner` in `holders`, or `undefined` if it holds no lock. An owner (a lock request) that upgrades
+   * or downgrades has two ids, one for each lock mode, so both are looked up.
+   */
   const heldAs = (holders: readonly number[], owner: number): number | undefined => {
     if (holders.includes(owner)) return owner;
     const twin = owners[owner]?.twin;
@@ -241,8 +244,9 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
     return true;
   };
   /**
-   * Whether this search state is redundant. It is if an acquire without a response has been granted and has ended in
-   * it, and `map` has the same state with that acquire still pending, which allows at least the same orders.
+   * Whether the search can skip this state. It can if an unanswered acquire was granted and has already ended in the
+   * state, and `map` contains an otherwise equal state in which that acquire is still pending. The state in `map` can
+   * reach everything that this one can.
    */
   const isDominated = (map: ReadonlyMap<string, Configuration>, { holders, done }: Configuration): boolean => {
     for (const unanswered of openUnanswered) {
@@ -348,7 +352,10 @@ function without(list: readonly number[], value: number): readonly number[] {
 interface Parsed {
   readonly operations: Operation[];
   readonly owners: readonly Owner[];
-  /** For each unanswered acquire: the time of the last answer that may depend on it. */
+  /**
+   * For each acquire that got no response: the time of the last response to another operation that it may have
+   * affected.
+   */
   readonly lastUseNs: ReadonlyMap<number, number>;
 }
 
@@ -366,16 +373,16 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
   const unanswered: Operation[] = [];
   const converted = new Set<number>();
   /**
-   * For each owner, the time of the last response that names it. After that time, it no longer matters whether the
-   * owner's unanswered acquire took effect.
+   * For each owner (lock request), the time of the last response that names it. If the owner's own acquire got no
+   * response, the search can forget that acquire after this time.
    */
   const observedUntilNs = new Map<number, number>();
   let anonymousUntilNs = -Infinity;
   const unansweredNs = lines.flatMap(({ op, result, call }) =>
     op === 'acquire' && result === 'unknown' ? [call] : [],
   );
-  // A steal that got its response took the key atomically. The synthetic lines that end the stolen grant are needed
-  // only for steals without a response.
+  // The lock requests that are known to have stolen the lock. Such a steal removes the former holder by itself, so the
+  // synthetic `release` lines that were added to the history for it are ignored below.
   const thieves = new Set(
     lines.flatMap((line) => (line.op === 'acquire' && line.result === 'ok' && line.steal === true ? [line.owner] : [])),
   );
@@ -408,8 +415,8 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
     if (line.op === 'upgrade' || line.op === 'downgrade') {
       if (line.result === 'fail') {
         if (line.op === 'downgrade') continue;
-        // A refused upgrade does not name the other holders. Skip it if one of them may be an acquire whose response
-        // was lost, because trying all of those takes too long.
+        // A refused upgrade means that another client shares the lock, but does not name that client. Skip the refusal
+        // if the other holder may be an acquire whose response was lost, because trying every such acquire is too slow.
         if (unansweredNs.some((callNs) => callNs <= base.returnNs && callNs > base.callNs - LONGEST_UNANSWERED_NS))
           continue;
         observe(owner, base.returnNs);
@@ -529,7 +536,8 @@ function findShortCuts(operations: readonly Operation[], owners: readonly Owner[
     }
   }
   const anonymousOverlaps = overlaps(anonymous);
-  // A grant that may have been stolen before its response cannot be postponed to that response.
+  // Finds the grants that overlap a steal. The search must not assume that such a grant took effect only at its
+  // response, because the lock may already have been stolen from it by then.
   const theftOverlaps = overlaps(thefts);
   for (const operation of operations) {
     if (operation.type === 'grant' && operation.returnNs !== Infinity) {

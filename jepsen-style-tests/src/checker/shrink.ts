@@ -12,8 +12,8 @@ export function shrinkWindow(
 ): readonly HistoryLine[] {
   const originals = new Map<HistoryLine, HistoryLine>();
   const until = knownBy(atNs, lines, originals);
-  // First try without the refused requests that name no holder, since few failures need them. Then try with only the
-  // refusal at the time of the failure.
+  // Refusals that do not name the lock's holder are rarely needed to show a violation. So first try the history without
+  // any of them, and then with only the one that was answered at the time of the violation.
   const part = [
     until.filter((line) => !isAboutSomebody(line)),
     until.filter((line) => !isAboutSomebody(line) || line.return === atNs),
@@ -22,8 +22,9 @@ export function shrinkWindow(
 }
 
 /**
- * The history as it was known at `atNs`. A change that had no answer by then becomes `unknown`: its answer may depend
- * on later lines, such as the release that made room for it. `originals` receives the original of each changed line.
+ * Returns the history as it was known at `atNs`. An operation that changes a lock and had no response by then gets the
+ * result `unknown`, because its real result may depend on omitted later lines. `originals` is filled with a mapping
+ * from each rewritten line to its original.
  */
 export function knownBy(
   atNs: number,
@@ -104,7 +105,7 @@ function isChange(line: HistoryLine): boolean {
   return line.op !== 'read' && line.result !== 'fail';
 }
 
-/** Whether the line is a refusal that does not name the holder. */
+/** Whether this history line is a refused acquire or upgrade that does not name the holder that blocked it. */
 function isAboutSomebody({ op, result, holder, because }: HistoryLine): boolean {
   return result === 'fail' && (op === 'upgrade' || (op === 'acquire' && holder === null && because === undefined));
 }

@@ -18,9 +18,9 @@ export function grantsOf(lines: readonly HistoryLine[]): Grant[] {
 }
 
 /**
- * Whether two grants are out of order: the grant with the larger fencing token was made first. Call times do not always
- * show the order, because a waiter calls long before its grant. Then `larger` came first if its response arrived before
- * `smaller` can have ended, and it may have ended before the response to `smaller`.
+ * Whether fencing tokens went backwards, that is, whether `larger` (the grant with the larger token) was made first.
+ * That is certain if `larger` was answered before `smaller` was requested. It is also assumed if `larger` was answered
+ * before `smaller` could have ended, and could itself have ended before `smaller` was answered.
  */
 export function wentBack(smaller: Grant, larger: Grant, endings: Endings): boolean {
   if (smaller.op !== 'acquire' || larger.op !== 'acquire' || smaller.owner === larger.owner) return false;
@@ -47,8 +47,8 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       (line) => line.op === 'acquire' && line.result === 'unknown' && modeOf(line) === 'shared',
     );
 
-    // Visit the grants in the order of their calls. `largest` is the grant with the largest token among those whose
-    // response arrived before the current call.
+    // Visit the grants in the order in which they were requested. `largest` is the grant with the largest fencing token
+    // among those that were answered before the current one was requested.
     const byReturn = [...grants].sort((a, b) => a.return - b.return);
     let answered = 0;
     let largest: Grant | undefined;
@@ -68,7 +68,8 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
     const byTokenOrder = [...grants].sort((a, b) => a.token - b.token);
     for (const [at, grant] of byTokenOrder.entries()) {
       const next = byTokenOrder[at + 1];
-      // Skip a grant that was requested after the response to `next`: the loop above has already reported that pair.
+      // Report neighboring fencing tokens that were granted in the wrong order. Skip the pair if `grant` was requested
+      // after `next` was answered, because the loop above has already reported it.
       if (next === undefined || next.return < grant.call || !wentBack(grant, next, endings)) continue;
       findings.add(
         key,
@@ -96,7 +97,8 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       }
       let phaseEndsNs = endNs(first, ofKey);
       for (const grant of inOrder.slice(1)) {
-        // A shared acquire whose response was lost may have held the lock in between, which keeps the token in use.
+        // Overlapping shared holders keep the same fencing token. A shared acquire whose response was lost may have
+        // bridged the gap between two known holders, so reusing the token is then no violation.
         const mayBeOpen = unanswered.some((line) => line.call < grant.call && line.call > first.call - LONGEST_WAIT_NS);
         if (grant.call > phaseEndsNs && !mayBeOpen) {
           findings.add(
@@ -119,8 +121,8 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       const given = ofOwner.get(read.holder);
       findings.judged++;
       if (given === undefined || unsure.has(read.holder)) continue;
-      // A read can return a token only after its grant was requested, and before the owner's next grant (an upgrade)
-      // returned.
+      // Find the holder's grants whose fencing token this read may have seen: those that were requested before the read
+      // ended, and were not yet replaced by an upgrade when the read began.
       const possible = given.filter(
         (grant, at) => grant.call <= (read.return ?? Infinity) && (given[at + 1]?.return ?? Infinity) >= read.call,
       );

@@ -32,11 +32,12 @@ export function checkToldBeforeLost(lines: readonly HistoryLine[]): Verdict {
       if (next === undefined || next.owner === grant.owner || expire === undefined) continue;
       // The two grants were made in the opposite order of their tokens. `checkTokens` reports that violation.
       if (wentBack(grant, next, endings)) continue;
-      // The owner has upgraded its shared lock since this grant. The upgraded grant is checked under its own token.
+      // Skip a shared grant that its holder has since upgraded. The upgrade has a new fencing token, and is checked as
+      // a separate grant.
       if ((newestToken.get(grant.owner) ?? 0) > grant.token) continue;
       const ends = releases.get(grant.owner) ?? [];
-      // A steal or a forced release ended the grant. In that case the holder need not be notified before the next
-      // grant.
+      // Skip a grant that a steal or a forced release may have ended. Its holder need not be notified before the next
+      // client gets the lock.
       if (ends.some((line) => !isBy(line, grant) && line.result !== 'fail' && line.call <= next.return)) continue;
       findings.judged++;
       // A holder that has sent a release no longer relies on the lock, whether or not the release succeeded.

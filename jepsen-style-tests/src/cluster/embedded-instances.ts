@@ -34,7 +34,7 @@ export async function instanceSpecs(network: Network, options: InstancesOptions)
         links[port] = await network.listen(name, other, { host: HOST, port });
     }
     const dataDir = join(directory, name);
-    // Discovery does not return the spare instance to the others, as with a stale DNS answer.
+    // Omit the spare instance (the last one) from the other instances' peer lists, to simulate a stale DNS answer.
     const listed = peers.filter((peer, at) => at < peers.length - 1 || peer === `${HOST}:${clientPort}`);
     specs.push({
       name,

@@ -32,8 +32,8 @@ export class NodeProcess {
   /** How often the process exited without being stopped by the harness. */
   unexpectedExits = 0;
   /**
-   * How far the timestamp of the node's latest log line differed from this process's wall clock, and when that line
-   * arrived.
+   * The offset of the node's wall clock from the harness's, measured from the timestamp of the node's latest log line.
+   * `atNs` is when that line arrived.
    */
   reportedWall: { readonly skewMs: number; readonly atNs: number } | undefined;
   onUnexpectedExit = (_code: number | null, _signal: NodeJS.Signals | null): void => {};

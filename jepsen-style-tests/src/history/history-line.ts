@@ -12,8 +12,8 @@ export interface HistoryLine {
   readonly owner: string | null;
   readonly token: number | null;
   /**
-   * When the client sent the request. In the `expire` line that each grant has, it is the earliest instant at which the
-   * service may expire the grant.
+   * When the client sent the request. An `expire` line stands for no request, so there this field is the earliest
+   * instant at which the service may expire the lock.
    */
   readonly call: number;
   /** When the answer came. `null` if `result` is `unknown`: the operation may take effect any time later, or never. */

@@ -7,7 +7,8 @@ import type { JepsenOptions } from './options.ts';
 const OPERATIONS_IN_600_S = 20_000;
 const EACH_FAULT_IN_600_S = 5;
 /**
- * For checks of rare events: how many cases each listed workload must produce in a ten-minute run with four clients.
+ * The minimum number of rare events (expiries, steals) that each check must examine for a run to be conclusive. `count`
+ * applies to each listed workload, in a ten-minute run with four clients.
  */
 const JUDGED_IN_600_S: readonly {
   readonly check: string;
@@ -34,7 +35,8 @@ export function thresholdsFor(
 ): { readonly operations: number; readonly eachFault: number } {
   return {
     operations: Math.ceil((OPERATIONS_IN_600_S * seconds * Math.min(1, share)) / 600),
-    // Rounded down, possibly to 0, because a short run has no time for every kind of fault.
+    // The minimum count for each kind of fault. It is rounded down, possibly to 0, because a short run has no time for
+    // every kind.
     eachFault: Math.floor((EACH_FAULT_IN_600_S * seconds) / 600),
   };
 }

@@ -52,7 +52,7 @@ export interface FaultOutcome {
 /** How long a cluster with a majority may take to have a leader again. */
 export const LEADER_WITHIN_MS = 15_000;
 
-/** The outcome of a fault that targets the leader, if the cluster has no leader. */
+/** The result that a fault against the leader returns when the cluster has no leader. */
 export const NOBODY_LEADS: FaultOutcome = {
   target: 'leader',
   worked: false,

@@ -14,7 +14,10 @@ class StepFailed extends Error {
   override readonly name = 'StepFailed';
 }
 
-/** Changes members as an operator would. It checks each change in the configurations that the voters have applied. */
+/**
+ * Adds, promotes and removes cluster members as an operator would, and verifies that the voters have applied each
+ * change.
+ */
 class Membership {
   readonly #cluster: Cluster;
   readonly #startNs = monotonicNs();
@@ -61,7 +64,8 @@ class Membership {
         const answer = await askAdmin(this.#cluster.clientUrl(node), op, args);
         if (answer?.ok === true) return true;
         last = answer?.reason ?? 'no answer';
-        // The answer to an earlier request may have been lost, so the member may be gone already.
+        // Count "unknown member" as a successful removal: an earlier attempt may have removed the member, and only its
+        // response was lost.
         return last === 'unknown-member' && op === 'member-remove';
       },
       STEP_WITHIN_MS,

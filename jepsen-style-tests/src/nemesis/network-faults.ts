@@ -159,8 +159,8 @@ const oneWay: Fault = {
     const outcome = await partition(context, random, pairs, {
       target: leader,
       forMs: random.between(1800, 3200),
-      // A leader whose outgoing links are cut still receives. It may commit entries that were acknowledged before, but
-      // no new ones.
+      // Expect the leader to commit no new entries. If only its outgoing links are cut, it can still receive
+      // acknowledgements for the entries that it sent before the cut, and commit those.
       cutOff: [leader],
       oneWay: true,
     });

@@ -120,7 +120,7 @@ export async function runDamage(
   return problems.length === 0;
 }
 
-/** Undamaged directories of stopped nodes. */
+/** The paths of undamaged copies of data directories, which were taken while their nodes were not running. */
 interface Copies {
   readonly early: string;
   readonly killed: string;
@@ -263,7 +263,7 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
   };
   const outcomeOf = async (): Promise<readonly [Outcome, string]> => {
     await waitFor(async () => node.state === 'dead' || typeof (await set.statusOf(victim))?.role === 'string', 10_000);
-    // The peers need time to notice, and a leader needs time to bring the node up to date.
+    // Give the peers time to detect the node's data loss, and the leader time to bring the node up to date.
     await sleep(6000);
     return (await waitFor(harmlessOutcome, 20_000)) ?? ['forgot', JSON.stringify(row)];
   };
@@ -277,7 +277,8 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
     ({ message }: Error) => ['refused', message] as const,
   );
   tally.count(`with the directory of ${other}, beside its cluster`, outcome, detail);
-  // Start from the same copy twice, so that the node's start counter has the same value both times.
+  // Each start increments a counter in the data directory, by which peers detect a rollback. Start from the same copy
+  // twice, so that the second start repeats the counter's value instead of lowering it.
   await startWith(copies.stopped);
   await waitFor(async () => (await set.statusOf(victim))?.role === 'follower', 10_000);
   await startWith(copies.stopped);

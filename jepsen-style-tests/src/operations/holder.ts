@@ -80,7 +80,7 @@ export class Holder {
       } else if (message[TYPE] === 'attached') {
         send(Array.from({ length: seq - answered }, (_, at) => acquire(answered + 1 + at)));
       } else if (message[TYPE] === 'granted') {
-        // Responses arrive in the order of the session's requests, so any other number is a duplicate.
+        // Ignore a duplicate response. Responses arrive in request order, so only the next sequence number is new.
         if (message[REPLY.granted.handle] !== answered + 1) return;
         answered++;
         onGrant();
@@ -89,7 +89,7 @@ export class Holder {
       } else if (message[TYPE] !== 'error') {
         return;
       } else if (message[REPLY.error.retryable] && message[REPLY.error.session] === 0) {
-        // There is no leader now, so the request to open or attach had no effect.
+        // There is no leader at the moment, so the request to open or reattach the session had no effect. Retry it.
         const again = session === 0 ? open() : attach();
         after(RETRY_MS, () => send([again]));
       } else if (message[REPLY.error.retryable] && message[REPLY.error.number] === answered + 1) {

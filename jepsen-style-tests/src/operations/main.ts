@@ -21,8 +21,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const { test, locks, seed, isKept } = options;
   const directory = mkdtempSync(join(tmpdir(), `lockd-${test}-`));
-  // The data of a million locks is large, so the directory is removed on Ctrl-C too. The removal is retried because the
-  // killed nodes may still be writing for a moment.
+  // Unless `--keep` is given, remove the data directory at exit, also after Ctrl-C, because it can be very large. The
+  // removal is retried because the killed nodes may still be writing for a moment.
   if (isKept) print(`kept: ${directory}`);
   else atExit(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));
   // The ports do not depend on the seed: two runs with the same seed would collide.

@@ -118,8 +118,8 @@ export async function runSnapshots(
       `${follower} killed: ms until it listens again / has caught up`,
       `${Math.round(listening)} / ${Math.round(elapsedMs(startNs))}`,
     ]);
-    // A restarting node serves no clients before it listens, so it may block its event loop while it restores a
-    // snapshot.
+    // Report how long the restore blocked the event loop, but apply no limit: a restarting node is not yet listening,
+    // so no client is delayed.
     judge(follower, 'restoring', set.node(follower).pid, false);
     const end = await set.status();
     if (end.leader !== leader || end.term !== term)

@@ -88,8 +88,8 @@ export function timelineData({ lines, faults, events, startNs, endNs }: Timeline
 /** Returns why a grant ended, for a holder that was notified of its loss. */
 function lossOf(grant: HistoryLine, expire: HistoryLine, isStolen: boolean): End {
   const ownNs = Math.min(grant.lease ?? Infinity, grant.maxHold ?? Infinity);
-  // The SDK counts the lease from the request and reports the loss slightly early. So a loss after 60 % of the lease
-  // counts as its regular expiry.
+  // Treat a loss after at least 60 % of the lease as a normal expiry. The threshold is below 100 % because the SDK
+  // starts the lease when it sends the request, and reports the loss early to be safe.
   if (expire.told !== undefined && expire.told - grant.call >= ownNs * 0.6) return END.expired;
   return isStolen ? END.stolen : END.lost;
 }

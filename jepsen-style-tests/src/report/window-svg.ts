@@ -16,8 +16,8 @@ const TOP = 14;
 export function windowSvg({ window }: Failure, startNs: number): string {
   if (window.length === 0) return '';
   const rows = [...groupBy(window, (line) => line.owner ?? `${line.client} reads`)];
-  // The start of an `expire` line does not count for the time range. It may be far in the future, and would leave
-  // little room for the other operations.
+  // Compute the time range of the chart. Ignore the earliest possible expiry time of each lock (`call` of an `expire`
+  // line), because it may be far in the future and would squeeze the other operations together.
   const instants = window
     .flatMap((line) => (line.op === 'expire' ? [line.lastHeld, line.told] : [line.call, line.return ?? line.call]))
     .filter((at): at is number => at !== undefined);

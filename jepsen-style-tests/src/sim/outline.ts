@@ -2,7 +2,10 @@ import type { Print } from './simulation.ts';
 
 /** How many of a run's final events the outline shows without filtering. */
 const TAIL = 15;
-/** Replaces `TAIL` if there are client or log events about the failure, because those are more informative. */
+/**
+ * The number of final events shown, instead of `TAIL`, if the outline also has client or log events about the failure.
+ * Those are more informative, so fewer final events are needed.
+ */
 const TAIL_OF_STORY = 3;
 /** The maximum number of important events, such as faults and leader changes, shown before the final events. */
 const TELLING = 60;

@@ -97,7 +97,8 @@ class Search {
       while (at < this.#faultNames.length) {
         const names = this.#faultNames;
         const rest = [...names.slice(0, at), ...names.slice(at + size)];
-        // Advance only if these faults are needed. If they were removed, the next ones have moved into their position.
+        // Try the run without this chunk of faults. If it still fails, the chunk is dropped and the next chunk is now
+        // at `at`. Otherwise move on to the next chunk.
         if (!(await this.#fails({ only: rest }))) at += size;
         if (this.#isOver()) return;
       }

@@ -208,7 +208,7 @@ class Acquisition {
     this.#grant = reply;
     const { key, owner, call } = this.#line;
     const token = Number(reply.body.token);
-    // The node adds a sixth of the time spent waiting to the lease.
+    // Record the lease that the node really grants: the requested one plus a sixth of the time that the request waited.
     const lease = Math.ceil(this.#leaseMs * 1e6 + (reply.returnNs - call) / 6);
     this.#record({ token, return: reply.returnNs, result: 'ok', lease });
     this.#context.report({ type: 'hold', owner, key, token, mayEnd: validUntilNs(reply) });
@@ -222,7 +222,8 @@ class Acquisition {
     } else if (first === undefined) {
       this.#context.report({ type: 'drop', owner: this.#line.owner });
     } else {
-      // A timed-out wait is not a linearizable read of the holder, so record a cause that the checker does not verify.
+      // After a wait has timed out, the holder in the response may be out of date. So record the cause `waiter`, which
+      // makes the linearizability checker skip this refusal.
       const because = this.#waitMs > 0 ? 'waiter' : (first.body.because ?? 'holder');
       const cause = because === 'holder' ? { holder: first.body.holder?.metadata?.owner ?? null } : { because };
       this.#record({ call: first.sentNs, return: first.returnNs, result: 'fail', ...cause });

@@ -65,8 +65,8 @@ export type WorkerReport =
   | { readonly type: 'drop'; readonly owner: string }
   | { readonly type: 'line'; readonly line: HistoryLine }
   /**
-   * The client holds a lock, which the service may expire from `mayEnd` on. Used if the client dies before it reports
-   * the grant's `expire` line.
+   * The client holds a lock that the service may expire at `mayEnd` or later. If the client dies, the harness uses this
+   * report to record the lock's expiry in the history.
    */
   | {
       readonly type: 'hold';

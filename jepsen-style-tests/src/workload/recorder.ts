@@ -6,8 +6,8 @@ import type { TransportTap } from './transport-tap.ts';
 
 const POLL_INTERVAL_MS = 10;
 /**
- * An event loop delay longer than this counts as a stall. It may have used up the margin (2 % of the TTL plus 100 ms)
- * by which the SDK reports a loss early.
+ * An event loop delay longer than this counts as a stall, which excuses a late notification of a lost lock. The SDK
+ * notifies only 2 % of the TTL plus 100 ms before the expiry, and a stall may use up that margin.
  */
 const STALL_MS = 60;
 
@@ -136,8 +136,8 @@ export class Recorder {
       };
     };
     for (const line of lines) this.#report({ type: 'begin', line: { ...line, call, return: null, result: 'unknown' } });
-    // Use `tryAcquire()` only without a wait. Unlike the error of `acquire()`, its result does not show whether a
-    // request that waited may have been granted briefly.
+    // Use `tryAcquire()` only for requests that do not wait. A request that times out may have been granted briefly,
+    // and only the error of `acquire()` shows whether that is possible.
     const isTry = options.isTry === true && waitMs === 0;
     let result: TryResult;
     try {
@@ -201,15 +201,15 @@ export class Recorder {
     };
     this.#updateMayEnd(hold);
     const told = (): void => {
-      // In simulated time, a lock's loss and its release may have the same instant. Their order decides whether
-      // `lockDelay` applies, so a loss that follows the release is recorded as later.
+      // If the lock was released before it was lost, record the loss at least 1 ns after the release. In simulated time
+      // both may have the same timestamp, but their order decides whether `lockDelay` applies.
       hold.notifiedNs ??= Math.max(this.#time.nowNs(), (hold.releasedNs ?? -Infinity) + 1);
     };
     if (lock.signal.aborted) told();
     else lock.signal.addEventListener('abort', told, { once: true });
     for (const [index, line] of lines.entries()) {
-      // Each slot is checked as a separate lock. Requests wait for the semaphore as a whole, so a permit's line has no
-      // queue times.
+      // Record a semaphore permit as an exclusive lock on its slot. Omit the times at which the request was queued,
+      // because it waited for the whole semaphore and not for that slot.
       const { limit: _, mode: __, ...slotLine } = line;
       const granted = mode === 'permit' ? slotLine : { ...line, ...waitNote() };
       this.#line({
@@ -403,7 +403,7 @@ export class Recorder {
   }
 
   #updateMayEnd(hold: Hold): void {
-    // Once the lock is lost, session renewals no longer extend this grant.
+    // Keep the earliest expiry time fixed once the lock is lost, because later session renewals do not extend it.
     if (hold.notifiedNs !== undefined && hold.mayEndNs !== 0) return;
     const sessionNs = this.#tap.sessionMayEndNs(hold.lock.session) ?? 0;
     hold.mayEndNs = Math.min(sessionNs, hold.ownLeaseEndsNs, hold.maxHoldEndsNs);

@@ -46,7 +46,10 @@ export class TransportTap implements Transport {
   readonly #links: Readonly<Record<string, string>>;
   readonly #time: Pick<Time, 'nowNs'>;
   readonly #sessions = new Map<number, { ttlNs: number; sinceNs: number; readonly renewals: Map<number, number> }>();
-  /** When the `open` request with each nonce was first sent. Retrying it does not restart the session's TTL. */
+  /**
+   * For each nonce, when the request to open a session with it was first sent. The session's TTL counts from then, not
+   * from a retry.
+   */
   readonly #nonces = new Map<string, number>();
   readonly #owners = new Map<string, string>();
   readonly #queuedNs = new Map<string, number>();
@@ -123,7 +126,8 @@ export class TransportTap implements Transport {
         if (ALWAYS_TRACED.has(type)) return true;
         if (message[OPERATION.session] !== session) return false;
         if (type === 'requests' || type === 'ask') return true;
-        // All messages about a grant have its request id (handle) at the same position as `release` does.
+        // Keep the messages about this lock request. All messages that refer to a grant have the request's id
+        // (`handle`) at the same array position as the `release` message.
         return message[OPERATION.seq] === handle || message[REQUEST.release.handle] === handle;
       })
       .slice(-200)

@@ -21,8 +21,8 @@ async function statusOf(endpoints: readonly string[]): Promise<readonly Row[]> {
 }
 
 /**
- * What the original leader does while nodes run on copies of the data directories. The other original nodes describe
- * the leader's copy differently if the leader is unreachable.
+ * The states of the original leader to test while nodes run on copied data directories: running, frozen or restarting.
+ * They matter because the other nodes report the leader's copy differently when they cannot reach the original.
  */
 const ORIGINAL_STATES: readonly (readonly [
   what: string,

@@ -105,7 +105,7 @@ describe('the checker of client-side lock state', () => {
     expect(() => history.grants(thief)).toThrow('a is taken from client 1 1000 ms after it was asked for');
   });
 
-  test('the simulator’s safety checker detects a delayed steal from a holder that acquired the lock after the steal was requested', () => {
+  test('the simulator’s safety checker fails if a steal with a notice period takes a lock that was granted after the steal was requested', () => {
     const history = new History();
     const thief = history.asks(2, ['a'], asking(2000));
     history.grants(history.asks(1, ['a'], EXCLUSIVE));

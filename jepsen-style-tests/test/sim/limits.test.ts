@@ -27,7 +27,8 @@ describe('limits that reduce a simulated run', () => {
     const at = whole.faults.findLastIndex((fault) => /strikes \d+: (halves|ring|bridge|one-way cut)$/.test(fault));
     const name = /strikes (\d+)/.exec(whole.faults[at] ?? '')?.[1] ?? '';
     expect(Number(name)).toBeGreaterThan(1);
-    // Disable all background noise except the spare machines. Without them, the fault would choose among fewer nodes.
+    // Disable all background noise, but keep the spare machines. Otherwise the fault would have fewer nodes to choose
+    // from, and would pick other targets.
     const calm = whole.result.restless.filter((part) => part !== 'spares');
     const { result, faults } = await runWith({ only: [name], clients: 1, calm, gapMs: 2_000 });
     expect(result.strikes.map((strike) => strike.name)).toEqual([name]);

@@ -22,7 +22,7 @@ describe('a bug planted in the shipped code', () => {
       );
       expect(code).toBe(1);
     },
-    // The timeout allows for trying all the following seeds, which take several seconds each.
+    // The timeout is long because the test may try up to `SEEDS_ON` seeds, which take several seconds each.
     SEEDS_ON * 15_000,
   );
 

@@ -20,7 +20,7 @@ describe('an edit that plants a bug', () => {
 describe.each([
   ['the simulator', PLANTED_BUGS],
   ['real nodes', PLANTED_IN_NODES],
-])('the bugs planted in %s', (_where, bugs) => {
+])('the bugs that can be injected into %s', (_where, bugs) => {
   test.each([...bugs])('the source patches that inject the bug $name still apply to the built code', ({ edits }) => {
     for (const module of new Set(edits.map((edit) => edit.module))) {
       const built = readFileSync(new URL(`../../../packages/${module}.js`, import.meta.url), 'utf8');

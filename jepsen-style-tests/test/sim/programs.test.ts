@@ -30,8 +30,8 @@ function program(lagMs: number, ...steps: readonly [atMs: number, step: Step][])
 const reentry = { call: 'reenter', name: 'b', workMs: 100, handOver: true };
 
 /**
- * These two bugs must remain at cluster feature level 2, because existing Raft logs must replay unchanged. The tests
- * use them to verify that the guarantee checks can fail.
+ * Two re-entrancy bugs that are fixed only from cluster feature level 3 on, because existing Raft logs must replay
+ * unchanged. The tests use them at level 2 to verify that the guarantee checks can fail.
  */
 describe.each([
   [
@@ -58,7 +58,7 @@ describe.each([
     await expect(runProgram(faulty, { level: 2 })).rejects.toMatchObject({ promise });
   });
 
-  test('a program that triggers a reentrant lock bug of older clusters violates no guarantee at the latest cluster feature level', async () => {
+  test('the reentrant lock bugs of cluster feature level 2 do not occur at the latest level', async () => {
     await expect(runProgram(faulty)).resolves.toBeUndefined();
   });
 });
@@ -94,7 +94,7 @@ describe('a deadlock of waits without a timeout', () => {
     await expect(runProgram(deadlock)).resolves.toBeUndefined();
   });
 
-  test('the SDK program checker reports a wait that never ends if a deadlock occurs while deadlock detection is disabled', async () => {
+  test('the checker of generated SDK programs reports an endless wait if the cluster fails to detect a deadlock', async () => {
     vi.spyOn(LockTable.prototype, 'mayDeadlock', 'get').mockReturnValue(false);
     await expect(runProgram(deadlock)).rejects.toMatchObject({ promise: 'every wait settles' });
   });
@@ -107,11 +107,11 @@ describe('a cycle through a background wait', () => {
     [0, withLock('b', 100, {}, withLock('a', 0, { wait: 2000, background: true }))],
   );
 
-  test('why() reports no deadlock for a cycle of waits in which one holder does not await its acquire', async () => {
+  test('why() reports no deadlock for a cycle of waits that includes an acquire with background: true', async () => {
     await expect(runProgram(cycle)).resolves.toBeUndefined();
   });
 
-  test('the SDK program checker detects a false deadlock from why() if the cluster wrongly reports a background wait as blocking its holder', async () => {
+  test('the checker of generated SDK programs fails if why() reports a deadlock that does not exist', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- it is applied to the table below
     const { inspect } = LockTable.prototype;
     const spy = vi.spyOn(LockTable.prototype, 'inspect').mockImplementation(function (this: LockTable, ...args) {
@@ -136,7 +136,7 @@ describe('jobs and drains', () => {
       'a reentrant acquire of a held lock while the client drains',
       { call: 'acquire', name: 'a', workMs: 0, end: 'release', body: [drain] },
     ],
-  ])('no guarantee is violated by %s', async (_what, step) => {
+  ])('the SDK keeps its guarantees when a close or a steal interrupts running work: %s', async (_what, step) => {
     await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
   });
 });
@@ -151,7 +151,7 @@ describe('a tick that close() interrupts', () => {
     await expect(runProgram(interrupted)).resolves.toBeUndefined();
   });
 
-  test('the SDK program checker reports an interrupted scheduled job as wrongly completed if the cluster hides its record of unfinished jobs', async () => {
+  test('the checker of generated SDK programs fails if a scheduled job that close() interrupted appears to be completed', async () => {
     vi.spyOn(LockTable.prototype, 'inspectJobs').mockReturnValue({});
     await expect(runProgram(interrupted)).rejects.toMatchObject({ promise: 'an unfinished job is never recorded' });
   });

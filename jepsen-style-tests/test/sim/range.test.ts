@@ -12,7 +12,7 @@ test.each<[string, Record<number, string[]>]>([
   ['seeds 5..6', { 5: ['a', 'b'], 6: ['a', 'b'], 8: ['a', 'b'] }],
   ['seeds 5..7', { 5: ['a', 'b'], 6: ['a', 'b'], 7: ['a', 'b'], 8: ['a', 'b'] }],
 ])(
-  'the simulator reports "%s" as clean, counting only consecutive seeds that passed both the Raft and the lock service simulation',
+  'the simulator’s summary lists only consecutive seeds that passed both the Raft and the lock service simulation (expected: %s)',
   (words, hashes) => {
     const failed = { result: { seed: 8 } };
     const outcome = {

@@ -59,7 +59,7 @@ function showNextLoss(): void {
 function onWheel(event: WheelEvent): void {
   const isHorizontal = Math.abs(event.deltaX) > Math.abs(event.deltaY);
   const hasModifier = event.ctrlKey || event.shiftKey || event.metaKey || event.altKey;
-  // If the whole run is already in view, scrolling down moves the page.
+  // If the timeline is fully zoomed out, let the browser scroll the page instead of zooming out further.
   if (!isHorizontal && !hasModifier && timeline.spanMs >= data.lengthMs && event.deltaY > 0) return;
   event.preventDefault();
   if (isHorizontal) pan(event.deltaX * timeline.msPerPixel);

@@ -64,8 +64,8 @@ export class Fleet {
   #started = 0;
 
   /**
-   * If `witness.isInHistory` is set, the observer client's locks are checked too. A replacement cluster must then grant
-   * nothing until that client's session has expired.
+   * `witness` configures the observer client, which holds one lock throughout the run. With `isInHistory`, that lock is
+   * checked for conflicts too, so a replacement cluster must grant nothing until the observer's session has expired.
    */
   constructor(seed: number, parts: RunParts, witness = { ttlMs: WITNESS_TTL_MS, isInHistory: false }) {
     const { world, counters } = parts;
@@ -103,7 +103,7 @@ export class Fleet {
     });
   }
 
-  /** The cluster that was created last. */
+  /** The id of the most recently created cluster, or an empty string if there is none. */
   get clusterId(): string {
     return this.context.judge.newest?.record.id ?? '';
   }
@@ -111,8 +111,8 @@ export class Fleet {
   /** The running instances that vote. */
   get voters(): Pod[] {
     const voters = this.context.judge.newest?.configuration.voters ?? [];
-    // An instance on a copied disk has the original voter's name until it rejoins under a new one. Do not count it as a
-    // voter if its node has stopped.
+    // Exclude instances that run on a copy of a voter's disk and whose node has stopped. They still carry that voter's
+    // member name, and would otherwise be counted as voters.
     const members = this.pods.filter(
       ({ volume, controller }) => volume.copy === undefined || controller?.service !== undefined,
     );

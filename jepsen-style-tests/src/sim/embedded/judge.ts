@@ -20,8 +20,8 @@ export interface Cluster {
   /** When the cluster last had a leader, in simulated microseconds. */
   ledUs: number;
   /**
-   * Set once a later cluster exists. `confirmedUs` is when an operator declared this cluster's voters lost, rightly or
-   * not.
+   * Set once a newer cluster has replaced this one. `confirmedUs` is when an operator declared that this cluster's
+   * voters were permanently lost, even if they were in fact still running.
    */
   replaced: { readonly confirmedUs: number | undefined } | undefined;
 }
@@ -76,7 +76,10 @@ export class Judge {
     return this.#vanished.size > 0;
   }
 
-  /** Records that no disk or instance has any trace of the newest cluster. Its predecessor may then serve again. */
+  /**
+   * Records that all disks and instances of the newest cluster are gone. Nothing then shows that the previous cluster
+   * was replaced, so that cluster is allowed to serve again.
+   */
   newestVanished(): void {
     this.#parts.counters.add('successor vanished');
     this.#vanished.add(this.newest as Cluster);
@@ -91,7 +94,10 @@ export class Judge {
     return this.clusters.findLast(({ record }) => record.firstIndex <= index) as Cluster;
   }
 
-  /** Whether the grants of two clusters may conflict, because the older one served after it was declared lost. */
+  /**
+   * Whether the two clusters are allowed to have granted the same lock. That is the case if the older cluster still had
+   * a leader after an operator had declared it permanently lost.
+   */
   mayOverlap(one: Cluster, other: Cluster): boolean {
     const { ledUs, replaced } = this.clusters.indexOf(one) < this.clusters.indexOf(other) ? one : other;
     return one !== other && replaced?.confirmedUs !== undefined && ledUs >= replaced.confirmedUs;

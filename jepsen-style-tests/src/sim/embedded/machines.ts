@@ -44,8 +44,8 @@ class Machines {
   }
 
   /**
-   * Copies a disk, unless a copy already exists: copies of a whole quorum would be indistinguishable from a moved
-   * cluster.
+   * Copies an instance's disk, unless a copy already exists. With copies of a whole quorum, lockd could not tell them
+   * from the original cluster having moved to new hosts.
    */
   takeImage({ volume }: Pod): void {
     if (this.all.every((machine) => machine.volume.copy === undefined))
@@ -220,8 +220,8 @@ export const MACHINE_SCENARIOS: Readonly<Record<string, Scenario>> = {
       const { chance, context } = fleet;
       const unlabeled = fleet.pods.filter(({ domain }) => domain === undefined);
       if (fleet.domains.length === 0) fleet.domains = chance.pick([TOPOLOGIES.machines, TOPOLOGIES.zones]);
-      // Sometimes fill the cluster from the first zone, so that the other zones' instances arrive when it needs no more
-      // members.
+      // Sometimes start several instances in the first zone beforehand. The cluster then already has enough members
+      // when the instances of the other zones arrive.
       const [first] = fleet.domains;
       for (let count = chance.pick([0, 2, 4]); count > 0; count--) await fleet.settled(fleet.start({ domain: first }));
       for (const domain of fleet.domains.slice(0, 3)) fleet.start({ domain });

@@ -96,14 +96,15 @@ export class Operator {
     for (const pod of chance.sample(pods, pods.length)) {
       const [command, replaces] = /lockd init(?: --replaces ([\w-]+))?/.exec(pod.reason ?? '') ?? [];
       if (command === undefined) continue;
-      // Skip this advice: if a plain `lockd init` reaches only empty disks, it cannot detect the existing cluster.
+      // Do not run `lockd init` without `--replaces` on an instance with an empty disk while other disks still have
+      // data. If the command reached only empty disks, it would miss the existing cluster and create a second one.
       if (replaces === undefined && !isDataLost && pod.volume.clusterIds.size === 0) continue;
 
       counters.add('operator followed advice');
       judge.isDataLost = isDataLost;
       this.beginInit({ replaces, force: true, pauseMs: SHORT_PAUSE_MS }, pod);
-      // Wait for a plain `lockd init` to finish. If a fault removed this instance first, the command could miss the
-      // existing cluster.
+      // Wait for a `lockd init` without `--replaces` to finish. Otherwise the next fault could remove this instance
+      // first, and the command could fail to find the existing cluster.
       if (replaces === undefined) await this.finish();
       return true;
     }

@@ -1,7 +1,10 @@
 import type { Fleet, Scenario } from './fleet.ts';
 import type { Pod } from './pod.ts';
 
-/** A rollout counts as stalled if a new instance is not ready by then. A healthy one is, even with DNS faults. */
+/**
+ * A rollout counts as stalled if a new instance is not ready within this time. A healthy instance needs less, even with
+ * DNS faults.
+ */
 const PROGRESS_DEADLINE_MS = 12_000;
 const DNS_CACHE_MS = 30_000;
 /** The time between SIGTERM and SIGKILL. */
@@ -60,8 +63,8 @@ export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
       const { dns, internet } = fleet.context;
       await fleet.scaleTo(fleet.chance.pick([1, 1, 2, 3]));
       const hosts = fleet.pods.map(({ host }) => host);
-      // Use fresh addresses. If a cached DNS answer had only a new instance's address, that instance could not tell the
-      // rollout from a first deploy.
+      // Give new instances unused addresses. If one reused an address, a stale DNS answer might list only that instance
+      // itself. It would then find no peers, and mistake the rollout for a first deploy.
       fleet.reusesAddresses = false;
       dns.freeze(DNS_CACHE_MS);
       await rollOut(fleet, () => {});

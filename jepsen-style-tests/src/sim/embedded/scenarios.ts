@@ -155,7 +155,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     async run(fleet) {
       const leaving = fleet.chance.pick(fleet.voters);
       leaving.terminate();
-      // Time the crash for the moment at which the cluster shrinks to one voter, a second after the SIGTERM.
+      // A second after a voter's SIGTERM, the cluster shrinks to one voter. Crash an instance at about that moment.
       await fleet.pass(fleet.chance.between(980, 1100));
       const victim = fleet.chance.pick(fleet.pods);
       victim.kill();

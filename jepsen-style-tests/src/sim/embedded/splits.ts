@@ -13,8 +13,8 @@ export class SplitMonitor {
   /** For each leader in a split brain: since when it has been able to reach the rival cluster. */
   #contactSinceUs = new Map<Pod, number>();
   /**
-   * For each instance: the ids of the replaced clusters whose successor it could reach at startup. It must not lead
-   * these.
+   * For each instance: the ids of old clusters that it must never lead, because at startup it could reach a cluster
+   * that had replaced them.
    */
   readonly #knownReplaced = new WeakMap<Pod, readonly (string | null | undefined)[]>();
 
@@ -38,8 +38,8 @@ export class SplitMonitor {
       );
     });
     if (copy === undefined || !(copy.isClone || copy.wasOnlyVoter)) return;
-    // A node on a copied disk starts right after probing its peers. If it cannot detect the original now, a split brain
-    // is unavoidable, and the checker must allow it.
+    // A node on a copied disk probes its peers once, and then starts. If that probe cannot reveal that the disk is a
+    // copy, a split brain is unavoidable, so tell the checker to allow it.
     const isDetectable = before.some(
       ({ other, record: theirs }) =>
         theirs?.cluster.id === record?.cluster.id && (theirs?.name === record?.name || (!copy.isClone && other.leads)),

@@ -50,7 +50,8 @@ export class Volume {
 
   set isFull(isFull: boolean) {
     if (isFull) this.#parts.counters.add('disk full');
-    // If the disks of all voters are full, the cluster may legitimately shrink to one voter on another instance.
+    // Tell the checker that the number of voters may now drop: if all voters' disks are full, an instance with free
+    // space may legitimately become the only voter.
     this.#parts.judge.mayShrink ||= isFull;
     this.#freeBytes = isFull ? FULL_BYTES : Number.MAX_SAFE_INTEGER;
     if (this.disk !== undefined) this.disk.freeBytes = this.#freeBytes;

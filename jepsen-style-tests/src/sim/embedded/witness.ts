@@ -31,7 +31,10 @@ export class Witness extends LoneClient<WitnessContext> {
   #client: LockClient | undefined;
   #sessions = 0;
 
-  /** Replaces the client and switches to new lock names, to avoid waiting until a possibly lost session has expired. */
+  /**
+   * Replaces the SDK client with a new one that uses new lock names. The old names may stay locked until the old
+   * client's session expires.
+   */
   reconnect(): void {
     this.finish();
     this.#sessions += 1;

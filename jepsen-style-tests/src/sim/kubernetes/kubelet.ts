@@ -6,7 +6,8 @@ import { Volume } from '../embedded/volume.ts';
 import type { ApiServer } from './api.ts';
 
 /**
- * The SDK's default `sessionTtl`. The observer client uses it, and the pods report it as if that client ran in a pod.
+ * The SDK's default `sessionTtl`, which the simulation's observer client uses. The pods report it as a TTL in use, as
+ * they would if that client ran inside a pod.
  */
 export const SESSION_TTL_MS = 15_000;
 const GRACE_MS = 20_000;
@@ -31,7 +32,10 @@ export interface KubeletContext extends Pick<Fleet, 'world' | 'context' | 'launc
   releaseAddress(machine: string, host: string): void;
 }
 
-/** One pod, as its kubelet runs it. The API learns of each change late, and only while the machine can reach it. */
+/**
+ * Simulates how a kubelet runs one pod. It reports the pod's status changes to the API server with a delay, and only
+ * while its machine can reach that server.
+ */
 export class PodWorker {
   readonly name: string;
   readonly machine: string;

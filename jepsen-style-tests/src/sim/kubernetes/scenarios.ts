@@ -126,7 +126,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
   'rolling deploy of an application that exits at once': {
     instances: 3,
     async run(deployment) {
-      // Exiting without `close()` is safe only if the pod learns of its deletion in time, which needs a reliable API.
+      // Exit without `close()` only if the simulated API server is reliable. Otherwise the pod may learn of its
+      // deletion too late to hand over its vote before it exits.
       const shutdown = deployment.api.isReliable ? 'exit' : 'close';
       for (const _ of ['to such pods', 'away from them']) {
         deployment.apply({ shutdown, preStopMs: 3000 });
@@ -280,8 +281,9 @@ async function recover(deployment: Deployment): Promise<void> {
     deployment.pods.every((pod) => pod.isReadyIn(deployment.clusterId)),
   );
   await deployment.expectGrants(deployment.pods);
-  // A client switches automatically only to a successor of its cluster. The new cluster is unrelated if all pods were
-  // lost after a move from `dns:` or a label change, so the observer then needs a new client.
+  // Reconnect the observer client if the pods have created an unrelated cluster, because a client switches by itself
+  // only to a successor of its cluster. An unrelated one arises if all pods are lost after a change of the `peers`
+  // option or the pod label.
   const families = new Set(context.judge.clusters.map(({ record }) => record.family));
   if (families.size > 1) witness.reconnect();
   deployment.strategy = 1;

@@ -28,8 +28,8 @@ interface Watched {
   /** The term of each entry that the node has acknowledged to a leader with its current data directory, by index. */
   acknowledged: number[];
   /**
-   * The `acknowledged` arrays of the node's earlier data directories, which a fault destroyed. A leader may still count
-   * those acknowledgements toward a commit.
+   * The entries that the node acknowledged before a fault destroyed its data, with one array for each lost data
+   * directory. The checker keeps them because a leader may still count them toward a commit.
    */
   lost: readonly (readonly number[])[];
   /** The latest term, and the vote in it, that the node has sent to others. Both must survive a restart. */
@@ -40,8 +40,8 @@ interface Watched {
    */
   isSpoilt: boolean;
   /**
-   * The node must not vote or campaign until it has all committed entries up to this index. It is 0 unless the data
-   * directory was rolled back to an older copy in a way that every peer can detect.
+   * After its data directory was rolled back to an older copy, the node must not vote or campaign until it has all
+   * committed entries up to this index. 0 if there was no rollback, or if some peer could not detect it.
    */
   owesUpTo: number;
 }
@@ -95,11 +95,11 @@ export class RaftChecker {
   }
 
   /**
-   * Returns every configuration that some node may be using:
-   * - the last one that any node has applied,
-   * - the previous one, if the last one changed the voters, because a restarted node uses the last one only if a later
-   *   entry proves that it is committed,
-   * - later ones that are on any disk.
+   * Returns every membership configuration that some node may be using:
+   * - the latest one that any node has applied,
+   * - the one before it, if the voters differ: a restarted node falls back to it until it knows that the latest one is
+   *   committed,
+   * - newer ones that are stored on any disk but not yet applied.
    */
   possibleConfigurations(): readonly Configuration[] {
     const last = this.#configurations.at(-1);
@@ -260,7 +260,7 @@ export class RaftChecker {
   }
 
   /**
-   * Checks a snapshot that a state machine has restored. `chain`: the snapshot's fingerprint of all entries up to
+   * Checks that a restored snapshot matches the committed log. `chain` is the snapshot's hash of all entries up to
    * `index`.
    */
   restored(name: string, index: number, chain: number | undefined): void {
@@ -358,7 +358,10 @@ export class RaftChecker {
     this.#advancedCommit(node, 0, { ...state, role: 'follower' });
   }
 
-  /** Checks that a node that starts from a bootstrap snapshot begins its log at the same index as all others. */
+  /**
+   * Checks that all nodes of a new cluster agree on the index at which the log begins, which is that of the initial
+   * snapshot.
+   */
   #begun(name: string, { appliedIndex: index, configuration }: TraceState): void {
     const [first] = this.#configurations;
     if (first === undefined) this.#configurations.push({ index, configuration });
@@ -469,7 +472,8 @@ export class RaftChecker {
           `${name} campaigns with a log up to ${message.lastLogIndex}, of which ${durable.lastIndex} is durable`,
         );
     } else if (message.type === 'append-response' && message.success) {
-      // An acknowledgement for an earlier term may be false, because a newer leader may have overwritten those entries.
+      // A node must not acknowledge entries for a term that it has left, because a newer leader may have overwritten
+      // them.
       if (message.term !== state.term)
         throw new Violation(
           'durable promises',

@@ -23,7 +23,10 @@ export interface FaultDrawing {
   readonly limits: Limits;
 }
 
-/** The member faults that the Raft and service simulations share, and the operator who repairs the cluster. */
+/**
+ * Injects the node and membership faults that both the Raft and the lock service simulation use, and simulates the
+ * operator who repairs the cluster afterwards.
+ */
 export class ClusterFaults<Node extends Member> {
   readonly injector: FaultInjector;
   readonly members: MemberFaults<Node>;

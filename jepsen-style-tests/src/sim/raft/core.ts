@@ -3,7 +3,10 @@ import type { Chance } from '@lockd/raft/testing';
 import type { RaftChecker } from './checker.ts';
 import type { Member } from './member.ts';
 
-/** The name of the counter for runs that lost so much data that no quorum can recover. Only their safety is checked. */
+/**
+ * The name of the counter for runs in which faults destroyed the data of a quorum. Such runs cannot recover, so they
+ * are checked for safety but not for liveness.
+ */
 export const NOT_JUDGED = 'liveness not judged: no quorum is left';
 
 /**

@@ -90,7 +90,10 @@ export class Faults {
     this.#context.network.cuts.mendAll();
   }
 
-  /** Finds members that are still registered with their previous data directory, so that the operator replaces them. */
+  /**
+   * Marks members as lost if the cluster rejects their new data directory, so that the simulated operator removes and
+   * re-adds them.
+   */
   tend(): void {
     this.#cluster.membership.tend();
   }
@@ -296,9 +299,9 @@ export class Faults {
   }
 
   /**
-   * Stalls a leader while its heartbeat responses are in flight, and partitions it once they have arrived. Meanwhile
-   * the others elect a new leader and answer clients. When the old leader resumes, it reads client requests together
-   * with those stale responses.
+   * Sets up a stale read: pauses a leader while heartbeat responses are on their way to it, and then partitions it. The
+   * other nodes elect a new leader. When the old leader resumes, it receives client requests together with the outdated
+   * responses, which wrongly suggest that it still leads.
    */
   #wakesUpOutOfReach(leader: SimNode, sleepsUs: number, lastsUs: number): void {
     const { network, world } = this.#context;
@@ -308,7 +311,7 @@ export class Faults {
         if (!this.#injector.isOver && leader.isUp) run();
       });
     };
-    // After one message delay, heartbeat responses are in flight to the leader.
+    // Wait for one message delay, so that heartbeat responses are on their way to the leader when it is paused.
     soon(() => {
       this.#members.pause(leader, sleepsUs);
       soon(() => this.#isolate(leader, sleepsUs + lastsUs));

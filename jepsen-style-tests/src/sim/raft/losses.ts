@@ -10,8 +10,8 @@ interface Proposed {
 }
 
 /**
- * Tracks whose data is lost, and decides whether the cluster can lose more. No cluster survives the loss of more than a
- * minority.
+ * Tracks which nodes have lost their data, and decides whether a fault may destroy the data of another. Only a minority
+ * may be lost, because no Raft cluster survives more.
  */
 export class Losses<Node extends Member> {
   readonly #checker: RaftChecker;

@@ -51,8 +51,8 @@ export class LostData<Node extends Member> {
   }
 
   /**
-   * Whether the initial members could bootstrap a second time. That needs a majority of them that have never seen a
-   * leader.
+   * Whether wiping `emptied` could let the initial members bootstrap a second cluster. That is possible if a majority
+   * of them would then have no record of any election.
    */
   #couldBeFoundedAgain(emptied: Node): boolean {
     const empty = this.#founders.filter(

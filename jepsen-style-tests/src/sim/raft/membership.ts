@@ -56,8 +56,8 @@ export class Membership<Node extends Member> {
   }
 
   /**
-   * Finds members that are still registered with their previous data directory. The operator removes each and adds it
-   * again.
+   * Marks members as lost if the cluster rejects their new data directory, so that the simulated operator removes and
+   * re-adds them.
    */
   tend(): void {
     for (const node of this.#nodes) {
@@ -95,7 +95,7 @@ export class Membership<Node extends Member> {
         changes.push({ type: 'add-learner', node: chance.pick(voters).id });
     }
     const result = changeConfiguration(configuration, changes);
-    // Like a careful operator, make no random change while a member that lost its data still has to be replaced, or if
+    // Like a careful operator, skip the membership change if a member with lost data has not been replaced yet, or if
     // the change would leave no quorum.
     if (lost.size > 0 || result.type !== 'changed' || !this.#losses.isQuorumLeft([result.configuration], [])) return;
     if (changes.length === 0) return;
@@ -158,8 +158,8 @@ export class Membership<Node extends Member> {
   #propose(leader: Node, changes: readonly ConfigurationChange[], chance: Chance): void {
     for (const { type, node } of changes) if (type !== 'remove') this.#readmit(node, chance);
     leader.process?.arrive(() => {
-      // A stalled leader may get the change after the fault phase has ended. Drop it then, because the nodes that stay
-      // broken were chosen so that the current members keep a quorum.
+      // Drop the membership change if a stalled leader receives it only after fault injection has ended. The final
+      // recovery check leaves some nodes broken, and chooses them so that the current members keep a quorum.
       if (this.#injector.isOver) return;
       const result = leader.driver?.proposeConfiguration(changes);
       const before = leader.status?.configuration;

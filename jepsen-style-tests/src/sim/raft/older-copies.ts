@@ -4,13 +4,19 @@ import type { Losses } from './losses.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
 
-/** Rolls directories back to copies from an earlier start, but only when the cluster is able to detect that. */
+/**
+ * The fault that replaces a node's data directory with an older copy. It is injected only if the node's peers can
+ * detect the rollback.
+ */
 export class OlderCopies {
   readonly #context: SimContext;
   readonly #injector: FaultInjector;
   readonly #faults: MemberFaults<SimNode>;
   readonly #losses: Losses<SimNode>;
-  /** Nodes whose data directory was rolled back, for as long as every running peer can detect the rollback. */
+  /**
+   * The nodes whose data directory was replaced with an older copy. A node is removed from the set once some running
+   * peer can no longer detect that.
+   */
   readonly #rolledBack = new Set<SimNode>();
 
   constructor(
@@ -28,8 +34,9 @@ export class OlderCopies {
   }
 
   /**
-   * Replaces a node's data directory with a copy from an earlier start. This happens only if every peer has seen a
-   * later start of the node, so that the rollback must be detected. The first call for a node only makes the copy.
+   * Replaces a node's data directory with a copy that was taken before its latest restart. It does so only if every
+   * peer has seen that restart, because peers detect a rollback by the node's lower restart count. The first call for a
+   * node only takes the copy.
    */
   rollBack(node: SimNode, drawn: Drawn): void {
     const { copy, driver } = node;
@@ -59,8 +66,9 @@ export class OlderCopies {
   }
 
   /**
-   * Called when a process ends. It forgets which starts of its peers it has seen, so a rollback may become
-   * undetectable. Each rolled-back node therefore gets an empty disk, unless it already suspects the rollback.
+   * Called when a node's process ends. That node forgets its peers' restart counts, so it can no longer detect that a
+   * peer's data was rolled back. To keep the run fair, each rolled-back node gets an empty disk, unless it already
+   * suspects the rollback.
    */
   #forgetsOthers(ended: SimNode): void {
     for (const node of this.#rolledBack) {

@@ -51,7 +51,7 @@ export class SimNode extends Member {
   #writes = new Map<number, { readonly term: number; readonly answer: (answer: WriteAnswer) => void }>();
   #reads: { readonly round: ReadRound; readonly answer: (answer: ReadAnswer) => void }[] = [];
   #condition: NodeCondition | undefined;
-  /** For each peer's data directory, the number of the latest start (incarnation) that this process has accepted. */
+  /** For each peer's data directory, the highest restart count (incarnation) that this process has accepted from it. */
   readonly #seen = new Map<string, number>();
   #copy: DirectoryCopy | undefined;
 
@@ -99,7 +99,8 @@ export class SimNode extends Member {
   }
 
   /**
-   * Whether this process has seen the peer with the data directory `instanceId` start again after start `incarnation`.
+   * Whether this process has seen the peer with the data directory `instanceId` report a restart count above
+   * `incarnation`.
    */
   hasSeenAfter(instanceId: string, incarnation: number): boolean {
     return (this.#seen.get(instanceId) ?? 0) > incarnation;

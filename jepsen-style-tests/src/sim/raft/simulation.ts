@@ -104,8 +104,8 @@ class RaftSimulation implements Run {
   }
 
   /**
-   * Heals a quorum and leaves every other node broken. Faults that always heal would hide a cluster that hangs forever.
-   * The quorum must serve within a bound, and all its members must catch up.
+   * Checks liveness: heals only a quorum, which must then serve requests and catch up within a time limit. The other
+   * nodes stay broken, because healing them could hide a cluster that waits for them forever.
    */
   async conclude(): Promise<void> {
     const core = drawCore(this.#nodes, this.#faults.lost, this.#checker, this.#chance);
@@ -176,8 +176,8 @@ class RaftSimulation implements Run {
   }
 
   /**
-   * Whether the node's messages reach every leader. A leader that is still partly partitioned may serve clients, but
-   * cannot bring this node up to date.
+   * Whether the node's messages reach every node that is leader. A leader that cannot hear this node may still serve
+   * clients, but cannot bring the node up to date.
    */
   #isHeard(node: SimNode): boolean {
     const { network } = this.#context;

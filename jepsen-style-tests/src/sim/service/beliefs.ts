@@ -99,8 +99,8 @@ export class Beliefs implements TruthEvents {
   }
 
   /**
-   * Called when a client receives a frame. The frame may acknowledge a renewal of a session that has already expired,
-   * so check again that no session expired early.
+   * Called when a client receives a frame. Repeats the check that no session expired before its TTL, because the frame
+   * may confirm a renewal of a session that the cluster has already expired.
    */
   received(client: SimClient): void {
     for (const [session, expiredUs] of this.#expiredUs) this.#notTooSoon(session, expiredUs, [client]);
@@ -124,13 +124,14 @@ export class Beliefs implements TruthEvents {
   /** Checks that a steal with notice waits for the notice period, and takes nothing from holders that came later. */
   #mayTake(thief: KnownRequest, from: KnownRequest, owner: string): void {
     const askedUs = this.#askedUs.get(thief);
-    // An earlier steal may have taken the lock, without the owner being notified yet.
+    // Skip a holder whose grant had already ended, for example by an earlier steal of which it has not been notified
+    // yet.
     const isOver = from.state === 'over' && from.endedAt < this.#truth().index;
     if (askedUs === undefined || isOver) return;
     this.checked += 1;
     const name = thief.names.join(', ');
-    // A re-entrant acquire, or a nested read lock that bypassed the queue, ends together with its outer grant. So it
-    // may be stolen even though it was granted after the steal request.
+    // A steal with a notice period must not take a lock that was granted after the steal was requested. The exception
+    // is a re-entrant or nested shared acquire, because it ends together with its older outer lock.
     const isNested = from.hold !== from.handle || (from.holding.length > 0 && (from.isShared || from.isUpgraded));
     if (from.grantedAt > thief.index && !isNested)
       throw new Violation(
@@ -157,7 +158,10 @@ export class Beliefs implements TruthEvents {
       );
   }
 
-  /** How much earlier a period may end on a node's clock than on a client's. */
+  /**
+   * Returns how much earlier a period of `ms` may end on a node's clock than on a client's, given clock drift and
+   * rounding.
+   */
   #slackMs(ms: number): number {
     return ROUNDING_MS + Math.ceil((ms * Math.max(this.#profile.driftPpm, CORRECTION_PPM)) / 1_000_000);
   }

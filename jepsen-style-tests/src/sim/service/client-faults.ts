@@ -12,7 +12,10 @@ export class ClientFaults {
   readonly #cuts: StreamCuts;
   readonly #members: MemberFaults<ServiceNode>;
   readonly #nodes: readonly ServiceNode[];
-  /** Set while `client` reaches only one follower. `rest` are all nodes but that follower and the leader. */
+  /**
+   * Set during the fault that lets `client` reach only one follower. `rest` has all nodes except that follower and the
+   * leader.
+   */
   #hidden:
     | { readonly client: SimClient; readonly leader: ServiceNode; readonly rest: readonly ServiceNode[] }
     | undefined;
@@ -113,8 +116,8 @@ export class ClientFaults {
   }
 
   /**
-   * Called when the leader `node` has proposed the expiry of `client`'s session. If `#hideBehindFollower` was waiting
-   * for that, kills the leader before the commit and returns true.
+   * Called when the leader `node` has proposed to expire the session of `client`. If a fault currently lets that client
+   * reach only a follower, kills the leader before the expiry commits, and returns true.
    */
   endDecided(node: ServiceNode, client: SimClient | undefined): boolean {
     if (this.#hidden?.client !== client || this.#hidden?.leader !== node) return false;
@@ -125,8 +128,8 @@ export class ClientFaults {
   }
 
   /**
-   * Called when a new leader finds an earlier leader's uncommitted session expiry in its log. Stalls the disks of the
-   * other nodes to delay the commit, which ends the fault of `#hideBehindFollower`.
+   * Called when a new leader finds an uncommitted session expiry of the previous leader in its log. If the fault of
+   * `#hideBehindFollower` is active, performs its last step: stalls the other nodes' disks to delay the commit.
    */
   oldEndFound(): void {
     if (this.#hidden !== undefined) for (const other of this.#hidden.rest) this.#members.stallDisk(other, 300_000);
@@ -134,9 +137,9 @@ export class ClientFaults {
   }
 
   /**
-   * Lets a client reach only one follower, whose messages do not reach the leader. The leader proposes the expiry of
-   * the client's session, and is killed before that commits. The follower should then take over, with the expiry in its
-   * log and with unacknowledged renewals.
+   * Lets a client reach only one follower, which cannot forward the client's session renewals to the leader. The leader
+   * proposes to expire the session, and is killed before that commits. The aim is that this follower becomes leader
+   * with both the uncommitted expiry and the pending renewals.
    */
   #hideBehindFollower(client: SimClient, leader: ServiceNode, chance: Chance): void {
     const { internet, profile } = this.#context;
@@ -159,9 +162,9 @@ export class ClientFaults {
   }
 
   /**
-   * Delays messages to the client, but not enough for it to time out. Then cuts its outgoing links, while delayed
-   * acknowledgements still arrive. The client must not count its lease from their arrival, because the service counts
-   * from when it received the renewal.
+   * Tests that a client counts its session TTL from when it sent a renewal, not from when the acknowledgement arrived.
+   * The fault delays messages to the client, and then cuts its outgoing links while the delayed acknowledgements are
+   * still arriving.
    */
   #hearsLate(client: SimClient, chance: Chance): void {
     const { profile, world } = this.#context;

@@ -10,8 +10,8 @@ export interface KnownRequest {
    */
   readonly names: readonly string[];
   /**
-   * The index and term of the log entry with which the request took effect. An entry that came over an outdated
-   * connection has no effect.
+   * The index and term of the log entry that added this request to the lock table. A retried request may have other
+   * entries, which have no effect if they came over an outdated connection.
    */
   index: number;
   term: number;

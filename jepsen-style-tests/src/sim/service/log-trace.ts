@@ -42,7 +42,7 @@ export class LogTrace implements LogEvents {
 
   endedByItself(request: KnownRequest, why: string): void {
     const { names, handle, session } = request;
-    // A session expiry has its own trace line, which stands for all requests of that session.
+    // Do not trace each lock of an expired session, because the expiry already has one trace line for all of them.
     if (why !== SESSION_EXPIRED)
       this.#log('ends', () => `${names.join(', ')} of handle ${handle} of session ${session}: ${why}`, session, handle);
     this.#judge.endedByItself(request, why);

@@ -14,8 +14,8 @@ import type { SimClient } from './sim-client.ts';
 import { StreamCuts } from './stream-cuts.ts';
 
 /**
- * Unlike other faults, these two do not relax the check that leases expire in time. That must hold under any clock
- * correction, and however little CPU time a leader gets.
+ * The names of two faults that, unlike all others, do not excuse a late lease expiry. Leases must expire in time even
+ * while clocks are being slewed, or while the leader is CPU-throttled.
  */
 export const CLOCKS_CORRECTED = 'clocks corrected by a twelfth';
 export const LEADER_LIMITED = 'leader with a CPU limit';
@@ -129,7 +129,10 @@ export class ServiceNemesis {
     this.#context.internet.mendAll();
   }
 
-  /** Finds members that are still registered with their previous data directory, so that the operator replaces them. */
+  /**
+   * Marks members as lost if the cluster rejects their new data directory, so that the simulated operator removes and
+   * re-adds them.
+   */
   tend(): void {
     this.#cluster.membership.tend();
   }
@@ -170,8 +173,8 @@ export class ServiceNemesis {
   }
 
   /**
-   * Called when a new leader has uncommitted session expiries of an earlier leader in its log. Their outcome is open
-   * until its first entry commits, so sometimes stall the other disks to prolong that.
+   * Called when a new leader has uncommitted session expiries of an earlier leader in its log. Sometimes stalls the
+   * other nodes' disks, so that those expiries stay undecided for longer.
    */
   onOldExpiries(node: ServiceNode): void {
     this.#clientFaults.oldEndFound();
@@ -197,8 +200,8 @@ export class ServiceNemesis {
       else if (what === 'pause') this.#members.pause(node, chance.between(100_000, 3 * SECOND_US));
       else if (what === 'isolate') this.#cutFromNodes(node, 'both', chance.between(100_000, 3 * SECOND_US));
       else if (what === 'news') {
-        // Stall the followers' disks and reconnect the client, so that its renewal arrives before the expiry is
-        // committed.
+        // Provoke a race: stall the followers' disks and reconnect the client, so that its session renewal arrives
+        // after the expiry was proposed but before it is committed.
         for (const other of this.#members.others(node)) this.#members.stallDisk(other, chance.between(50_000, 400_000));
         if (client !== undefined) this.#context.internet.mendHost(client.host);
       } else if (what === 'mute') this.#cutFromNodes(node, 'out', chance.between(100_000, 3 * SECOND_US));
@@ -351,7 +354,10 @@ export class ServiceNemesis {
     for (const client of this.#clients) correct(client, 1);
   }
 
-  /** Proposes the address of every member that has none, in case the proposal that came with its addition was lost. */
+  /**
+   * Proposes a log entry with the address of each member whose address the leader does not know. The original entry,
+   * proposed when the member was added, may have been lost.
+   */
   #giveAddresses(leader: ServiceNode): void {
     leader.process?.arrive(() => {
       const { status } = leader;
@@ -376,8 +382,8 @@ export class ServiceNemesis {
 }
 
 /**
- * Proposes a member's address unless the leader knows it, as `lockd member add` does. For a member that was added
- * later, the log is the only source of its address.
+ * Proposes a log entry with a member's address, as `lockd member add` does, unless the leader already knows it. Nodes
+ * learn the address of an added member only from the log.
  */
 function giveAddress({ driver }: ServiceNode, id: NodeId): void {
   if (driver === undefined || driver.addressOf(id) !== undefined) return;

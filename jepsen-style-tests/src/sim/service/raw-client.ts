@@ -11,8 +11,8 @@ export interface RawContext extends LoneContext {
 }
 
 /**
- * Uses the wire protocol directly, as a third-party client may. It cancels before it acquires, sends everything twice,
- * and repeats an open when the session may be over. The service must also handle what the SDK never sends.
+ * A simulated third-party client that uses the wire protocol in ways that the SDK never does. It cancels requests
+ * before sending them, sends everything twice, and repeats its request to open a session that may have ended.
  */
 export class RawClient extends LoneClient<RawContext> {
   readonly #chance = Chance.of(this.context.seed, `raw client ${this.host}`);

@@ -203,7 +203,10 @@ export class ServiceNode extends Member {
     this.#context.onTransition(this, event);
   }
 
-  /** Reports uncommitted session expiries of an earlier leader in this new leader's log. They must have no effect. */
+  /**
+   * Called on a new leader. Counts the uncommitted session expiries that an earlier leader left in its log, and reports
+   * them to the fault injector.
+   */
   #findOldExpiries(commitIndex: number, lastIndex: number): void {
     let count = 0;
     for (const [index, term] of this.#storedExpiries)

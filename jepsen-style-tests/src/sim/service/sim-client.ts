@@ -222,8 +222,8 @@ export class SimClient {
   }
 
   /**
-   * Shifts the client's wall clock. Returns false instead of setting it back after a suspension, because the SDK can
-   * detect a suspension only on this clock.
+   * Shifts the client's wall clock. Returns false, and does nothing, if that would set the clock back after the host
+   * was suspended: the SDK needs the wall clock's forward jump to detect the suspension.
    */
   setWallClock(byMs: number): boolean {
     if (byMs < 0 && (this.#process?.sleptMs ?? 0) > 0) return false;

@@ -222,8 +222,8 @@ class ServiceSimulation implements Run {
         `${core.map((node) => node.id).join(' ')} ${left.map((client) => client.host).join(' ')}; the others stay broken`,
       core.length,
     );
-    // End all network delays. With a bare quorum, any delay longer than the election timeout causes a leader change,
-    // and each new leader restarts all sessions at their full TTL.
+    // End all network delays, so that sessions can expire. With only a quorum running, a long delay would cause a
+    // leader change, and each new leader restarts the TTL of every session.
     Object.assign(this.#internet.shape, { extraDelayUs: 0, retransmitPerMille: 0 });
     const tend = (): void => {
       this.#nemesis.tend();

@@ -261,7 +261,8 @@ export class Truth implements TableSink {
     token: number,
     detail: { readonly slot?: number; readonly slots?: readonly number[]; readonly shares?: number } | null,
   ): void {
-    // Handle 0 is a keyed lock, which is checked in keyed-claims.ts instead.
+    // Skip keyed locks (locks without a session, as in the HTTP API), whose request id is 0. keyed-claims.ts checks
+    // those.
     if (handle === 0) return;
     const request = this.request(session, handle);
     if (request === undefined)
@@ -338,7 +339,7 @@ export class Truth implements TableSink {
 
   workLeft(): void {}
 
-  // ------------------------------------------------------------------------------------------------------
+  // Internals --------------------------------------------------------------------------------------------
 
   #admitted(request: KnownRequest): void {
     request.index = this.#index;
@@ -413,8 +414,8 @@ export class Truth implements TableSink {
     const isReentry = request.hold !== request.handle;
     if (request.reserves && !request.confirms) this.#mayReserve(request);
     const root = this.request(request.session, request.hold);
-    // A re-entry proves that the client received the outer grant. A `minHold` or `lockDelay` of either request then
-    // applies.
+    // `minHold` and `lockDelay` apply only once the client is known to have received the grant. A re-entrant acquire
+    // proves that for the outer grant.
     if (isReentry && root !== undefined && (root.reserves || request.reserves)) this.#mayReserve(root);
     if (!request.isPrivileged && !this.#breaksDeadlock) this.#judgeTurn(request);
     if (!isReentry) this.#judgeToken(request);
@@ -434,8 +435,8 @@ export class Truth implements TableSink {
       // queue.
       if (request.isShared && this.table.level >= 3 && held.some(({ names }) => names.includes(name))) continue;
       for (const other of this.#queues.get(name) ?? []) {
-        // A queued request for several locks may be waiting for one that the caller holds. The caller may then overtake
-        // it and all waiters behind it.
+        // A caller that already holds locks may overtake a queued `acquireAll()` and the waiters behind it, because the
+        // `acquireAll()` may be waiting for one of the caller's locks.
         if (request.holding.length > 0 && other.names.length > 1 && this.table.level >= 2) break;
         if (other === request || other.index >= request.index || !this.#isInTheWay(other, request)) continue;
         throw new Violation(

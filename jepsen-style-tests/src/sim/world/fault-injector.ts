@@ -137,8 +137,8 @@ export class FaultInjector {
   }
 
   /**
-   * Like `raise`, but applies the value through a callback. Whenever a fault with the same `thing` and `what` begins or
-   * ends, `set` receives the highest active value, or 0 if none is left.
+   * Raises the setting `what` of `thing` to `value` for `lastsUs`, by calling `set`. Faults on the same setting may
+   * overlap: whenever one begins or ends, `set` receives the highest active value, or 0 if none is left.
    */
   hold(thing: object, what: string, value: number, lastsUs: number, set: (highest: number) => void): void {
     this.#overlay(thing, what, 0, value, lastsUs, set);

@@ -35,9 +35,9 @@ export class Founding {
   }
 
   /**
-   * Returns a function that computes a new log's first index from the node's clock, or undefined if the node's version
-   * can only begin at 1. The clocks differ so little that the logs would overlap if two nodes each chose their own
-   * first index.
+   * Returns a function that derives a new log's first index from the node's clock, or undefined if the node simulates
+   * an old version whose log always begins at 1. The clock skew is small on purpose, so that a bug that lets two nodes
+   * choose different first indexes produces overlapping logs.
    */
   firstIndexOf(id: string): (() => { readonly index: number }) | undefined {
     const chance = this.#chance.split(id);

@@ -117,7 +117,7 @@ export class Network<Payload> {
       const other = this.#endpoints.get(peer);
       const hello = other?.hello();
       if (!link.isUp || other === undefined || hello === undefined) continue;
-      // Skip a peer that is partitioned or stalled, because the refusal would not reach it.
+      // Skip a peer that is partitioned or stalled, because it could not receive a rejection of its handshake.
       if (this.cuts.has(name, peer) || other.process.isStalled) continue;
       const refusal = endpoint.judge(peer, hello);
       if (refusal === undefined) continue;

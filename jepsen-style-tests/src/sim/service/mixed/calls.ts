@@ -55,7 +55,9 @@ const LATCH = {
 
 const DEFAULT_RELEASE_TIMEOUT_MS = 5000;
 
-/** A counter that makes the keys of keyed locks unique. The key's value does not affect a run. */
+/**
+ * A counter that gives each keyed lock (a lock without a session) a unique key. The key's value does not affect a run.
+ */
 let keyCount = 0;
 
 /** Runs `body` under a lock that the program has to release itself. */
@@ -95,8 +97,8 @@ function enclosing({ grants }: Scope, up: number): Grant | undefined {
 }
 
 /**
- * Calls `action` with a lock that an enclosing step holds. Does nothing for Web Locks, keyed locks and semaphore
- * permits.
+ * Calls `action` with a lock that an enclosing step holds. Does nothing for Web Locks, semaphore permits and keyed
+ * locks (locks without a session).
  */
 async function onLock(scope: Scope, up: number, action: (lock: HeldLock, grant: Grant) => unknown): Promise<void> {
   const grant = enclosing(scope, up);
@@ -272,8 +274,8 @@ const LOCKS = {
       }),
   }),
   /**
-   * Acquires a keyed lock and, after half of its lease, may extend it or acquire it again with the same key. `calls`
-   * has the options for `extend()` and `release()`.
+   * Acquires a keyed lock (a lock without a session) and, after half of its lease, may extend it or acquire it again
+   * with the same key. `calls` has the options for `extend()` and `release()`.
    */
   keyed: call({
     weight: 3,
@@ -372,7 +374,10 @@ const UNDER_A_LOCK = {
       return LOCKS.withLock.run(scope, { ...step, options, body: [...body, ...theft] });
     },
   }),
-  /** A nested `withLock()` that prefers a lock that the caller does not hold yet. Such steps produce deadlocks. */
+  /**
+   * Calls `withLock()` inside another lock, preferably on a name that the caller does not hold yet. Such steps produce
+   * deadlocks.
+   */
   nest: call({
     weight: 12,
     args: LOCK,
@@ -404,7 +409,8 @@ const UNDER_A_LOCK = {
     async run(scope, { up, options = {} }) {
       const lock = enclosing(scope, up)?.lock;
       const permits = options.permits && Math.max(1, lock?.slots.length ?? 0);
-      // If the signal has aborted, this call releases nothing, and the lock is released when its body ends.
+      // If its abort signal has already fired, `release()` does nothing. The lock is then released when the enclosing
+      // callback ends.
       await lock?.release({ ...withSignal(scope, options), permits });
     },
   }),
@@ -504,8 +510,8 @@ const UNDER_A_LOCK = {
 
 const OTHERS = {
   /**
-   * Runs a `once` or cron job inside `withLock()` or an election term whose abort signal the program has read. `event`
-   * (a draining close or a steal) happens while the job runs.
+   * Runs a `once` or cron job inside `withLock()`, or while the client is the elected leader. While the job runs,
+   * `event` happens: the client closes with a drain, or the outer lock is stolen.
    */
   enclosedJob: call({
     weight: 2,

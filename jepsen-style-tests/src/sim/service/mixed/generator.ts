@@ -11,7 +11,7 @@ import { FAULTS, type Program, type Step, type Task } from './program.ts';
 import './surface.ts';
 
 const MAX_DEPTH = 3;
-/** The fraction of all SDK calls and options that a seed enables is one of these. */
+/** Each seed enables only a fraction of all SDK calls and options. It picks that fraction from this list. */
 const SHARES = [0.1, 0.25, 0.5];
 /** Calls and options that change who holds a lock or who waits for whom. Each is enabled in most seeds. */
 const CENTRAL: ReadonlySet<string> = new Set([
@@ -31,7 +31,8 @@ const CALL_FACTORS = [1, 1, 3];
 /** Each seed picks, for each enabled option, one of these probabilities (in percent) that a call uses it. */
 const OPTION_PERCENTS = [15, 30, 60, 90];
 /**
- * In this share of the seeds, no wait has a timeout. A single timeout in a deadlock would hide a failure to detect it.
+ * The fraction of seeds in which lock requests have no timeout. One timeout would end a deadlock, and so hide that the
+ * cluster failed to detect it.
  */
 const ENDLESS_SHARE = 0.4;
 

@@ -1,4 +1,7 @@
-/** Keyed locks, the Redis adapter and session locks of the simulator's clients compete for the same names. */
+/**
+ * A simulator workload in which clients compete for the same lock names in three ways: with session locks, with keyed
+ * locks (which have no session), and through the Redis adapter.
+ */
 import { LockdError } from '@lockd/client';
 import { redisForLocks } from '@lockd/client/redis';
 import { Violation } from '../../world/violation.ts';
@@ -6,7 +9,7 @@ import type { MixedLane } from './mixed-lane.ts';
 
 const NAMES = ['keyed:1', 'keyed:2'] as const;
 /**
- * The fraction of a lease that is certain to be valid in true simulated time, given that clocks may be off by a
+ * The fraction of a lease that a holder can rely on in true simulated time, because a node's clock may run fast by one
  * twelfth.
  */
 const CERTAIN_SHARE = 11 / 12;
@@ -17,8 +20,8 @@ const EXTEND =
 type Program = (lane: MixedLane, name: string) => Promise<void>;
 
 /**
- * Acquires a keyed lock, sometimes with a concurrent duplicate request, extends it by random lengths, and then releases
- * it or lets it expire.
+ * Acquires a keyed lock (a lock without a session), sometimes with a concurrent duplicate request. Extends it by random
+ * lengths, and then releases it or lets it expire.
  */
 const keyed: Program = async ({ around }, name) => {
   const { client, random, time, stop, keyedClaims } = around;
@@ -73,8 +76,9 @@ const adapter: Program = async ({ around }, name) => {
   }
   keyedClaims.add(name, claim, time.nowNs());
   /**
-   * Waits a little, then returns whether the lock is still held. As in Redis, a command sent after the lease has ended
-   * could affect the next holder. PTTL is checked too, because the client's clock may jump.
+   * Waits a little, then returns whether this client still holds the lock. Callers check that first, because a command
+   * sent after the lease has ended could affect the next holder, as in Redis. The server's remaining TTL is checked
+   * too, because the client's clock may jump.
    */
   const isHeld = async (): Promise<boolean> => {
     await time.sleep(random.between(0, 400), stop);

@@ -68,8 +68,8 @@ const inAnyOrder: Program = async (lane) => {
 };
 
 /**
- * Acts as a reader, or as a writer that re-enters its lock and downgrades the inner acquisition. The outer acquisition
- * is still exclusive, so no reader may be admitted.
+ * Tests that downgrading a re-entrant acquire admits no readers while the outer acquire is still exclusive. Each call
+ * randomly plays the writer that does this, or a reader.
  */
 const innerDowngrade: Program = async (lane) => {
   const { client, random } = lane.around;

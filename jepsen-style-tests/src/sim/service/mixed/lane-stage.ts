@@ -73,8 +73,8 @@ export class LaneStage implements Stage, Witness {
   }
 
   /**
-   * Runs steps with a short default `wait`, and starts none after the stop signal. At the end of a run, a client has
-   * time for only one short wait.
+   * Runs generated steps in order, and starts none after the stop signal. Steps without a `wait` option get a short
+   * one, so that the client can finish quickly at the end of the run.
    */
   readonly #run: Scope['run'] = async (scope, body = []) => {
     for (const step of body) {

@@ -1,6 +1,9 @@
 import { Violation } from '../../world/violation.ts';
 
-/** The fraction of `keep` for which a latch certainly stays open, whatever the nodes' clock drift. */
+/**
+ * The fraction of its retention time (`keep`) for which a countdown latch certainly stays open, whatever the nodes'
+ * clock drift.
+ */
 const SURE = 0.9;
 
 interface KnownLatch {
@@ -13,8 +16,8 @@ interface KnownLatch {
 }
 
 /**
- * Checks what clients observe of countdown latches: a latch opens only after enough keys were counted, and then stays
- * open for at least `keep`.
+ * Checks what clients observe of countdown latches: a latch opens only after enough distinct keys were counted down,
+ * and then stays open for at least its retention time (`keep`).
  */
 export class LatchBook {
   readonly #latches = new Map<string, KnownLatch>();
@@ -32,7 +35,10 @@ export class LatchBook {
     if (!latch.sentNs.has(key)) latch.sentNs.set(key, nowNs);
   }
 
-  /** Checks a client's observation that the latch is open: enough keys must have been counted. */
+  /**
+   * Checks a client's observation that the countdown latch is open: `countDown()` must have been called with enough
+   * distinct keys.
+   */
   isOpen(name: string, nowNs: number): void {
     const latch = this.#latches.get(name);
     if (latch === undefined || latch.sentNs.size < latch.count)
@@ -41,7 +47,8 @@ export class LatchBook {
   }
 
   /**
-   * Checks that a latch, which a request sent at `askedNs` found closed, has not closed again before `keep` was over.
+   * Checks a response that the countdown latch is closed, to a request sent at `askedNs`. It is a violation if the
+   * latch was already seen open and its retention time (`keep`) has not passed.
    */
   isClosed(name: string, askedNs: number, nowNs: number): void {
     const latch = this.#latches.get(name);

@@ -7,8 +7,8 @@ import { type Actor, type Grant, type JobRun, jobOf, type Request, type Witness 
 /** Tolerance for comparing times, because clocks count whole milliseconds. */
 const ROUNDING_MS = 2;
 /**
- * A grant reaches its caller within two message delays: the grant itself, and the response to the client's
- * confirmation.
+ * The most message delays before the caller sees a grant: one for the grant itself, and one for the response after the
+ * client has confirmed receiving it.
  */
 const MESSAGES_PER_GRANT = 2;
 const DEFAULT_TTL_MS = 15_000;
@@ -47,7 +47,8 @@ export class Observer implements Witness {
   lastEventMs: number;
   readonly #parts: ObserverParts;
   /**
-   * When each lock request was answered. Infinity while it waits, and for a failed steal, which may still take effect.
+   * The time of the response to each lock request. It is Infinity while the request waits, and also after a steal has
+   * failed on the client, because the cluster may still apply that steal.
    */
   readonly #requests = new Map<Request, number>();
   readonly #waiting = new Set<Request>();
@@ -65,8 +66,8 @@ export class Observer implements Witness {
   readonly #mayInterrupt = new Set<Actor>();
   readonly #scheduled = new Set<string>();
   /**
-   * The latest run of each scheduled job. `next` is whether the following run must repeat that scheduled time or be for
-   * a later one.
+   * The latest run of each scheduled job. `next` records what the following run must be: a retry for the same scheduled
+   * time (`same tick`), or a run for a later time (`later tick`).
    */
   readonly #ticks = new Map<string, { readonly run: JobRun; next?: 'same tick' | 'later tick' }>();
   readonly #unreserved = new Set<string>();
@@ -101,8 +102,8 @@ export class Observer implements Witness {
         around.filter(({ grant, isInBody }) => isInBody && grant.request.isTracked),
       );
     }
-    // A shared re-entrant acquire turns the lock into a shared one when the outer exclusive holder releases it. That
-    // happens even if the caller never receives the grant, so record it now.
+    // If an exclusive holder re-enters its lock in shared mode, the lock becomes shared once the outer acquire is
+    // released. Mark the outer grant as shared already at the request, because the response may never arrive.
     if (request.options.reentrant === undefined || request.options.mode !== 'shared') return;
     for (const grant of request.enclosing) {
       const seen = this.#seen.get(grant) as Seen;
@@ -165,8 +166,8 @@ export class Observer implements Witness {
   following(grant: Grant, signal: AbortSignal): void {
     const { actor, isTerm, enclosing } = grant.request;
     const seen = this.#seen.get(grant) as Seen;
-    // `close({ drain })` waits for the jobs inside an election term only if the term is running and its signal was read
-    // before the close. Otherwise the close may interrupt them.
+    // Record whether `close({ drain })` may interrupt jobs that this client runs as the elected leader. It waits for
+    // them only if the leader's callback is running and had read its abort signal before the close.
     const isLate = actor.isClosing && (seen.signal === undefined || !seen.isInBody);
     if (isTerm && (isLate || enclosing.some(({ request }) => request.key !== undefined))) this.#mayInterrupt.add(actor);
     seen.signal = signal;
@@ -202,7 +203,8 @@ export class Observer implements Witness {
     const isAlone = request.options.reentrant === undefined && this.#isCertain(seen, request.names[0] as string);
     for (const [earlier, { recordedMs }] of this.#runsOf(job)) {
       if (recordedMs === undefined || this.#resetJobs.has(job) || (!isAlone && recordedMs >= request.askedMs)) continue;
-      // Use the shortest `keep` of all runs, because a later completion of the job replaces the earlier record.
+      // A completed job must not run again within its retention time (`keep`). Use the shortest `keep` of all runs,
+      // because each completion overwrites the record of the previous one.
       const keepMs = Math.min(...this.#runsOf(job).map(([each]) => each.keepMs));
       if (nowMs < (earlier.finishedMs ?? 0) + keepMs - ROUNDING_MS)
         throw new Violation('a recorded job never reruns', `${describe(request)} runs ${job} again`);
@@ -264,14 +266,14 @@ export class Observer implements Witness {
     const name = request.names[0] as string;
     const last = this.#ticks.get(name);
     this.#ticks.set(name, { run });
-    // Skip the check after a fault or a steal: a run that lost its lock may start late, and its end may not be
-    // recorded.
+    // Do not check the order of scheduled runs after a fault or a steal. A run that has lost its lock may start late,
+    // or finish without the cluster recording it.
     if (last === undefined || this.isDisturbed || this.#isStolenSince(name, 0)) return;
     const what = `${describe(request)} runs the tick ${run.key} after ${last.run.key}`;
     if (run.key < last.run.key || (run.key === last.run.key && last.next === 'later tick'))
       throw new Violation('a recorded job never reruns', what);
-    // An interrupted run must be repeated, unless two clients have closed: two forced shutdowns count as crashes, after
-    // which the scheduled time is given up.
+    // A scheduled run that was interrupted must be repeated before the next one. The exception is when two clients have
+    // closed, because the scheduler gives up a run after two interruptions.
     if (run.key > last.run.key && last.next === 'same tick' && this.#drainEndsMs.size < 2)
       throw new Violation('an unfinished job is never recorded', what);
   }
@@ -369,8 +371,8 @@ export class Observer implements Witness {
       );
       for (const other of others) {
         this.#checkExclusion(seen, other, name);
-        // Skip the token and reservation checks for a re-entry. It has the token of its outer grant, which may predate
-        // other readers' reservations.
+        // Skip the checks of fencing tokens, `minHold` and `lockDelay` for a re-entrant acquire. It reuses its outer
+        // grant, which was checked when it was made and may be older than `other`.
         if (seen.root !== undefined && seen.tokens.length === 1) continue;
         this.#checkToken(seen, other, name, askedMs);
         this.#checkReservation(seen, other, name);
@@ -386,7 +388,8 @@ export class Observer implements Witness {
     if (isHeld(other)) throw new Violation('never two holders', both);
     if (other.abandonedMs === undefined || !other.isInBody || this.isDisturbed) return;
     if (this.#familyOf(other).some((each) => hasDeadline(each) || this.#wasRobbed(each))) return;
-    // The closed client last renewed its session at most half a TTL earlier, so its locks must last for another half.
+    // If `close()` left a callback running, its lock must stay held until the session expires. That takes at least half
+    // a TTL, because the client renews its session at least twice per TTL.
     const safeMs = (other.grant.request.actor.options.sessionTtl ?? DEFAULT_TTL_MS) / 2;
     if (this.#parts.nowMs() < other.abandonedMs + safeMs)
       throw new Violation('close() keeps the locks of running bodies', both);
@@ -395,8 +398,8 @@ export class Observer implements Witness {
   #checkToken(seen: Seen, other: Seen, name: string, askedMs: number): void {
     const { grant } = seen;
     if (grant.mode === 'permit' && other.grant.mode === 'permit' && !conflicts(grant, other.grant)) return;
-    // If this grant is certainly still held, it is the newest, so its token must exceed that of every conflicting
-    // grant.
+    // A grant that is certainly still held must be newer than every grant that conflicts with it, so its fencing token
+    // must be larger than theirs.
     const isLatest = isHeld(seen) && this.#isCertain(seen, name) && !mayShare(seen, other);
     for (const { token, atMs } of other.tokens) {
       if (!isLatest && atMs >= askedMs) continue;
@@ -431,9 +434,9 @@ export class Observer implements Witness {
   }
 
   /**
-   * Whether `lock.held` guarantees that the cluster still has this grant. The documented exceptions are a steal, a
-   * revoked permit, an `unreserve()` after the steal of another lock of the grant, and a broken connection with
-   * `onDisconnect: 'release'`.
+   * Whether the cluster certainly still has this grant if `lock.held` is true. That is not guaranteed after a steal, a
+   * revoked permit, a broken connection with `onDisconnect: 'release'`, or an `unreserve()` that follows the steal of
+   * another lock of the same `acquireAll()`.
    */
   #isCertain(seen: Seen, name: string): boolean {
     const { request, lock } = seen.grant;
@@ -489,7 +492,8 @@ export class Observer implements Witness {
       case 'LOCKD_NO_QUORUM':
         return this.isDisturbed || this.#parts.lagOf(actor) > 0;
       case 'LOCKD_KIND_MISMATCH':
-        // This error is expected only for a re-entry, because a lock cannot re-enter a semaphore permit.
+        // Only a re-entrant acquire may get this error, when it tries to re-enter a semaphore permit as if it were a
+        // lock.
         return step.call === 'reenter' || 'reentrant' in (step.options ?? {});
       default:
         return true;

@@ -7,8 +7,8 @@ import { clusterName, type Grant, type JobRun, jobOf, type Request, type Scope, 
 const DEFAULT_WAIT_MS = 30_000;
 const DEFAULT_REQUEST_TIMEOUT_MS = 10_000;
 /**
- * How long after its wait timeout a request may still settle: the SDK waits this long for the cancellation's response.
- * An election pauses for the same time.
+ * How long after its timeout a lock request may still be pending, because the SDK waits this long for the cluster to
+ * confirm the cancellation. The SDK's leader election pauses for the same time.
  */
 const LATE_MS = 1000;
 /**
@@ -42,8 +42,8 @@ export interface Wanted {
   readonly isEndless?: boolean;
   readonly isTerm?: boolean;
   /**
-   * When the lock was requested at the earliest. Set if the SDK may have sent the request before this step, as for a
-   * schedule.
+   * The earliest time at which the lock can have been requested. Set only if the SDK may have sent the request before
+   * this step began, as it does for a scheduled job.
    */
   readonly askedMs?: number;
   /** Wraps the lock's callback. `run(jobs)` runs the nested steps as part of the given `once` or cron jobs. */
@@ -60,7 +60,9 @@ export interface Prepared<Options> {
   readonly body: (lock: HeldLock | WebLock | KeyedView) => Promise<void>;
 }
 
-/** A keyed lock as seen by a generated program, which tracks the lock's validity itself. */
+/**
+ * A keyed lock (a lock without a session) as seen by a generated program, which must track the lease's validity itself.
+ */
 export interface KeyedView extends Pick<HeldLock, 'token' | 'signal'> {
   readonly slots: readonly number[];
   isValid(): boolean;
@@ -107,7 +109,8 @@ export async function underLock<Options extends RequestOptions, Result>(
       request,
       lock,
       view,
-      // A Web Lock has no `held` property. It counts as held until its request settles, since that rejects on a loss.
+      // A Web Lock has no `held` property. Treat it as held until the promise of `request()` settles, because that
+      // promise rejects when the lock is lost.
       isHeld: () => ('isValid' in view ? view.isValid() : (lock?.held ?? !isSettled)),
       slots: 'slots' in view ? view.slots : [],
       mode: wanted.limit === undefined ? (options.mode ?? 'exclusive') : 'permit',
@@ -227,7 +230,10 @@ export function asTick(
   };
 }
 
-/** Removes the combinations that the SDK documents as invalid, and bounds waits that nothing else would end. */
+/**
+ * Returns the generated options without the combinations that the SDK documents as invalid. Also limits waits that
+ * could otherwise last forever.
+ */
 function validOptions<Options extends RequestOptions>(
   scope: Scope,
   given: Options,

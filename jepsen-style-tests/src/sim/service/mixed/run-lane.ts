@@ -16,11 +16,15 @@ const NEVER: ReadonlySet<string> = new Set([
   'LOCKD_PROTOCOL',
   'LOCKD_UNAUTHORIZED',
   'LOCKD_SELF_DEADLOCK',
-  // The handwritten programs lock in a fixed order, except for one, which catches this error itself.
+  // A deadlock is unexpected too: all handwritten programs but one acquire locks in a fixed order, and that one catches
+  // this error itself.
   'LOCKD_DEADLOCK',
 ]);
 
-/** Generated steps often wait long, so each client runs several at a time. */
+/**
+ * How many generated steps each client runs concurrently. One would be too few, because steps often wait long for
+ * locks.
+ */
 const GENERATED_AT_ONCE = 2;
 
 /**

@@ -13,8 +13,9 @@ import { checkWhy } from './why-check.ts';
 
 const TICK_MS = 250;
 /**
- * A run fails if nothing happens for this long. It is longer than any finite wait, any session expiry with its
- * reservations, and the minute for which a keyed waiter with a caller-supplied key stays queued after `close()`.
+ * A run fails as stuck if nothing happens for this long. The time exceeds every legitimate pause: a wait with a
+ * timeout, a session expiry plus `lockDelay`, or the minute for which a closed client's sessionless lock request may
+ * stay queued.
  */
 const STUCK_MS = 65_000;
 

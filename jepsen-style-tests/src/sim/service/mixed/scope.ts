@@ -38,7 +38,7 @@ export interface Request {
 /** A granted lock, under which a generated program runs nested steps. */
 export interface Grant {
   readonly request: Request;
-  /** The SDK's lock object. Undefined for a Web Lock or a keyed lock. */
+  /** The SDK's lock object. Undefined for a Web Lock, and for a keyed lock (a lock without a session). */
   readonly lock: HeldLock | undefined;
   /**
    * The lock's token and signal, for any kind of lock. Checks must not read `signal`, because reading it changes how
@@ -85,7 +85,10 @@ export interface Witness {
    * started.
    */
   jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined, error: unknown): void;
-  /** Called before a job is scheduled under this name. From then on, the schedule may hold the lock of that name. */
+  /**
+   * Called before `client.schedule()` starts a job with this name. From then on, the scheduler may hold the lock of the
+   * same name.
+   */
   scheduling?(name: string): void;
   tickStarted?(run: JobRun): void;
   tickEnded?(run: JobRun, hasThrown: boolean): void;

@@ -23,8 +23,8 @@ type KeysOfOptions<Value> = Value extends string | number | readonly unknown[] |
 type OptionOf<Member> = KeysOfOptions<NonNullable<Parameter<Member>>>;
 
 /**
- * Evaluates to `Known` if it covers all options of `Member`. Otherwise it causes a compile error that names the missing
- * ones.
+ * A compile-time check that the test generator knows every option of the SDK function `Member`. It evaluates to `Known`
+ * (the generator's table of options) if so, and otherwise to a type whose compile error names the missing options.
  */
 type Covering<Member, Known> = Known extends Skipped
   ? Known
@@ -40,7 +40,10 @@ function members<Api>(): <Known>(
   return (known) => known;
 }
 
-/** Marks an SDK member that needs no step of its own, because other steps or the checks already use it. */
+/**
+ * Marks an SDK export or property that needs no generated test step of its own, because other steps or the checks
+ * already use it.
+ */
 const READ = { options: {} };
 const DESCRIPTIVE = skipped('returns what the program has passed');
 

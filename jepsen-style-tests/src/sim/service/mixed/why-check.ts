@@ -14,8 +14,8 @@ export async function checkWhy(auditor: LockClient, witness: Observer, nowMs: nu
     const text = explain(names, 0, isDeadlock).join(' ');
     if (!isDeadlock && !/deadlock/i.test(text)) continue;
     const shown = new Set(names.map((info) => info.name));
-    // After a fault, consider all earlier requests, because the cluster may still queue one that its client has given
-    // up.
+    // After a fault, also count lock requests that the clients have already given up, because the cluster may still
+    // have them queued.
     const waits = witness.pendingSince(witness.isDisturbed ? 0 : nowMs);
     if (!hasCycle(waits.filter((wait) => wait.names.some((each) => shown.has(each)))))
       throw new Violation('why reports only real deadlocks', text);
@@ -32,12 +32,13 @@ function hasCycle(waits: readonly Request[]): boolean {
 }
 
 /**
- * Whether the first request blocks `wait`: it was made in the callback of a lock that conflicts with `wait`, and the
- * SDK can know that the callback awaits it.
+ * Whether the lock request `wait` must wait for the first request. That is so if the first was made inside the callback
+ * of a lock that `wait` needs, and the SDK can tell that this callback awaits it.
  */
 function blocks({ options, enclosing }: Request, wait: Request): boolean {
   if (options.background === true && options.reentrant === undefined) return false;
-  // The SDK does not track a lock from `acquire()`, but learns that the caller holds it when `withLock()` re-enters it.
+  // The SDK does not know which code holds a lock from `acquire()`, unless that code re-enters the lock with
+  // `withLock()`.
   const isReentered = enclosing.some(({ request }) => request.isTracked && request.options.reentrant !== undefined);
   return enclosing.some(({ request, mode, modeChanges }) => {
     const isShared = mode === 'shared' && modeChanges === 0 && request.options.reentrant === undefined;

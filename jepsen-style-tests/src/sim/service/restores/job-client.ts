@@ -16,7 +16,10 @@ interface JobContext extends LoneContext {
 
 /** How long the completion of a `once` job is remembered. This is longer than any simulated run. */
 const KEEP_MS = 3_600_000;
-/** Clients choose a shared job from those that are done and about this many new ones. */
+/**
+ * Clients pick each job at random from the completed jobs plus about this many new ones, so that they compete for the
+ * same jobs.
+ */
 const NEW_JOBS = 3;
 
 /** A client that keeps calling `once()`, for new jobs and for completed ones. It is never restarted. */

@@ -10,7 +10,10 @@ type Mistake = (site: Site, machines: readonly [Machine, Machine, Machine], chan
 /** Two clusters that can reach each other must detect each other within this time. */
 const MEET_SECONDS = 5;
 
-/** What an operator does wrong, by name. The machines come in random order. */
+/**
+ * The operator mistakes to simulate during disaster recovery, by name. Each function receives the machines in random
+ * order.
+ */
 export const MISTAKES: Readonly<Record<string, Mistake>> = {
   'recover on every machine': async (site, machines, chance) => {
     await site.destroy();
@@ -20,7 +23,8 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     for (const machine of machines) site.start(machine, chance.below(spreadUs));
     await site.pass(3 + MEET_SECONDS);
     const winner = await site.onlyLeader();
-    // The losing nodes must stay quarantined after a restart, even if they cannot reach the winning cluster then.
+    // One recovered cluster has won, and the nodes of the others are quarantined. They must stay so after a restart,
+    // even while the winner is down.
     winner.takeOut(chance.oneIn(2));
     for (const machine of machines) if (machine !== winner) await site.restartQuarantined(machine);
     site.start(winner);
@@ -90,8 +94,8 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     await site.destroy();
     await site.recover(founder, { isSuccessor: chance.oneIn(2) });
     for (const machine of [founder, third]) site.start(machine);
-    // Only sometimes start the third node, because the old disk is most dangerous while the new cluster has few
-    // members.
+    // In half of the runs, leave one node stopped. Starting a node on the lost cluster's disk is most dangerous while
+    // the new cluster has few members.
     if (chance.oneIn(2)) site.start(victim);
     await site.pass(3);
     const host = chance.oneIn(2) ? victim : site.spare;

@@ -26,7 +26,10 @@ export class OneHistory {
     return this.#grants;
   }
 
-  /** Tolerates two holders while `during` runs, and until the leases from that time have ended. */
+  /**
+   * Runs `during`, a situation in which two clusters are documented to be able to grant the same lock. Two holders are
+   * no violation meanwhile, nor for one session TTL afterwards.
+   */
   async within(name: KnownLimit, during: () => Promise<void>): Promise<void> {
     const limit = { name, untilUs: Number.POSITIVE_INFINITY };
     this.#limit = limit;

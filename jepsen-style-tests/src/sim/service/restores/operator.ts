@@ -29,7 +29,10 @@ import type { Machine, RunningNode } from './machine.ts';
 
 /** The simulated operator abandons a step, such as a backup request, that takes longer than this. */
 const TIMEOUT_US = 15_000_000;
-/** When the operator's clock is set back, it stays at least this far ahead of the previous cluster's bootstrap time. */
+/**
+ * The simulation may set the operator's clock back, but keeps it at least this much later than the previous cluster's
+ * bootstrap time.
+ */
 const CLOCK_MARGIN_MS = 1_000;
 const HOUR_MS = 3_600_000;
 
@@ -193,7 +196,7 @@ export class Operator {
         above: isFarBack ? this.#highestToken() : undefined,
       });
     let found = begin(backMs);
-    // If the command rejects the clock, the operator corrects it.
+    // If the recovery refuses to run because the operator's clock is behind, retry with the correct time.
     if ('problem' in found && !isFarBack) found = begin(0);
     if ('problem' in found) throw new Violation('recovery', found.problem);
     this.#beganMs = found.index / 1000;

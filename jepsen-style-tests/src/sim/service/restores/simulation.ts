@@ -30,8 +30,8 @@ const SERVED_WITHIN_US = 60 * SECOND_US;
 /** A time far beyond the end of any run, used when no time limit for faults is given. */
 const NEVER_US = 3_600 * SECOND_US;
 /**
- * The workloads whose locks leave no lasting state that a backup could miss. Every client runs the first, and a few
- * others.
+ * The workloads to run. They leave no long-lived state, which would be lost if it were newer than the backup. Every
+ * client runs the first workload and a few of the others.
  */
 const LANES: readonly WorkloadName[] = [
   'exclusive',
@@ -220,7 +220,8 @@ class Restores implements Run {
     }
     const isLeft = this.#chance.oneIn(2);
     if (isLeft) await this.#pass(0, 4);
-    // The survivor's applied entries are committed, and stay on its disk as long as it does not lose power.
+    // Note how far the surviving node has applied the log. Unless it loses power, its disk keeps those entries, so a
+    // cluster that is recovered from that disk must have them.
     const appliedIndex = survivor.running?.service.driver.status().appliedIndex ?? 0;
     survivor.takeOut(!isLeft);
     const source = isLeft ? await this.#operator.readMachine(survivor) : undefined;
@@ -238,7 +239,8 @@ class Restores implements Run {
       this.#tokens.clusterBegan();
       this.#jobs.restored(knownIndex);
       this.#truths.push(this.#newTruth(cluster));
-      // Start a new client that knows no earlier cluster, and therefore requests locks immediately.
+      // Add a fresh client, which gets locks from the recovered cluster at once because it has no session in the lost
+      // one.
       const client = this.#newJobClient(`j${this.#jobClients.length + 1}`);
       this.#jobClients.push(client);
       client.start();

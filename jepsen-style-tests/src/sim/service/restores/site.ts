@@ -14,8 +14,8 @@ import { Operator, truthOf } from './operator.ts';
 
 export const MEMBERS: readonly NodeId[] = ['n1', 'n2', 'n3'].map(nodeId);
 /**
- * Log indexes that differ by less than this belong to the same cluster. Clusters are bootstrapped at least a second
- * apart, which is a million indexes, and no run has half as many entries.
+ * Log indexes that differ by less than this belong to the same cluster. A cluster's first index is its bootstrap time
+ * in microseconds, and bootstraps are at least a second apart. No simulated log has this many entries.
  */
 const CLUSTER_INDEXES = 500_000;
 const REPAIR_SECONDS = 40;
@@ -25,7 +25,9 @@ interface RecoverOptions {
   readonly isSuccessor: boolean;
   /** `--force`: do not look for running nodes. */
   readonly isForced?: boolean;
-  /** The machine whose name is given as `--name`. Default: the one on which the command runs. */
+  /**
+   * The machine whose node name is passed to `lockd recover --name`. Default: the machine on which the command runs.
+   */
   readonly founder?: Machine;
 }
 
