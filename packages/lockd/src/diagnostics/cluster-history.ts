@@ -61,8 +61,9 @@ export class ClusterHistory {
   async #ask(peer: NodeId, query: HistoryQuery): Promise<NodeHistory | undefined> {
     const { peers, clock } = this.#dependencies;
     const { level = 0, tableBudgetBytes } = peers.versionOf(peer) ?? {};
-    // Do not ask an old version, which closes the connection on an unknown message. A new version with a pinned level
-    // is recognizable because it advertises `tableBudgetBytes`.
+    // Do not query a peer that runs an old version, because it closes the connection on an unknown message. A new
+    // version that is pinned to a low cluster level can be queried, and is recognizable because it advertises
+    // `tableBudgetBytes`.
     if (level < HISTORY_LEVEL && tableBudgetBytes === undefined) return undefined;
     const id = this.#nextId++;
     if (!peers.sendApp(peer, { type: 'history', id, json: JSON.stringify(query) })) return undefined;
@@ -128,8 +129,8 @@ function merged(
     latest === undefined ? null : (latest.currentCount ?? listed.length) - listed.length + current.length;
   const holds = all.slice(0, limit);
   const isMore = all.length > limit;
-  // Records are written when a lock is released, which may be long after the requested period. So report all gaps in
-  // the records up to now.
+  // A lock's history record is written at its release, which may be long after the requested period. A later gap in the
+  // history can therefore hide a lock that was held in that period, so report all gaps up to now.
   let reached = isMore ? (holds.at(-1)?.until ?? wallMs) : since;
   const gaps: Period[] = [];
   for (const period of [...union(answers.flatMap(({ covered }) => covered)), { since: wallMs, until: wallMs }]) {

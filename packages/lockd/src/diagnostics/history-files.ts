@@ -62,7 +62,8 @@ export class HistoryFiles implements HistoryStore {
     const files = (await this.#list().catch((): Numbers[] => [])).filter(isCurrent);
     for (const [place, file] of [...files.entries()].toReversed()) {
       const bytes = await readFile(this.#pathOf(file)).catch(() => undefined);
-      // The oldest compacted file needs no `isCut`, because it has a line that describes the missing records.
+      // `isCut` tells the reader that lines before this file are lost. The oldest compacted file does not need the
+      // flag, because one of its lines describes the missing records.
       const isCut = followsGap(files, place) && !(file.isCompacted && place === 0);
       yield bytes === undefined ? { bytes: Buffer.alloc(0), isCut: true } : { bytes, isCut };
     }
@@ -74,8 +75,8 @@ export class HistoryFiles implements HistoryStore {
     const place = files.findIndex((file) => !file.isCompacted || largest === undefined || file.sizes?.has(largest));
     const file = files[place] as HistoryFile;
     const hasOthers = [...(file.sizes?.keys() ?? [])].some((credential) => credential !== largest);
-    // Delete the oldest file outright only if a search can detect the loss, which it cannot if the next file is
-    // compacted.
+    // Delete the whole oldest file only if a later history search can detect that it is missing. A search cannot detect
+    // that if the next file is a compacted one.
     if (place === 0 && !hasOthers && (largest === undefined || files[1]?.isCompacted === false)) {
       await rm(this.#pathOf(file), { force: true });
       files.shift();

@@ -100,8 +100,9 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
     spans = spans.concat(own.toReversed());
     for (const removal of removalsIn(bytes))
       if (concerns(removal, query)) removedUntil = Math.max(removedUntil, removal.until);
-    // Earlier lines are lost. A span is written shortly after it ends, so the two oldest spans may both have had
-    // records among the lost lines.
+    // The lines before this chunk are lost. A span line (which marks a period as completely recorded) is written
+    // shortly after its period ends. So the two oldest spans may have had records among the lost lines, and are
+    // dropped.
     if (isCut) spans = spans.slice(0, -2);
     if (holds.length > query.limit || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
   }
@@ -111,7 +112,9 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
   return { holds, covered: union(complete).slice(-MAX_PERIODS) };
 }
 
-/** Whether the exceptions may include a name of the query. */
+/**
+ * Whether the query may match a lock name whose history is incomplete, that is, one in `except` or `exceptPrefixes`.
+ */
 function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: HistoryQuery): boolean {
   const prefixes = query.search?.prefixes;
   if (prefixes === undefined)

@@ -35,7 +35,10 @@ import { NameCover } from './name-cover.ts';
  */
 const LINES_PER_SECOND = 10;
 const BURST_LINES = 2000;
-/** A lock that was held at least this long counts toward the rate limit of lost locks. */
+/**
+ * The history record of a lock that was held at least this long shares the rate limit of lost locks, instead of that of
+ * ordinary releases.
+ */
 const VERY_LONG_MS = 60_000;
 const FLUSH_MS = 1000;
 /**
@@ -94,8 +97,8 @@ export class History {
   /** The rate limit state of each credential. Clients without a credential share one entry. */
   readonly #budgets = new Map<string, Budget>();
   /**
-   * The log index at which a holder got its current mode, if the lock table does not store it. `isSequel` means that
-   * the time in the previous mode was worth recording.
+   * For each holder, the log index at which it got its current lock mode, if the lock table does not store that index.
+   * `isSequel` is set if the holder's time in its previous mode qualified for a history record.
    */
   readonly #periods = new WeakMap<LockRequest, { readonly index: number; readonly isSequel: boolean }>();
   readonly #expired = new WeakSet<Session>();
@@ -113,8 +116,8 @@ export class History {
   }
 
   holdBegan(request: LockRequest): void {
-    // Remember the index of the grant, because at cluster level 1 all shared holders have the fencing token of the
-    // first.
+    // Remember the log index of a shared grant, to derive its start time later. The fencing token cannot serve for
+    // that, because at cluster level 1 all shared holders have the token of the first holder.
     if (request.mode === MODE.shared && !request.extra?.grantedAt)
       this.#periods.set(request, { index: this.#dependencies.table.index, isSequel: false });
   }
@@ -167,7 +170,8 @@ export class History {
     // An exclusive holder's fencing token is the index of its grant or upgrade.
     if (part.mode !== MODE.shared) return token;
     const grantedAt = extra?.grantedAt ?? 0;
-    // A snapshot does not store the index of a downgrade, so the snapshot's index is the fallback.
+    // A snapshot does not store the log index at which a lock was downgraded to shared. If that index is unknown, use
+    // the index of the snapshot, which is not earlier.
     return (
       this.#periods.get(part)?.index ??
       (grantedAt >= token ? grantedAt : Math.max(token, this.#dependencies.times.snapshotIndex))
@@ -296,13 +300,17 @@ export class History {
     span.until = Math.max(span.since, wallMs);
     this.interrupt();
     this.#span = openSpan(span.until);
-    // The span may end before its latest dropped record. The dropped names then apply to the next span too.
+    // If the rate limit dropped a record after the finished span's end, the history of the affected lock names is
+    // incomplete in the new span too.
     if (span.droppedAt < span.until) return;
     this.#span.droppedAt = span.droppedAt;
     this.#span.dropped = span.dropped;
   }
 
-  /** Returns the open span as it would be written, or undefined if there is none. */
+  /**
+   * Returns the current period of complete recording in the form in which it is written to the history, or undefined if
+   * there is none.
+   */
   #closed(): Span | undefined {
     if (this.#span === undefined) return undefined;
     const { since, until, dropped } = this.#span;
@@ -368,7 +376,8 @@ export class History {
     if (store === undefined) return { ...now, holds: [], covered: [] };
     await this.#flushAll();
     const span = this.#closed();
-    // Report the current span as endless, because the node that merges the answers has a different clock.
+    // Report the current period of complete recording as having no end. The node that merges the answers has a
+    // different clock, and might otherwise see a gap just before the present.
     const open = span !== undefined && times.isLive ? { ...span, until: Number.MAX_SAFE_INTEGER } : span;
     return { ...now, ...(await search(store, query, open)) };
   }
@@ -381,7 +390,8 @@ export class History {
       .map((hold) => ({ hold, start: this.#startOf(this.#startIndexOf(hold), wallMs, nowMs) }))
       .filter(({ start }) => beganBy(start, until, wallMs));
     const [first] = holds;
-    // `holdsOf` lists only the oldest holders. If all of those match, report the lock's full holder count.
+    // `holdsOf` returns only the oldest holders. If all of those began within the queried period, assume that the rest
+    // did too, and report the lock's full holder count.
     const isAll = begun.length === holds.length && first?.isAlone === false;
     return {
       current: begun

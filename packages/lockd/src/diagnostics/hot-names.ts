@@ -10,8 +10,8 @@ import type { EntryTimes } from '../support/entry-times.ts';
 const INTERVAL_MS = 10_000;
 const INTERVALS = 6;
 /**
- * When a `Tally` is trimmed, it keeps this many top names for each of its three sums. It is trimmed at twice that
- * total.
+ * When a `Tally` (per-lock statistics) is trimmed, it keeps this many top lock names for each of its three statistics.
+ * It is trimmed when it has twice as many names as it would keep.
  */
 const KEPT_PER_SUM = 64;
 /**
@@ -23,12 +23,15 @@ const SAMPLES_PER_RATE = 1024;
 /** Maximum number of wait queues that one report visits, the oldest first. */
 const MAX_QUEUES = 100_000;
 /**
- * A report counts this many wait queues regardless of their length. After that, it requires a minimum length, which
- * doubles every `QUEUES_PER_LENGTH` queues.
+ * A `lockd top` report counts this many wait queues exactly, whatever their length. Further queues need a minimum
+ * length to be counted exactly, and that minimum doubles every `QUEUES_PER_LENGTH` queues.
  */
 const EXACT_QUEUES = 4000;
 const QUEUES_PER_LENGTH = 500;
-/** Queues below the minimum length are sampled: one in this many counts toward its prefix, with this weight. */
+/**
+ * Sampling rate for short wait queues in `lockd top`. One queue out of this many is added to the total of its name
+ * prefix, and is multiplied by this number to represent the skipped queues.
+ */
 const SHORT_QUEUE_WEIGHT = 61;
 /**
  * Maximum number of standbys (waiters without a timeout) that a report skips at each end of a queue, to find the age of
@@ -76,9 +79,9 @@ class RecentNames {
 }
 
 interface TalliedSums extends Sums {
-  /** Whether the name had occurred before it entered the tally. */
+  /** Whether the lock name had already been seen before it was added to these statistics. */
   readonly recurs: boolean;
-  /** Whether events of the name may have been forgotten. */
+  /** Whether the sums may be too low, because earlier events of this lock name may have been evicted. */
   readonly isPartial: boolean;
 }
 
@@ -230,7 +233,7 @@ export class HotNames {
   waited(request: LockRequest): void {
     if (request.isStandby) return;
     const index = Math.abs(request.order);
-    // One long wait can outweigh thousands of short ones, so it is never skipped.
+    // Short waits are sampled. A long wait is always counted, because it can outweigh thousands of short ones.
     const weight = index <= this.#times.longIndex ? 1 : this.#current.waits.next(nameCountOf(request));
     if (weight === 0 || request.mode === MODE.latch) return;
     const waitMs = Math.min(this.#times.ageOf(index), INTERVALS * INTERVAL_MS);

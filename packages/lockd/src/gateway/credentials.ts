@@ -166,7 +166,7 @@ export function ownCredentials({
   };
 }
 
-/** An auth token as a node keeps it. */
+/** An accepted auth token. The node keeps only its hash and a name for logging. */
 interface Token {
   /** Name of the auth token in the log: its setting or its file. */
   readonly name: string;

@@ -589,8 +589,9 @@ export class Gateway {
       leader,
       isLeader: isLeader && this.#cluster.isReady,
       members: this.#cluster.members(),
-      // Report no index before this node has a cluster. A client switches to a recovered cluster only if that cluster's
-      // log begins above every index that the client has seen in a `welcome`.
+      // Report log index 0 until this node belongs to a cluster. A client accepts a cluster that was recovered from a
+      // backup only if its log begins above every index that the client has seen, so a meaningless index could lock the
+      // client out.
       index: clusterId === undefined ? 0 : table.index,
       level: table.level,
       attaching: isAttaching,

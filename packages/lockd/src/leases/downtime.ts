@@ -34,8 +34,8 @@ export interface DowntimeDependencies {
 }
 
 /**
- * Time for which one write of the serving record (see serving-record.ts) allows the node to serve. It must be less than
- * `STEP_MS`, or each write would lose elapsed time.
+ * Each write of the serving record (the file that states until when this node may acknowledge requests) covers this
+ * much time ahead. It must be less than `STEP_MS`, or each write would make the log's elapsed-time count fall behind.
  */
 const AHEAD_MS = 1000;
 /**
@@ -61,8 +61,8 @@ interface CatchUp {
   /** The next batch of expiries is not proposed before this time. */
   notBeforeMs: number;
   /**
-   * Whether the last batch of expiries may have started new deadlines, such as lock delays. They must be recomputed
-   * from their position in the log's time, instead of counting from now.
+   * Whether the last batch of expiries may have started new deadlines, such as lock delays. These must be recomputed to
+   * count from when the expiry was due, which may be during the downtime, instead of from now.
    */
   needsRearm: boolean;
 }
@@ -83,7 +83,7 @@ export class Downtime {
   #term: number | undefined;
   /** The serving record that a leader of an earlier term wrote, if it is valid. */
   #earlier: ServingRecord | undefined;
-  /** Set once the leader is ready. */
+  /** The start times of all deadlines in this term. Set once this node leads and is ready to serve. */
   #timeline: Timeline | undefined;
   #catchUp: CatchUp | undefined;
   /** Whether the file on disk may contain a serving record that is valid for this term. */
@@ -94,14 +94,17 @@ export class Downtime {
    * loop iteration.
    */
   #proposedIndex = 0;
-  /** Whether to check the need for a snapshot once `#proposedIndex` is applied. */
+  /** Whether to check if a snapshot is needed, once the log is applied up to `#proposedIndex`. */
   #maySnapshot = false;
 
   constructor(dependencies: DowntimeDependencies) {
     this.#dependencies = dependencies;
   }
 
-  /** Whether a leader must hold back the commands of clients. */
+  /**
+   * Whether the leader has yet to process the deadlines that passed during its downtime. Client commands must wait
+   * until then.
+   */
   get isCatchingUp(): boolean {
     return this.#timeline === undefined || this.#catchUp !== undefined;
   }
@@ -135,8 +138,9 @@ export class Downtime {
       minutes.lowestStamp = minutes.proposed;
       if (isOutdated) this.#advance(timeline, now);
     } else {
-      // Commands that are already proposed will be stamped with the old step and minute counts. If the machine was
-      // suspended since, that time must never be counted, or their deadlines would expire early.
+      // Commands that are already proposed will start their deadlines at the log's old elapsed-time counts. If the
+      // machine was suspended since, the suspended time must never be added to those counts, or these deadlines would
+      // expire early.
       steps.lowestStamp = Math.max(steps.lowestStamp, table.steps ?? 0);
       minutes.lowestStamp = Math.max(minutes.lowestStamp, table.minutes);
       if (isOutdated) this.#advance(timeline, now);
@@ -175,8 +179,8 @@ export class Downtime {
     if (record?.home !== machine.home() || previous === undefined || !record.terms.includes(previous)) return;
     if (isOtherHost(record.at, this.#read())) return;
     this.#earlier = record;
-    // If this process is killed before it serves, the serving record must remain valid, whether or not the first entry
-    // of the new term was written.
+    // Make the serving record (see serving-record.ts) valid for both the previous and the new term. If this process is
+    // killed before it serves, the log may end in either term.
     this.#write({ ...record, terms: [previous, term] });
   }
 
@@ -203,9 +207,10 @@ export class Downtime {
     const proposals = leases.due(readyMs);
     if (proposals.length === 0) return (leases.nextDeadlineMs() ?? Number.POSITIVE_INFINITY) > readyMs;
 
-    // Expire waits first, so that no lock is granted to a waiter that has timed out. No `count-step` commands precede
-    // them, because those would delay the deadlines that earlier expiries start. A wait whose expiry may grant a lock
-    // to another waiter needs those commands, so it stays in deadline order.
+    // Expire waits first, so that no lock is granted to a waiter that has timed out. Do not advance the log's elapsed
+    // time (`count-step`) for them, because deadlines that earlier expiries start would then begin too late. The
+    // exception is a wait whose expiry may grant a lock to another waiter: that grant needs the correct time, so the
+    // wait stays in deadline order.
     const endsFirst = ({ deadline }: Proposal): boolean =>
       deadline?.kind === 'wait' && !table.mayBlockOthers(deadline.session, deadline.handle);
     const first = new Set(proposals.filter(endsFirst));

@@ -41,7 +41,7 @@ const DEADLINES_AT_ONCE = 5000;
 interface HeapSummary {
   readonly changeCount: number;
   readonly firstDueMs: number | undefined;
-  /** Whether any deadline is of a kind in `AGING`. */
+  /** Whether any deadline is of a kind that the next leader must continue instead of restart (see `AGING`). */
   readonly hasAging: boolean;
 }
 
@@ -100,7 +100,10 @@ export class LeaseManager {
   #workProposedAt = -1;
   /** When to propose the next `count-minute`. */
   #minuteEndsMs = 0;
-  /** When to propose the next `count-step`, and the table's `steps` when the last `count-step` was proposed. */
+  /**
+   * When to propose the next `count-step` command, which records elapsed time in the log. `#stepProposedAt` is the lock
+   * table's step count when the previous such command was proposed.
+   */
   #stepEndsMs = 0;
   #stepProposedAt = -1;
 
@@ -243,7 +246,8 @@ export class LeaseManager {
   }
 
   /**
-   * Resumes a session's lease after the lock table or Raft rejected its expiry. Renewals that arrived meanwhile count.
+   * Resumes a session's lease after the lock table or Raft rejected its proposed expiry. Renewals that arrived
+   * meanwhile extend the lease.
    */
   #revive(lease: SessionLease): void {
     lease.isExpiryProposed = false;
@@ -281,7 +285,8 @@ export class LeaseManager {
   keyedExtended(lock: number, key: string, lengthMs: number, restMs: number, generation: number, nowMs: number): void {
     if (this.#term === undefined) return;
     this.#starts?.onUnstamped(lock, KEYED_HANDLE, generation);
-    // A new leader may not have started the earlier deadline yet.
+    // An extend must not shorten the lease. A new leader may not have loaded the lease's current deadline yet, and then
+    // derives it from the remaining time `restMs`.
     const earlierMs = this.#keyedDueMs.get(lock) ?? nowMs + withGrace(restMs);
     const dueMs = Math.max(earlierMs, nowMs + withGrace(lengthMs));
     this.#keyedDueMs.set(lock, dueMs);

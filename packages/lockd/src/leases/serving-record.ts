@@ -39,7 +39,10 @@ export interface Reading {
 /** A clock reading together with its machine time, the clock that continues across restarts of the node. */
 export interface Moment extends Reading {
   readonly timeMs: number;
-  /** Uptime that has not been added to `timeMs` yet. Without this carry, each reading would lose a rounding error. */
+  /**
+   * Elapsed system uptime that has not been added to `timeMs` yet. It is carried over to the next clock reading, so
+   * that rounding errors do not accumulate.
+   */
   readonly carryMs: number;
 }
 
@@ -56,7 +59,10 @@ export interface ServingRecord {
   /** Machine times at which the log's step count and minute count were 0 (see `LogTime`). */
   readonly stepOriginMs: number;
   readonly minuteOriginMs: number;
-  /** When each session was last renewed and each request began. For those not listed, `untilMs` is assumed. */
+  /**
+   * When each session was last renewed, and when each lock request began. A session or request that is not listed is
+   * treated as if that had happened at `untilMs`.
+   */
   readonly sessions: readonly (readonly [session: number, heardMs: number])[];
   readonly requests: readonly RecordedRequest[];
 }

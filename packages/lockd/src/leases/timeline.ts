@@ -22,12 +22,18 @@ export class LogTime {
   readonly #unitMs: number;
   /** Machine time of count 0. It is moved forward to skip time that must not be counted. */
   originMs: number;
-  /** The value that the lock table's count will have once all proposals are applied. */
+  /** The value that the lock table's elapsed-time counter will have once all proposed increments are applied. */
   proposed: number;
-  /** Lower bound for the count with which the lock table will stamp the log entries that are not applied yet. */
+  /**
+   * Lower bound for the value of the elapsed-time counter that the lock table will store as the start of a deadline,
+   * for log entries that are not applied yet.
+   */
   lowestStamp: number;
 
-  /** `originMs` is corrected so that the time of the table's `count` lies between `earliestMs` and `nowMs`. */
+  /**
+   * `count` is the current value of the lock table's elapsed-time counter. `originMs`, the time of count 0, is adjusted
+   * so that the time of `count` lies between `earliestMs` and `nowMs`.
+   */
   constructor(unitMs: number, count: number, originMs: number, earliestMs: number, nowMs: number) {
     this.#unitMs = unitMs;
     this.originMs = Math.min(Math.max(originMs, earliestMs - count * unitMs), nowMs - count * unitMs);
@@ -49,9 +55,9 @@ export class LogTime {
   }
 
   /**
-   * Moves `originMs` forward if necessary, so that `startOf` is correct for deadlines that begin up to `untilMs`. No
-   * time is skipped while the count is up to date. If `isIdle`, no deadline depends on the count, so the next increment
-   * is postponed until `untilMs`.
+   * Moves `originMs` (the time of count 0) forward if necessary, so that `startOf` is never too early for a deadline
+   * that begins up to `untilMs`. The origin stays while the log's elapsed-time counter is up to date. `isIdle` means
+   * that no deadline depends on the counter, so its next increment is postponed until `untilMs`.
    */
   extendTo(untilMs: number, isIdle: boolean): void {
     const coveredMs = isIdle ? this.timeOf(this.lowestStamp + 1) : this.startOf(this.lowestStamp);
@@ -66,7 +72,10 @@ export class Timeline implements DeadlineStarts {
   at: Moment;
   untilMs: number;
   readonly #table: LeaseTable;
-  /** Added to a machine time to get monotonic time. It errs on the late side, so that nothing expires early. */
+  /**
+   * Converts machine time (the clock that continues across restarts) to this process's monotonic time, by addition. The
+   * result may be late but never early, so that nothing expires early.
+   */
   readonly #offsetMs: number;
   readonly #heardMs = new Map<number, number>();
   /** Sessions in `#heardMs` that were renewed or attached since the serving record was last written. */
@@ -78,8 +87,9 @@ export class Timeline implements DeadlineStarts {
    * read after the clocks of `at`.
    */
   constructor(earlier: ServingRecord | undefined, at: Moment, nowMs: number, table: LeaseTable) {
-    // The serving record is not fsynced, so a reboot may have lost newer versions of it, written at any time before the
-    // boot. So a start time that the log does not prove must not be earlier than the boot.
+    // The serving record (see serving-record.ts) is not fsynced, so a reboot may have lost its latest updates, such as
+    // renewals. Assume therefore that a deadline started no earlier than the boot, unless the log proves an earlier
+    // start.
     const earliestMs = earlier === undefined ? at.timeMs : at.timeMs - at.uptimeMs;
     const { stepOriginMs = 0, minuteOriginMs = 0, untilMs = earliestMs, sessions = [], requests = [] } = earlier ?? {};
     this.steps = new LogTime(STEP_MS, table.steps ?? 0, stepOriginMs, earliestMs, at.timeMs);
@@ -122,8 +132,9 @@ export class Timeline implements DeadlineStarts {
     if (kind === 'wait') return this.#requestedMs(session, handle, generation) + this.#offsetMs;
     const startMs = (kind === 'once' ? this.minutes : this.steps).startOf(since);
     if (!isExtendedKeyed(kind, handle, generation)) return startMs + this.#offsetMs;
-    // If an extend fits into the remaining lease, the lock table does not record its time, and the remaining lease
-    // never falls below the grace for clock drift. So the lease must last for the full grace after the last extend.
+    // An extend that is shorter than the remaining lease leaves no start time in the lock table. Its client still
+    // relies on the grace period for clock drift, so the lease must not end sooner than one full grace period after the
+    // last extend.
     return Math.max(startMs, this.#requestedMs(session, handle, generation) - lengthMs) + this.#offsetMs;
   }
 

@@ -67,7 +67,7 @@ interface Room {
   readonly work: ReadWork;
   /** Whether the response is for `list`, which has less detail per lock so that it fits into a frame. */
   readonly isList: boolean;
-  /** Current time, or undefined if the answer need not include since when a lock is held. */
+  /** The current wall-clock time. Undefined if the response can omit the times since which locks are held. */
   readonly wallMs: number | undefined;
 }
 
@@ -216,9 +216,9 @@ export function* listNames(
     if (isVisible?.(name) === false) return;
     found.add(name);
     if (found.size < 2 * kept) return;
-    // Sort and truncate only periodically, which costs one or two comparisons per name. Keep more than `limit`, because
-    // names may be released meanwhile. The table reports a new name after adding it, so this drops only names that are
-    // no longer in use.
+    // Sort and truncate the candidates only periodically, which costs one or two comparisons per name. Keep more than
+    // `limit` of them, because some may be released during the scan. The `isInUse` filter cannot drop a newly acquired
+    // name, because the lock table reports a name only after it has added it.
     const first = [...found].filter(isInUse).sort(byCodeUnits).slice(0, kept);
     if (first.length === kept) worst = first.at(-1);
     found = new Set(first);
@@ -235,8 +235,8 @@ export function* listNames(
   }
   names.observers.delete(visit);
   const standing = [...found].filter(isInUse).sort(byCodeUnits);
-  // So many names were released during the scan that truncated names now belong in the result. Scan again, and keep
-  // more names.
+  // So many of the kept names were released during the scan that names which were discarded earlier now belong in the
+  // result. Scan again, and keep twice as many names.
   if (standing.length < limit && worst !== undefined) {
     yield;
     return yield* listNames(state, prefix, limit, after, wallMs, isVisible, 2 * kept);

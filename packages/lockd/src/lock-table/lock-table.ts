@@ -112,7 +112,7 @@ export interface TableCounters {
 /** Counts of job completion records and latches. */
 export interface RecordCounts {
   readonly stored: number;
-  /** Records that running and waiting jobs may add. */
+  /** Number of completion records that running and waiting jobs may still add. */
   readonly reserved: number;
   /** Maximum number of records. The lock table refuses to store more. */
   readonly limit: number;
@@ -406,7 +406,10 @@ export class LockTable {
     return undefined;
   }
 
-  /** Elapsed minutes that leaders have recorded in the log. */
+  /**
+   * Number of elapsed minutes that leaders have recorded in the log, so that job completion records keep aging across
+   * leader changes.
+   */
   get minutes(): number {
     return this.#state.minutes;
   }

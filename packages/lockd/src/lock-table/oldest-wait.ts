@@ -14,7 +14,8 @@ export function oldestWaitIndex(state: TableState): number | undefined {
     for (let waiter = queue?.head; waiter !== undefined; waiter = waiter.next) {
       if (++steps > STEPS_MAX) return oldest;
       oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, Math.abs(waiter.order));
-      // Behind the stealing requests, a queue is in the order of arrival.
+      // Stealing requests (negative `order`) are at the front, and the rest of the queue is in order of arrival. So no
+      // waiter behind the first ordinary one can be older.
       if (waiter.order > 0) break;
     }
   }

@@ -17,8 +17,8 @@ const REQUESTS_VISITED = 500;
 export interface SessionView {
   readonly isVisible: (name: string) => boolean;
   /**
-   * If set, only visible requests are counted, and only sessions that have such a request, or this credential, are listed. Otherwise only the names are
-   * filtered.
+   * If set, a session is listed only if it belongs to this credential or has a request for a visible lock, and only
+   * such requests are counted. If undefined, all sessions are listed, and only the lock names are filtered.
    */
   readonly credential: string | undefined;
 }

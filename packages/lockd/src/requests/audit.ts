@@ -176,7 +176,10 @@ export class Audit {
     return false;
   }
 
-  /** Logs that lines are dropped from now on, and their number at the end of the minute. A crash loses only the number. */
+  /**
+   * Logs that the audit log's rate limit was reached, and schedules a line with the number of dropped lines for the end
+   * of the minute. A crash loses only that number.
+   */
   #countDropped(budget: Budget, kind: Kind, fields: LogFields): void {
     const what = kind === 'denied' ? 'denied requests' : 'forced operations';
     const level = kind === 'denied' ? 'warn' : 'info';

@@ -231,7 +231,8 @@ export class CommandRoute {
       }
       if (result.reason === 'overloaded') return false;
       if (from !== undefined) this.#refuseForward(from, number, result.reason);
-      // This node's own commands can wait until it leads again, or another node does.
+      // If Raft refused the proposal because this node no longer leads, keep its own clients' commands queued until
+      // there is a leader.
       else if (result.reason !== 'invalid') return false;
       else this.#refuseBatch(live, 'invalid');
       return true;

@@ -163,7 +163,7 @@ export class Dispatcher {
     const { credential } = responder.caller;
     const denial = credential && this.#denial(credential, entry, message);
     if (denial === undefined) return true;
-    // All requests that need a right have their id at this position.
+    // Every request that needs an access right has its request ID at the same array position as `status` does.
     this.#deny(responder, 0, message[REQUEST.status.id] as number, denial);
     return false;
   }
@@ -271,8 +271,8 @@ export class Dispatcher {
   #quotaRefusal({ caller }: Responder, command: Command): Refusal | undefined {
     if (caller.credential?.quota === undefined) return undefined;
     const { quotas, table, audit } = this.#dependencies;
-    // A forced release is exempt from the quota, because it is how a credential at its quota frees leaked locks.
-    // Without `stealAfterMs`, it adds no waiter.
+    // A forced release is exempt from the lock quota, because a credential at its quota needs it to free leaked locks.
+    // The exemption is safe only without `stealAfterMs`, because the request then never stays in a wait queue.
     const options =
       isOperator(caller) && isForcedRelease(command, table) ? command[COMMAND.acquire.options] : undefined;
     if (options !== undefined && (options[OPTION.stealAfterMs] ?? 0) === 0) return undefined;
@@ -290,7 +290,8 @@ export class Dispatcher {
   #admit(session: LocalSession, seq: number, acked: number, command: Command): boolean {
     const { memory, records } = this.#dependencies;
     const { responder, sentSeq } = session;
-    // An operation with a lower seq may already be in the log, or may never have been proposed.
+    // Only an operation with a new sequence number can be refused for overload. A resent operation may already be in
+    // the log.
     const isNew = seq > sentSeq;
     const overload = isNew ? this.#refusal(session, seq, command) : undefined;
     // Admit a `complete` for which room is reserved: its job has finished, and would run again after a refusal. Only a
@@ -316,8 +317,9 @@ export class Dispatcher {
       this.#memoryRefusal(responder, command, bytes, ceiling) ??
       (answerBytes === 0 || memory.hasRoomForAnswers() ? undefined : TOO_MANY_ANSWERS);
     if (problem !== undefined && session.mayRefuse(seq)) {
-      // A client retries a resent operation until it gets a final response. If its window of pending operations is
-      // full, it could never send the releases that free memory, so make the refusal final.
+      // A client retries a resent operation until it gets a final response. If the client's window of pending
+      // operations is full, it could then never send the releases that free memory. So mark the refusal as not
+      // retryable in that case.
       const isFinal = overload === undefined && stateBytes > 0 && session.isWindowBlocked(seq, acked);
       session.noteRefused(seq);
       this.#note(responder, problem.cause);
@@ -331,8 +333,8 @@ export class Dispatcher {
       );
       return false;
     }
-    // The response to a resent operation does not advance `answeredSeq`, so count its bytes until the next new
-    // operation is answered.
+    // Count the bytes as in flight until the operation is answered. For a resent operation, that moment cannot be
+    // detected (`answeredSeq` does not advance), so count them until the next new operation is answered.
     if (bytes + answerBytes > 0) memory.notePending(session, isNew ? seq : sentSeq + 1, bytes + answerBytes);
     if (isAdding && recordCount > 0)
       records.notePending(credential, recordCount, () => session.mayBeInFlight(seq) && !session.isGone);
@@ -357,7 +359,8 @@ export class Dispatcher {
     const code = isLatch && cause === 'count' && !mayBeInFlight ? 'LOCKD_LIMIT' : 'LOCKD_OVERLOADED';
     session.noteRefused(seq);
     this.#note(responder, causeOf(refusal));
-    // SDKs repeat a retryable `count-down` until it succeeds, which could take days.
+    // Do not mark a refused `count-down` as retryable, unless an earlier copy may be in flight. SDKs would repeat it
+    // until records expire and free some room, which could take days.
     const isRetryable = mayBeInFlight || !isLatch;
     responder.sendError(session.session, seq, code, message, mayBeInFlight ? 'unknown' : 'not-applied', isRetryable);
   }
@@ -380,8 +383,9 @@ export class Dispatcher {
 
   #optionsRefusal(name: string, options: Options): Refusal | undefined {
     const { table } = this.#dependencies;
-    // Nothing else limits the reservations that shared locks leave behind. The check is here and not in the lock table,
-    // because existing logs must replay with the same results.
+    // Cap the `minHold` and `lockDelay` reservations that shared grants leave on one lock, because no other limit
+    // bounds them. The check is here and not in the lock table, because existing logs must replay with the same
+    // results.
     if (options[OPTION.mode] === MODE.shared && options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0) {
       const count = table.holderCount(name);
       if (count >= GATEWAY_LIMITS.maxReservedShares)

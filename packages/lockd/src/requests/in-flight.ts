@@ -2,10 +2,13 @@
 export class InFlight {
   #requests: { readonly amount: number; readonly isPending: () => boolean }[] = [];
   #total = 0;
-  /** Value of `turn` when applied requests were last removed from `#requests`. */
+  /** The caller's `turn` counter (see `add`) at the last time that applied requests were removed from `#requests`. */
   #turn = -1;
 
-  /** Counts `amount` while `isPending` returns true. `turn` must change whenever entries were applied. */
+  /**
+   * Adds `amount` to the total for as long as `isPending` returns true. `turn` is a counter that the caller must change
+   * whenever log entries were applied, so that `isPending` is checked again.
+   */
   add(turn: number, amount: number, isPending: () => boolean): void {
     this.#total = this.total(turn) + amount;
     this.#requests.push({ amount, isPending });

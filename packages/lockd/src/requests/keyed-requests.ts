@@ -92,7 +92,10 @@ interface Pending extends Validated {
   readonly responder: Responder;
   readonly id: number;
   readonly arrivedMs: number;
-  /** The latest attempts that may be in the log. Only the last one is answered. */
+  /**
+   * The most recent proposals of this request, any of which may be in the log. The client gets only the last one's
+   * result.
+   */
   attempts: Attempt[];
   /** ID of the keyed lock for which this request is queued, or 0 if it is not waiting. */
   lock: number;
@@ -117,7 +120,7 @@ export class KeyedRequests {
   readonly #dependencies: KeyedDependencies;
   readonly #byResponder = new Map<Responder, Set<Pending>>();
   readonly #byAttempt = new Map<number, Pending>();
-  /** Acquires that wait, by the id of their lock. Duplicates wait together. */
+  /** Waiting acquires, by the ID of their keyed lock. Repeated requests with the same key are in the same set. */
   readonly #byLock = new Map<number, Set<Pending>>();
   /**
    * Requests to propose again in the next main loop iteration. They are deferred because the lock table and
@@ -209,7 +212,8 @@ export class KeyedRequests {
     if (isFull) this.#dependencies.onOverloaded();
     let problem = isFull ? 'too many keyed requests are pending: wait for earlier ones' : undefined;
     let bytes = 0;
-    // A retry with a known key is exempt from these limits: it adds no state, and may be needed to keep the lock.
+    // An acquire whose key already holds or waits is exempt from the admission checks below: it adds no state, and its
+    // client may need it to keep the lock.
     if (acquisition !== undefined && !table.hasKey(key)) {
       const command = commandOf(request, 0, 0);
       bytes = commandBytes(command);
@@ -361,7 +365,8 @@ export class KeyedRequests {
     const { random, route } = this.#dependencies;
     this.#due.delete(pending);
     this.#lastAttempt = (this.#lastAttempt ?? random(2 ** 26) * 2 ** 26 + random(2 ** 26)) + 1;
-    // Only the first copy of a release is answered with `released: true`, so all copies share one attempt number.
+    // If a release is proposed several times, only the first log entry reports `released: true`. Reuse the attempt
+    // number, so that this first result still reaches the client.
     const number = (pending.leaseMs === 0 ? pending.attempts.at(-1)?.number : undefined) ?? this.#lastAttempt;
     const attempt: Attempt = {
       number,
@@ -380,7 +385,10 @@ export class KeyedRequests {
     route.add(commandOf(pending, number, waitedMs), attempt, 0);
   }
 
-  /** Ignores the answer to the latest attempt. If `isDropped`, its command is not sent any more. */
+  /**
+   * Stops waiting for the result of the request's latest proposal. With `isDropped`, the command is also discarded if
+   * it has not been sent to the leader yet.
+   */
   #abandonAttempt({ attempts }: Pending, isDropped = true): void {
     const attempt = attempts.at(-1);
     if (attempt === undefined) return;

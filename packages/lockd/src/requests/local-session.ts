@@ -30,7 +30,10 @@ export class LocalSession implements CommandOwner {
   readonly attachId: number;
   /** Whether the attach is applied. */
   isAttached = false;
-  /** Epochs of earlier attaches from this connection that have no answer. They may still be applied. */
+  /**
+   * The epochs (attachment numbers) of this connection's earlier attach requests that are still unanswered, and so may
+   * still be applied.
+   */
   earlier: readonly number[] = [];
   /** Whether the client was asked to reattach. If so, its operations are ignored until it has done so. */
   isStale = false;
@@ -40,11 +43,11 @@ export class LocalSession implements CommandOwner {
   sentSeq = 0;
   answeredSeq = 0;
   /**
-   * Highest sequence number that the client resent although it was not above `answeredSeq`, and whose new response is
-   * pending. 0 if there is none.
+   * Highest sequence number of an already answered operation that the client has resent, and whose repeated response is
+   * still pending. 0 if there is none.
    */
   #repeatedSeq = 0;
-  /** Highest seq that this gateway has refused. */
+  /** Highest operation sequence number that this node has refused for this attachment. */
   #refusedSeq = 0;
   /** Stamp of the newest renewal that has not been acknowledged, if any. */
   renewStamp: number | undefined;
@@ -79,7 +82,7 @@ export class LocalSession implements CommandOwner {
     else if (seq <= this.answeredSeq && seq > this.#repeatedSeq) this.#repeatedSeq = seq;
   }
 
-  /** Whether an operation with this number may be in flight to the log from this attachment. */
+  /** Whether the operation `seq` may have been proposed through this connection, and is not answered yet. */
   mayBeInFlight(seq: number): boolean {
     return seq <= this.sentSeq && (seq > this.answeredSeq || seq <= this.#repeatedSeq);
   }

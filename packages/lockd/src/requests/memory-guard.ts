@@ -78,7 +78,10 @@ export class MemoryGuard {
   #smallest: { readonly member: NodeId; readonly bytes: number } | undefined;
   #memberCount = 1;
   readonly #pending = new Map<LocalSession, Pending>();
-  /** Sum over `#pending` and the keyed acquires in flight. It includes applied commands until `#settle` runs. */
+  /**
+   * Estimated bytes of all session commands and keyed acquires in flight. Commands that were already applied stay
+   * included until `#settle` runs.
+   */
   #pendingBytes = 0;
   #settleAtSize = FEW_SESSIONS;
   #isSettled = true;

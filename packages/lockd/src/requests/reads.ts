@@ -43,7 +43,10 @@ export class Reads {
   #term = 0;
   /** Reads for which `send` has not requested a read index yet. */
   #fresh: Queued[] = [];
-  /** Whether `send` should request a read index. It does not retry by itself, because the leader may refuse again. */
+  /**
+   * Whether the next `send` should request a read index. `send` does not set this flag again after a failure, because
+   * the leader may keep refusing.
+   */
   #isDue = false;
   /** Reads that wait for a heartbeat round, in order. An item with a `peer` is a follower's read index request. */
   #rounds: {
@@ -186,7 +189,10 @@ export class Reads {
     this.#fresh = [];
   }
 
-  /** Restarts the reads that were waiting for a previous leader. Followers restart their own reads. */
+  /**
+   * Restarts this node's reads that were waiting for a previous leader. Read index requests of followers are dropped,
+   * because followers repeat them.
+   */
   #again(): void {
     for (const { reads } of this.#rounds) this.#fresh.push(...reads);
     for (const reads of this.#asked.values()) this.#fresh.push(...reads);
@@ -214,7 +220,8 @@ export class Reads {
     };
     for (const [id, reads] of this.#asked) if (!isInTime({ reads })) this.#asked.delete(id);
     this.#rounds = this.#rounds.filter(isInTime);
-    // Without a leader, also time out the reads that wait for entries: a partition may last for hours.
+    // Without a leader, also time out the reads that have a read index and wait for this node to apply it. A partition
+    // may last for hours.
     if (this.#leader === undefined) this.#indexed = this.#indexed.filter(isInTime);
     for (const { read } of late) {
       this.#count--;

@@ -25,9 +25,9 @@ const FREE_SHARE = 1 / 10;
 /** Fraction of the record limit that is kept free for jobs that a lagging follower admits. */
 const SPARE_SHARE = 1 / 200;
 /**
- * An account (the job records under a credential's prefixes) may use this many times the room that is still free. So
- * the largest account is refused first, and room always remains for a smaller account. A single account can use eight
- * ninths of the room.
+ * Fairness between credentials: the job records under one credential's prefixes may use at most this many times the
+ * room that is still free. So the credential with the most records is refused first, and room always remains for one
+ * with fewer. A single credential can use eight ninths of the total room.
  */
 const SHARE_FACTOR = 8;
 /**
@@ -47,7 +47,10 @@ export interface RecordDemand {
 /** One node's view of the remaining capacity for job completion records and latches. */
 export interface RecordRoom extends RecordCounts {
   readonly memory: MemoryUse;
-  /** Records of the requests that this node has admitted, and that the table does not count yet. */
+  /**
+   * Number of job or latch records that requests admitted by this node will add, and that the lock table does not count
+   * yet.
+   */
   readonly inFlight: number;
   readonly memberCount: number;
   readonly isLeader: boolean;
@@ -70,7 +73,8 @@ export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRef
   const { stored, reserved, limit, memory, inFlight, memberCount, isLeader, account } = room;
   const usable = limit - Math.floor(limit * SPARE_SHARE);
   const free = usable - stored - reserved;
-  // All members admit requests at the same time, so each has a share of the room. The leader also has the remainder.
+  // All members admit jobs concurrently, so each may use only an equal share of the free record capacity. The leader
+  // also gets the remainder of the division.
   const share = Math.floor(free / memberCount) + (isLeader ? free % memberCount : 0);
   if (demand.records > 0 && inFlight + demand.records > share) {
     const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${stored} are stored, and ${reserved + inFlight} are reserved for running and waiting jobs. Locks still work. Try again when some have expired, and use a shorter \`keep\``;
@@ -187,8 +191,8 @@ export class RecordAdmission {
   }
 
   /**
-   * Returns the records that count against the credentials that own `name`, plus those that the caller's unfinished
-   * jobs will add, assuming that their size is that of `demand`.
+   * Returns the job records that count toward the credentials whose prefix matches the lock `name`, plus the records
+   * that the caller's unfinished jobs will add. Each future record is assumed to have the size of `demand`.
    */
   #usedBy(name: string, credential: Credential | undefined, demand: RecordDemand): RecordDemand | undefined {
     const accounting = this.#accounting();
@@ -289,8 +293,8 @@ export class RecordAdmission {
     const key = command[at.key];
     const keys = this.#completed.get(request) ?? [];
     if (keys.includes(key)) return true;
-    // A scheduled job that resumes an earlier tick uses up its reserved records on other keys. Still admit the key with
-    // which it acquired its lock.
+    // A scheduled job that first finishes an earlier, interrupted run spends its reserved records on that run's keys.
+    // Still admit the completion of its own `onceKey`, or the job would run again.
     if (keys.length >= recordsOfRequest(request)) return key === request.extra?.onceKey;
     this.#completed.set(request, [...keys, key]);
     return true;

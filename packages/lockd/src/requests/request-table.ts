@@ -439,7 +439,8 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     command(message, session, epoch, seq, acked, level, credential) {
       const names = keyedNamesOf(REDIS.names(message));
       const command = [OP.redisDelete, session, epoch, seq, acked, names] as const;
-      // The holder can change before the command is applied, so the table compares the owner.
+      // The lock's holder can change before the command is applied. So put the required owner into the command, and let
+      // the lock table check it.
       const owner = requiredOwner(credential, names, level);
       return owner === undefined ? command : [...command, owner];
     },
@@ -447,7 +448,8 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     audit({ table, audit }, caller, message) {
       const names = REDIS.names(message).map(storedName);
       if (requiredOwner(caller.credential, names, table.level) !== undefined) return;
-      // The table refuses to delete other kinds of locks.
+      // Write no audit line if any name is held by something other than the Redis adapter, because the lock table will
+      // refuse the delete.
       if (names.some((name) => table.redisEntry(name)?.value === null)) return;
       for (const name of names) {
         const holder = table.firstHolder(name);

@@ -24,7 +24,10 @@ export interface SessionEndingsDependencies {
   readonly timeoutMs: number;
 }
 
-/** Handles `end-session`. Its command is idempotent, so it is proposed until a linearizable read shows its effect. */
+/**
+ * Handles an operator's `end-session` request. The log command is idempotent, so it is proposed repeatedly until a
+ * linearizable read shows that it has taken effect.
+ */
 export class SessionEndings {
   readonly #dependencies: SessionEndingsDependencies;
 
@@ -45,7 +48,7 @@ export class SessionEndings {
     const { credential } = responder.caller;
     if (credential !== undefined) statement.push('credential', credential.name);
     const deadlineMs = clock.nowMs() + timeoutMs;
-    /** The session as it was before the first proposal. */
+    /** The session's state before this node first proposed to end it. */
     let found: SessionInfo | undefined;
     const fail = (): void => {
       responder.requestCount--;

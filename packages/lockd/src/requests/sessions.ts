@@ -177,7 +177,8 @@ export class Sessions {
       const attached = this.#attached.get(local.session);
       if (attached?.responder === responder) {
         this.#attached.delete(local.session);
-        // The new attach that is on its way may fail, so detach the old epoch too.
+        // The connection closed while it was attaching the session again. That attach may never be applied, so also
+        // mark the connection's previous attachment (epoch) as closed.
         if (attached !== local) this.#detach(attached.session, attached.epoch);
       }
       if (!local.isAttached) this.#forgetAttaching(local);
@@ -186,8 +187,8 @@ export class Sessions {
     }
     for (const pending of responder.opening) {
       this.#forgetOpening(pending.nonce);
-      // If the `open` still waits for a leader, drop it. It could be applied after the client has opened the session
-      // again elsewhere, and has closed that connection too.
+      // If the `open` is still queued because there is no leader, drop it. If it were applied late, it could mark the
+      // session as connected after the client has opened it on another connection and closed that one too.
       pending.isStale = true;
     }
   }
@@ -201,12 +202,14 @@ export class Sessions {
   leaderKnown(): void {
     const { table } = this.#dependencies;
     for (const local of this.#attached.values()) {
-      // Quotas and the owners of Redis locks depend on the credential in the table.
+      // Propose the session's credential again if the lock table lacks it. Quotas and the ownership of Redis adapter
+      // locks depend on it.
       const name = local.responder.caller.credential?.name;
       if (name !== undefined && valueIn(table.identityOf(local.session), 'credential') !== name) this.#identify(local);
     }
     for (const session of this.#detaching.keys()) {
-      // While there was no leader, the session may have attached again or ended.
+      // Propose only the detaches that still matter. While there was no leader, the session may have ended, or attached
+      // again with a higher epoch.
       const since = table.epochOf(session) ?? Number.POSITIVE_INFINITY;
       for (const epoch of this.#keepDetaching(session, (epoch) => epoch >= since)) this.#proposeDetach(session, epoch);
     }
@@ -269,7 +272,8 @@ export class Sessions {
     if (pending === undefined) return;
     const local = new LocalSession(session, nonce, 1, pending.responder, pending.id, this.#owner);
     local.isAttached = true;
-    // An earlier connection of this session may have closed here, and its detach may still wait.
+    // Cancel any pending detach from an earlier connection of this session that has closed on this node. The session is
+    // connected again.
     this.#detaching.delete(session);
     pending.responder.sessions.set(session, local);
     this.#attached.set(session, local);
@@ -426,7 +430,7 @@ export class Sessions {
     else this.#attaching.set(session, others);
   }
 
-  /** Called when the table has answered the attach, or will never see it. */
+  /** Stops tracking an attach request. Called when the lock table has answered it, or when it could not be proposed. */
   #forgetAttaching(local: LocalSession): void {
     const { session, responder } = local;
     this.#giveUpAttaching(local);
@@ -440,8 +444,8 @@ export class Sessions {
   }
 
   /**
-   * Proposes detaches for a closed connection, unless it did not know the nonce. If this node has not applied the
-   * opening of the session yet, keeps the detaches until then.
+   * Proposes to mark a session's attachments on a closed connection as disconnected, unless the client gave a wrong
+   * session nonce. If this node has not applied the session's `open` yet, the proposals are postponed until then.
    */
   #notifyClosed(closed: Closed): void {
     const { session, nonce, epochs } = closed;
@@ -451,8 +455,8 @@ export class Sessions {
       const before = this.#closedBeforeOpen.get(nonce)?.epochs ?? [];
       this.#closedBeforeOpen.set(nonce, { ...closed, epochs: [...before, ...epochs].slice(-EPOCHS_KEPT) });
     } else if (table.epochOf(session) !== undefined && table.mayKnow(session, nonce)) {
-      // Skip sessions that have ended: the log reports nothing about them any more, so `#detaching` would keep them
-      // until the next leader.
+      // Detach only sessions that are alive. The detach of an ended session is never confirmed, so its entry would stay
+      // in `#detaching` until the next leader change.
       for (const epoch of epochs) this.#detach(session, epoch);
     }
   }

@@ -167,7 +167,9 @@ export class AccessFile {
     return proof === undefined || credential === undefined ? undefined : { credential, proof };
   }
 
-  /** Returns false if the content is unchanged. Throws if the file cannot be read or is invalid. */
+  /**
+   * Loads the access file. Returns false if its content is unchanged. Throws if the file cannot be read or is invalid.
+   */
   #load(isFirst: boolean): boolean {
     const { path, read = (first) => readFile(path, first), hasClientCa } = this.#dependencies;
     const before = this.#content;

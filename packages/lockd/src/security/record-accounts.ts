@@ -10,7 +10,7 @@ export const NO_CREDENTIAL = 0;
  * a team cannot get a larger share by adding prefixes or credentials.
  */
 export class RecordAccounts implements NameGroups {
-  /** The sorted names of each account's credentials. */
+  /** For each account (a group of name prefixes), the sorted names of the credentials that may use those prefixes. */
   readonly owners: readonly (readonly string[])[];
   /** A string that is equal for two access files if they assign all names to the same accounts. */
   readonly signature: string;

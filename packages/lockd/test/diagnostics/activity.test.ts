@@ -70,7 +70,7 @@ test('lockd top keeps a lock that is used every few seconds among many used once
   }
   const [first] = activity.hotNames.report('', 'grants', 3).names;
   expect(first).toMatchObject({ name: 'payout', estimates: ['waitMs', 'grants', 'busy'] });
-  // The exact count is 17.
+  // The report is an estimate: the lock was really granted 17 times.
   expect(first?.grants).toBeGreaterThanOrEqual(14);
 });
 

@@ -64,7 +64,7 @@ describe('a change of mode', () => {
     },
   );
 
-  test('at cluster feature level 1, the lock history dates a shared holder from its own grant, not from the first holder’s', async () => {
+  test('at cluster level 1, the lock history gives each shared holder the start time of its own grant, not that of the first holder', async () => {
     const { open, pass, periods } = node(1);
     const late = open();
     open().acquire('a', SHARED);
@@ -134,7 +134,7 @@ describe('the recorded cause of a hold’s end', () => {
     expect(await holds()).toMatchObject([{ cause: 'session-expired' }, { cause: 'disconnected' }]);
   });
 
-  test('the lock history records a briefly held lock whose session an operator ends, even if the client then closes', async () => {
+  test('the lock history records a briefly held lock as lost if an operator ends its session, even if the client then closes the session itself', async () => {
     const { open, apply, holds } = node();
     const client = open();
     client.acquire('a');

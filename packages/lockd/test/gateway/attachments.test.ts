@@ -175,7 +175,7 @@ describe('attaching and detaching sessions', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('a client is asked to reattach its session if the leader changes after it has retried a refused acquire', () => {
+  test('a client whose retried acquire may have been lost in a leader change is asked to reattach its session', () => {
     const fixture = new GatewayFixture();
     const connection = fixture.connect('n2');
     const session = open(fixture, connection, 'secret');
@@ -195,7 +195,7 @@ describe('attaching and detaching sessions', () => {
     expect(connection.all('reattach')).toEqual([['reattach', session]]);
   });
 
-  test('a follower rate-limits its requests that clients reattach while it still forwards to a leader that has stepped down', () => {
+  test('a follower that still forwards to a deposed leader asks its clients to reattach their sessions only at a limited rate', () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');
     const session = open(fixture, client, 'secret');
@@ -341,7 +341,7 @@ test('a session is marked as disconnected if its connection closes while it atta
 });
 
 test.each(['before', 'after'])(
-  'a session is marked as disconnected if the leader changes %s its connection closes with an attach request pending',
+  'a session is marked as disconnected although the leader changes %s the client disconnects in the middle of attaching the session',
   (when) => {
     const fixture = new GatewayFixture();
     const [first, second] = [fixture.connect('n1'), fixture.connect('n2')];

@@ -68,7 +68,7 @@ test.each(['the end of the minute', 'shutdown'])(
 test.each([
   ["the command's logger writes audit lines at any level", createCommandLogger, 2],
   ["an application's logger keeps its level", createLogger, 0],
-])('audit lines and the log level: %s', (_, create, count) => {
+])('the log level filters audit lines only in a logger that the application supplies (%s)', (_, create, count) => {
   const lines: string[] = [];
   const log = create({ level: 'error', format: 'json', write: (line) => lines.push(line) });
   const audit = new Audit(log, new FakeClock());
@@ -194,7 +194,7 @@ describe('the audit log of admin operations', () => {
     ['member-promote', { ok: false, reason: 'not-caught-up', message: '' }, undefined],
     ['member-list', { ok: true }, undefined],
   ] as const)(
-    'the audit log records the admin operation %s with the response %o only if it may have changed the cluster',
+    'the audit log records an admin operation only if it may have changed the cluster (operation %s, response %o)',
     (op, answer, line) => {
       const fixture = new GatewayFixture();
       fixture.answer = answer;

@@ -106,7 +106,7 @@ describe('limits per client', () => {
     expect(refusals()).toEqual([[maxUnansweredPerSession + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
-  test('a session that moves to another node does not count its already answered operations toward the limit of unanswered ones', () => {
+  test('after a session moves to another node, operations that the first node answered do not count toward the limit of pending operations', () => {
     const { fixture, client, session } = connected();
     const last = GATEWAY_LIMITS.maxUnansweredPerSession + 100;
     for (let seq = 1; seq <= last; seq += 500) {

@@ -58,7 +58,7 @@ describe('GroupCommit', () => {
     let nowMs = 100;
     while (groupCommit.shouldFlush(20, 80, nowMs)) nowMs += 10;
     expect(groupCommit.shouldFlush(95, 0, nowMs + 1)).toBe(true);
-    // After the reset, an unsuccessful wait is again followed by only one batch that does not wait.
+    // The backoff was reset. So after a delay that collects no commands, only one batch skips the delay.
     expect(waitedMs(groupCommit, 20, 80, nowMs + 10)).toBe(gatherMs);
     expect(waitedMs(groupCommit, 20, 80, nowMs + 20)).toBe(0);
     expect(waitedMs(groupCommit, 20, 80, nowMs + 30)).toBe(gatherMs);

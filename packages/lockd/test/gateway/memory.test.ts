@@ -145,7 +145,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('a resent acquire that is refused for lack of memory stops being retryable once its session is 1,023 operations further', () => {
+  test('an out-of-memory refusal of a resent acquire is not retryable if the client’s window of 1,024 pending operations is full', () => {
     const { fixture, bystander } = full();
     const isRetryable = (seq: number): unknown => {
       bystander.connection.send(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);

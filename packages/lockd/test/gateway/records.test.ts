@@ -76,7 +76,7 @@ describe('when completions have filled the memory budget', () => {
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.95 * BUDGET);
   });
 
-  test('a job that was refused for lack of memory is refused again if it is resent after later operations', () => {
+  test('a job’s acquire that was refused for lack of memory cannot bypass the memory check by being resent after later operations', () => {
     const { fixture, webhooks } = full();
     const refused = webhooks.seq;
     webhooks.call('acquire', 'order', 0);
@@ -92,7 +92,7 @@ describe('when completions have filled the memory budget', () => {
     expect(webhooks.connection.all('ok').at(-1)?.[3]).toEqual({ done: true });
   });
 
-  test('a scheduled run that has started can store its four progress records beyond the memory budget, but not a fifth', () => {
+  test('a running scheduled job can store its four reserved progress records although the memory budget is used up, but not a fifth record', () => {
     const { fixture, early } = full();
     fixture.budgets.set('n2', BUDGET / 10);
     fixture.node('n1').follow();
@@ -150,7 +150,7 @@ describe('near the limit of completions', () => {
     },
   );
 
-  test('near the limit of completion records, every job that a lagging follower admits can still record its completion', () => {
+  test('a job that a lagging follower admits can still record its completion, although the cluster is near its limit of completion records', () => {
     const { fixture, callers } = withRoomFor(11, 400);
     fixture.node('n2').stop();
     for (let job = 0; job < 20; job++) start(callers[0], `leader ${job}`);
@@ -160,7 +160,7 @@ describe('near the limit of completions', () => {
     expect(completeAll(callers)).toEqual(Array(11).fill('ok'));
   });
 
-  test('running and waiting jobs reserve room for their completion records until they end, also after a restart and a leader change', () => {
+  test('room for a job’s completion record stays reserved while the job runs or waits, also after a restart and a leader change', () => {
     const { fixture, callers } = withRoomFor(2);
     start(callers[0], 'shared');
     expect(callers[0].call('acquire', 'shared', 60_000, null, { onceKey: 'other' })).toBe('waiting');

@@ -32,7 +32,7 @@ interface Claim {
   readonly bounds: () => Bounds;
   /** The client whose `close()` cancels this expectation. */
   readonly owner?: Script;
-  /** Time that the node is allowed not to count, so that the expiry may be this much later. */
+  /** How much later the expiry may happen, because of time that the node need not count, such as a machine suspend. */
   excusedMs: number;
 }
 
@@ -259,14 +259,15 @@ class Scenario {
         const live = this.#keyed.filter((each) => this.#claims.has(each.claim as Claim));
         const keyed = live.find(({ bounds, longestMs }) => bounds[0] - sentMs < longestMs / 6) ?? live.at(-1);
         if (keyed === undefined) return;
-        // Until the response, the extend may be applied at any time.
+        // The extend may be applied at any time before its response arrives, so the expiry has no upper bound until
+        // then.
         const [earliestMs, latestMs] = keyed.bounds;
         keyed.bounds = [earliestMs, Number.POSITIVE_INFINITY];
         keyed.longestMs = Math.max(keyed.longestMs, lengthMs);
         await client.keyed.extend(keyed.name, keyed.key, lengthMs);
         const extended = sinceCall(lengthMs * GRACE);
-        // An extend restarts the remaining time, which adds the margin again. During the grace, the only bound that the
-        // log provides is a sixth of the lease.
+        // Each extend may add the tolerated lateness again. If the extend arrives during the lease's grace period, the
+        // lock may last for another full grace period, which is a sixth of its longest lease.
         const graceEndsMs = sinceCall(keyed.longestMs / 6)[1];
         keyed.bounds = [Math.max(keyed.bounds[0], extended[0]), Math.max(latestMs, extended[1], graceEndsMs) + lateMs];
         return;
@@ -301,7 +302,7 @@ class Scenario {
         // their own clock.
         if (hasEnded || script.process !== host.process || isOver(host.table as LockTable)) return;
         const own = sinceCall(waitMs);
-        // The SDK subtracts the call's transit time from its wait.
+        // The wait may end a little early, because the SDK subtracts the time that the call has already taken.
         const bounds: Bounds = [own[0] - (machine.nowMs - sentMs) - 1, own[1]];
         const what = isKeyed ? 'keyed wait' : kind;
         const added = claim(what, () => (isKeyed ? bounds : earlierOf(bounds, ofSession())), { isOver, owner: script });
@@ -312,7 +313,8 @@ class Scenario {
 
   /** Checks that the first call of a new process can acquire a lock that should have expired during the downtime. */
   async #tryOverdue(client: LockClient, host: Host, startedMs: number): Promise<void> {
-    // Skip expectations that a clock jump has exempted: the jump may have happened before the node read its clocks.
+    // Skip expected expiries that are exempt because the wall clock has jumped. The jump may have happened before the
+    // node measured its downtime.
     const overdue = this.#overdueAtStart.find(
       ({ name, excusedMs }) => name !== undefined && Number.isFinite(excusedMs),
     );

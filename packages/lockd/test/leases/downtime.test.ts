@@ -61,7 +61,7 @@ describe('downtime between scripts on one machine', () => {
     { uptime: 'hundredths of a second', isLinux: true, latestMs: 19_500 },
     { uptime: 'whole seconds', isLinux: false, latestMs: 22_500 },
   ])(
-    'the lock of a killed process expires on time between short runs of a single node, if the system reports its uptime in $uptime',
+    'a killed process’s lock expires on time although the single embedded node runs only in short bursts (uptime measured in $uptime)',
     async ({ isLinux, latestMs }) => {
       const freeMs = await msUntilFree(await afterKill(isLinux), 700);
       expect(freeMs).toBeGreaterThan(17_500);
@@ -92,7 +92,7 @@ describe('downtime between scripts on one machine', () => {
     ['a session', {}, 17_500],
     ['a lease', { lease: 3000 }, 3500],
   ])(
-    'if %s expires while the single node is down, a later wait timeout does not postpone its lockDelay',
+    'if %s expires while a single-node cluster is down, lockDelay counts from that expiry, even if an unrelated wait timed out later',
     async (_, options, heldMs) => {
       const machine = new SimulatedMachine(1);
       await run(machine, async (locks) => {
@@ -109,7 +109,7 @@ describe('downtime between scripts on one machine', () => {
     },
   );
 
-  test('if a wait times out while the single node is down and unblocks another waiter, the new lease counts from that timeout', async () => {
+  test('if a waiter times out while a single-node cluster is down, the lease of the waiter that it had blocked counts from that timeout', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => {
       await locks.keyed.acquire('job', { lease: '30s', mode: 'shared' });
@@ -121,7 +121,7 @@ describe('downtime between scripts on one machine', () => {
     expect(24_000 + (await msUntilFree(machine, 4000))).toSatisfy((ms: number) => ms > 90_000 && ms < 100_000);
   });
 
-  test('a short extend of a long keyed lease, sent in its final grace period, stays valid after the single node is killed', async () => {
+  test('a sessionless lock that is extended just before it expires keeps the extension after the only node is killed and restarted', async () => {
     const machine = new SimulatedMachine(1);
     const { key } = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '6m' }));
     await machine.pass(415_000);
@@ -131,7 +131,7 @@ describe('downtime between scripts on one machine', () => {
     expect(freeMs).toBeLessThan(70_000);
   });
 
-  test('a single node records long downtime in the log, so that it still counts toward minHold after a snapshot and a rollback', async () => {
+  test('a single-node cluster records long downtime in its log, so that the downtime counts toward minHold even after a rollback to an older version', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => (await locks.acquire('job', { minHold: '10h' })).release());
     await machine.pass(10 * HOUR_MS - 10_000);
@@ -170,7 +170,7 @@ describe('downtime between scripts on one machine', () => {
     ['one long gap', 1],
     ['many short gaps', 10],
   ])(
-    'a single node snapshots the log entries that record %s of downtime, so that later starts do not replay them',
+    'a restarted single node takes a snapshot after it has logged %s of downtime, so that later starts need not replay those entries',
     async (_, gaps) => {
       const machine = new SimulatedMachine(1);
       await run(machine, (locks) => locks.once('job', { key: 'key', keep: '30d' }, () => {}));
@@ -239,7 +239,7 @@ describe('downtime between scripts on one machine', () => {
     expect(await msUntilFree(machine, 1000)).toBeGreaterThan(10_000);
   });
 
-  test('a machine suspend right after a deadlock is broken does not count toward the minHold of the next grant', async () => {
+  test('if the machine is suspended just as a deadlock is broken, the suspended time does not count toward the minHold of the resulting grant', async () => {
     const machine = new SimulatedMachine(1);
     const { host, result: locks } = await start(machine, async (client) => client);
     await machine.finish(locks.keyed.acquire('something that ages', { lease: '1h' }));
@@ -303,7 +303,8 @@ describe('downtime between scripts on one machine', () => {
     await machine.pass(13_000);
     const later = machine.record;
     await machine.reboot(0);
-    // Simulate a serving record that was written just before a renewal, and shows no renewal for 13 s.
+    // Simulate a reboot that lost the latest renewals: combine the newest downtime tracking file with session renewal
+    // times that are 13 s older.
     const [first, last] = [record, later].map((text) => decodeRecord(text ?? '') as ServingRecord);
     machine.record = encodeRecord({ ...(last as ServingRecord), sessions: (first as ServingRecord).sessions });
     await machine.pass(14_000);
@@ -354,7 +355,10 @@ describe('machine time', () => {
     ['nothing if the wall clock has gone back', { wallMs: 0, uptimeMs: 55_000 }, 0],
     ['the full uptime if the uptime has decreased', { wallMs: 9e6, uptimeMs: 20_000 }, 20_000],
     ['the full uptime if the boot ID has changed', { bootId: 'b', wallMs: 9e6, uptimeMs: 55_000 }, 55_000],
-  ])('the clock that measures downtime across restarts advances by %s', (_, reading, creditMs) => {
-    expect(momentAfter(earlier, { ...earlier, ...reading }).timeMs).toBe(creditMs);
-  });
+  ])(
+    'the clock that measures a node’s downtime trusts the smaller of wall-clock time and system uptime: it advances by %s',
+    (_, reading, creditMs) => {
+      expect(momentAfter(earlier, { ...earlier, ...reading }).timeMs).toBe(creditMs);
+    },
+  );
 });

@@ -159,7 +159,7 @@ describe('races between renewal, expiry and leader change', () => {
     ['a retried open request', (session: number): Command => [OP.open, 'n', TTL_MS, session - 1, 0, []]],
     ['a client operation', (session: number): Command => [OP.acquire, session, 1, 1, 0, 'a', 0]],
   ])(
-    '%s that precedes a disconnected session’s expiry in the log cancels that expiry and restarts the TTL',
+    'a disconnected session does not expire, and its TTL restarts, if %s reaches the log before the expiry',
     (_what, sign) => {
       const { fixture, leader, session } = led();
       fixture.commit(1, [OP.detach, session, 1]);
@@ -505,7 +505,7 @@ describe('large numbers of deadlines', () => {
     const leader = fixture.node();
     leader.lead(2);
     expect(leader.leases.pendingDeadlines).toBe(5000);
-    // A renewal starts the deadline of a session that the new leader has not reached yet.
+    // A new leader starts session deadlines in batches. A renewal starts its session's deadline ahead of those batches.
     expect(leader.renew(20_000, 1)).toEqual([1]);
     for (let pieces = 1; pieces <= 4; pieces++) {
       expect(leader.leases.nextDeadlineMs()).toBe(0);

@@ -11,7 +11,7 @@ import { chunksOf, restored, tableAt } from './table-fixture.ts';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 
-test('the lock table reports every lock whose watched state a log entry changes, and a restored table has the same watched state', () => {
+test('the lock table notifies its change listener whenever a log entry changes what a watcher of a lock would see', () => {
   fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
       const limits = { ...TABLE_LIMITS, maxWorkPerEntry };

@@ -62,7 +62,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
   });
 
   test.each(['detach', 'close'] as const)(
-    'the %s of a session with 1,000 waiting acquireAll requests takes linear time',
+    'a session with 1,000 waiting acquireAll requests is disconnected or closed in linear time (%s)',
     (action) => {
       const { fixture, a, b, c } = start();
       const names = namesOf('n', 50);
@@ -93,7 +93,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
   });
 });
 
-test('a request that is too expensive to move ahead in its queues within one log entry is granted by the deadlock search instead', () => {
+test('if moving a request ahead of other waiters is too much work for one log entry, the deadlock detector grants the request later', () => {
   const fixture = new TableFixture();
   fixture.checkedCount = 0;
   const [a, b] = [fixture.open('a'), fixture.open('b')];

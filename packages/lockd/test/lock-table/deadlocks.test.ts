@@ -87,7 +87,7 @@ test('a request overtakes an acquireAll that is waiting for a lock which the sam
   expect(fixture.holders('y')).toEqual([`${b.id}/1`]);
 });
 
-test('when a lock is released, a waiter overtakes an acquireAll that is blocked by another lock of the waiter’s caller', () => {
+test('a client that holds x gets y when y is released, ahead of an earlier acquireAll that needs both x and y', () => {
   const { fixture, a, b, c } = three();
   a.acquire('x');
   c.acquire('y');
@@ -109,7 +109,7 @@ describe('callers that lock in the same order', () => {
     expect(breakUp(fixture)).toBe(false);
   });
 
-  test('callers that lock in the same order get no deadlock error if one acquireAll needs a lock whose holder is queued behind another', () => {
+  test('clients that lock in the same order get no deadlock error if the queue order of two waiting acquireAll requests creates a wait cycle', () => {
     const { fixture, a, b, c } = three();
     const d = fixture.open('d');
     a.acquire('w');
@@ -185,7 +185,7 @@ describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) 
     },
   );
 
-  test('no deadlock is reported for a reader if the blocked holder of an exclusive lock needs only its shared re-entry', () => {
+  test('no deadlock is reported if a reader waits for an exclusive lock that can still become shared while its holder is blocked', () => {
     const fixture = new TableFixture(undefined, level);
     const [a, b] = [fixture.open('a'), fixture.open('b')];
     a.acquire('x');

@@ -29,7 +29,7 @@ test.each([
   [2, 0],
   [3, 3],
 ])(
-  'at cluster level %i, reconnecting a session with three waiting acquireAll requests takes %i additional log entries',
+  'the work of reconnecting a session with three waiting acquireAll requests is spread over log entries only from cluster level 3 on (level %i, %i extra entries)',
   (level, entries) => {
     const fixture = new TableFixture(LIMITS, level);
     const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];

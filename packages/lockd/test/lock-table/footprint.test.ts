@@ -52,7 +52,7 @@ const GROWTH: readonly (readonly [what: string, leastBytes: number, act: (client
 ];
 
 test.each(GROWTH)(
-  '%s raises the lock table’s memory estimate by no more than admission control predicts',
+  'the memory that admission control predicts for a command is at least what the lock table then counts (%s)',
   (_, leastBytes, act) => {
     const fixture = new TableFixture(undefined, LATEST_LEVEL);
     const client = fixture.open('client');

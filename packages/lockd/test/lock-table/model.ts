@@ -26,7 +26,10 @@ export interface ModelRequest {
   inner: { readonly ms: number; readonly step: number };
   readonly onceKey: string;
   steal: boolean;
-  /** A steal whose notice period is running. It takes the lock only from grants with numbers up to `takesUpTo`. */
+  /**
+   * Whether the request is a steal whose notice period is running. It evicts only grants with numbers up to
+   * `takesUpTo`.
+   */
   asks: boolean;
   readonly takesUpTo: number;
   /** The grants that the caller of this request already holds. */
@@ -346,7 +349,7 @@ export class Model {
       case 12: {
         const alone = this.reservations.filter((r) => r.name === command[5] && r.isAlone);
         this.reservations = this.reservations.filter((r) => !alone.includes(r));
-        // Two reservations of the same grant count as one.
+        // A grant that has left both a `minHold` and a `lockDelay` reservation counts only once.
         return `ok:${JSON.stringify({ ended: new Set(alone.map((r) => r.of)).size, isMore: false })}`;
       }
       default:

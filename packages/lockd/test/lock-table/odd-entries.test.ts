@@ -97,7 +97,7 @@ describe('snapshot records with a valid checksum', () => {
     ['with a response that is not JSON', [session, [RECORD.answer, 1, 1, 'done', '{']]],
     ['with a permit in no slot', [session, [RECORD.limit, 's', 3], permit(0)]],
     ['with deferred work of an unknown kind', [session, [RECORD.work, 1, 'constructor', 1]]],
-  ])('restoring a snapshot rejects records %s, and gives a reason', (_what, records) => {
+  ])('restoring a snapshot fails with a reason if its records are invalid (records %s)', (_what, records) => {
     expect(() => restored(...records)).toThrow(/^the snapshot has an invalid record of kind .*: /);
   });
 });

@@ -4,7 +4,7 @@ import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { chunksOf, restored, TableFixture } from './table-fixture.ts';
 
-test('a new leader keeps a once() record for its full `keep` if the log’s minute counter advanced right after it was written', () => {
+test('a new leader keeps a once() job’s completion record for the full `keep`, even if the old leader logged an elapsed minute just after the job completed', () => {
   const fixture = new TableFixture();
   const a = fixture.open('a');
   const lock = a.acquire('job', 0, { onceKey: 'today' });

@@ -37,7 +37,7 @@ function visitsOf(read: () => unknown): number {
 }
 
 test.each(['under another lock', 'under this lock', 'under no lock'])(
-  'the cost of inspecting a lock does not grow with the number of requests that its holder’s session waits for %s',
+  'the cost of inspecting a lock does not grow with the number of waiting requests of its holder’s session (requests made %s)',
   (where) => {
     const [few, many] = [50, 3000].map((count) => {
       const [fixture, worker, other] = setUp();

@@ -63,7 +63,7 @@ test('a shared re-entry that was upgraded stays exclusive when the outer lock is
   expect(b.acquire('x', 0, { mode: 'shared' })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
 
-test('a shared holder’s nested shared request bypasses a waiting writer, but a request nested inside that one does not', () => {
+test('a reader’s second shared request for a lock bypasses a waiting writer, but cannot be used to chain a third one', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('x', 0, { mode: 'shared' });

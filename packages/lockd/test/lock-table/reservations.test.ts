@@ -72,7 +72,7 @@ describe('grant confirmation', () => {
     });
   });
 
-  test('the grant of a client that sends no confirmations, such as version 0.1, always stays reserved for minHold', () => {
+  test('minHold keeps a lock reserved after its session expires if the client never confirms grants, as in version 0.1', () => {
     const { a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.expire();
@@ -87,7 +87,7 @@ test('a new leader deducts the elapsed time that the log records, less a safety 
   a.release(2);
   for (let step = 0; step < 12; step++) fixture.apply([OP.countStep]);
   expect(deadlines(fixture)).toEqual([
-    // Leases and maxHold are reduced by less, to allow for a fast clock.
+    // Only 6/7 of the elapsed time is deducted from leases and maxHold, in case the old leader's clock ran fast.
     ['lease', 30_000 - Math.floor((60 * STEP_MS) / 7)],
     ['max-hold', 60_000 - Math.floor((60 * STEP_MS) / 7)],
     ['reserve', HOUR_MS - 10 * STEP_MS],

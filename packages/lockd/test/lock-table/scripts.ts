@@ -306,7 +306,7 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   },
   {
     weight: 3,
-    // A permit is revoked, perhaps while a re-entry shares it.
+    // This scenario revokes a semaphore permit, in some cases after the permit was re-entered.
     arbitrary: fc
       .tuple(actor, actor, fc.boolean(), fc.boolean())
       .map(([by, of, minHold, reenters]): Step[] => [

@@ -29,7 +29,7 @@ describe('sessions', () => {
     ]);
   });
 
-  test('a delayed duplicate of an open request does not revive a closed session whose nonce the table has forgotten', () => {
+  test('a delayed duplicate of an open request does not revive a closed session, even after the session was evicted from the cache of ended sessions', () => {
     const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 3 });
     fixture.open('old').close();
     for (let i = 0; i < 5; i++) fixture.open(`n${i}`).close();
@@ -139,7 +139,8 @@ describe('at-most-once operations', () => {
     a.acquire('x');
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY' });
     a.release(1);
-    // The name is free now, but the client may already have received the refusal.
+    // The lock is free now, but the resent acquire must be refused again, because the client may have seen the first
+    // refusal.
     expect(b.acquire('x', 0, undefined, 0, 1)).toMatchObject({ refused: 'LOCKD_BUSY' });
     expect(a.release(1, 2)).toEqual({ ok: null, handle: 2 });
     expect(fixture.holders('x')).toEqual([]);

@@ -271,7 +271,7 @@ describe('snapshots', () => {
       ],
     ],
   ] as [string, Command[]][])(
-    'a snapshot taken with deferred work pending for %s replays to the same lock table',
+    'a snapshot that is taken while cleanup work is still queued gives the same lock table as the full log (work for %s)',
     (_what, then) => {
       const limits = { ...TABLE_LIMITS, maxWorkPerEntry: 2 };
       const ending: Command[] = [[OP.close, 1, 1, 4, 0], [OP.continueWork], [OP.continueWork]];

@@ -50,14 +50,14 @@ test('a steal takes the lock when its short notice period ends, although a steal
   expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('a nested shared grant that bypasses a waiting steal gets the notice, and is stolen with the outer grant', () => {
+test('if a reader acquires its lock again during the notice period of a steal, the new grant gets the notice too, and both grants are stolen', () => {
   const { fixture, a, b } = asked();
   expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: { wanted: true } });
   fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
   expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('after one name of an acquireAll is stolen, each other name stays reserved until all acquires that held it are released', () => {
+test('after one name of an acquireAll is stolen, each other name stays reserved until the former holder has released it, including its re-entries', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquireAll(['x', 'y', 'z']);

@@ -3,7 +3,7 @@ import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TimeNotes } from '../../src/lock-table/state/time-notes.ts';
 import { TableFixture } from './table-fixture.ts';
 
-test('a log entry’s display time is the first timestamp logged after it, or undefined if none follows', () => {
+test('the wall-clock time shown for a log entry is the first timestamp logged after that entry, or undefined if none follows', () => {
   const notes = new TimeNotes([10, 5000, 20, 9000]);
   expect([1, 9, 10, 19, 20].map((index) => notes.timeOf(index))).toEqual([5000, 5000, 9000, 9000, undefined]);
 });

@@ -67,7 +67,7 @@ test.each(['n1', 'n2'])(
   },
 );
 
-test('at its lock quota, a client can still re-enter a lock or resend an acquire, and a lock kept only by a re-entry still counts', () => {
+test('a client at its lock quota can still re-enter a lock or resend an acquire, but gets no new lock until the re-entry is released too', () => {
   const fixture = new AccessFixture({ a: { use: '', quota: 1 } });
   const client = fixture.client('a');
   const acquire = client.operation('acquire', 'x', 0);
@@ -95,7 +95,7 @@ test('at its credential’s lock quota, the CLI can still steal a held lock, but
   expect(kindOf(command.operate('acquire', 'leaked', 0, null, { steal: true }))).toBe('granted');
 });
 
-test('re-entrant acquires that are pipelined behind the release of their lock exceed the quota only by a bounded amount', () => {
+test('a client can exceed its lock quota only by a bounded amount by pipelining a release and many re-entrant acquires of the released lock', () => {
   const fixture = new AccessFixture({ a: { use: '', quota: 1 } });
   const client = fixture.client('a');
   client.operate('acquire', 'x', 0, null, { mode: 'shared' });

@@ -114,7 +114,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
   });
 });
 
-test('a countdown latch stops growing while other credentials still have room for jobs, and accepts a key that it has already counted', () => {
+test('a countdown latch is refused new keys before it uses up the memory for other credentials’ jobs, but still accepts a repeated key', () => {
   const fixture = fixtureAt('memory');
   const [billing, search] = [fixture.client('billing'), fixture.client('search')];
   const count = (key: number) => kindOf(operate(billing, 'count-down', 'billing/latch', `${key}`.padEnd(500), KEEP_MS));
@@ -124,7 +124,7 @@ test('a countdown latch stops growing while other credentials still have room fo
   expect(runJob(search, 'search/index')).toBeUndefined();
 });
 
-test('a credential with few records can still count down its latch after others have used up the memory for new records', () => {
+test('a credential that uses little memory can still count down its existing latch after other credentials have filled the memory for job records', () => {
   const use = fixtureAt('memory').node('n2').gateway.memory.use();
   const refusalAt = (usedShare: number, ownShare: number, records = 0) => {
     const memory = { ...use, tableBytes: usedShare * BUDGET };

@@ -110,7 +110,7 @@ const ROWS = Object.entries(CASES).flatMap(([type, cases]) =>
   cases.map(([right, ...fields]) => [type as ClientMessage[0], right, fields] as const),
 );
 
-describe.each(['n1', 'n2'])('at %s', (node) => {
+describe.each(['n1', 'n2'])('access rights at node %s', (node) => {
   test.each(ROWS)(
     'the WebSocket request %s is allowed only at the access level "%s", with the fields %j',
     async (type, right, fields) => {
@@ -259,7 +259,7 @@ describe('after a reload', () => {
     expect(fixture.node('n1').table.counters().held).toBe(0);
   });
 
-  test('after its rights were removed, a client that resends an acquire still in flight gets a retryable error, and then the grant', () => {
+  test('a client that loses its rights while its acquire is in flight, and resends it, gets a retryable error and then the original grant', () => {
     const fixture = new AccessFixture(TEAMS);
     const client = fixture.client('a');
     const acquire = client.operation('acquire', NAME, 0);

@@ -301,7 +301,8 @@ function grantsOn(holds: ReadonlySet<LockRequest>, record: NameRecord): LockRequ
   if (first.mode === MODE.exclusive) return holds.has(first.main) ? [first] : [];
   const grants: LockRequest[] = [];
   for (const hold of holds) {
-    // An acquire-all is shared only after a downgrade. It was the sole holder then, so it is the first holder now.
+    // An acquire-all holds a lock in shared mode only after a downgrade. It was the lock's sole holder then, so
+    // checking the first holder is enough.
     if (hold === first.main) grants.push(first);
     else if (hold.extra?.parts === undefined && hold.name === record.name) grants.push(hold);
   }

@@ -147,8 +147,10 @@ export type DeadlineVisitor = (
 ) => void;
 
 /**
- * Visits every current deadline, so that a new leader can arm it. Waits come with their full length, the others with what is left of them as far as the log
- * knows. There may be a million, so each step visits one request, and entries may be applied between steps. Deadlines that begin meanwhile may be visited too.
+ * Visits every running deadline, so that a new leader can start its timer. A wait is reported with its full length, and
+ * any other deadline with its remaining time according to the log. There may be a million deadlines, so the generator
+ * yields after each request, and log entries may be applied in between. Deadlines that begin meanwhile may be visited
+ * too.
  */
 export function* standingDeadlines(state: TableState, visit: DeadlineVisitor): Generator<void, void, void> {
   for (const session of state.owners()) {

@@ -219,8 +219,8 @@ export function endReservation(state: TableState, reservation: LockRequest): voi
 }
 
 export function dropIfEmpty(state: TableState, record: NameRecord): void {
-  // Keep the record while deferred work refers to it, because a snapshot must contain both the record and the work, or
-  // neither.
+  // Keep the lock's record while deferred work refers to it (`isDue`). Otherwise a snapshot could contain work for a
+  // lock that no longer exists.
   if (!record.isEmpty || record.isDue || state.recordOf(record.name) !== record) return;
   const sharing = record.sharing;
   if (sharing !== undefined && sharing.limit > 0) state.touchLimit(record, sharing);
@@ -289,8 +289,8 @@ function hold(state: TableState, part: LockRequest): void {
 
 /** Whether any live session holds this shared lock. Grants of ended sessions that await cleanup do not count. */
 function isReallyShared(state: TableState, record: NameRecord): boolean {
-  // Ended sessions have grants only while cleanup work is pending. Otherwise skip the loop, because a name may have
-  // very many reservations.
+  // If no cleanup work is pending, no ended session has a grant, so every holder is live. Skip the loop then, because
+  // it may have to pass very many reservations.
   if (state.work.length === 0) return true;
   // Search from the end, because the last holder is live once this log entry has made a grant.
   for (let holder = record.sharing?.tail; holder !== undefined; holder = holder.prev) {
@@ -444,7 +444,8 @@ export function releaseGrant(state: TableState, request: LockRequest): void {
   state.heldCount--;
   const root = extra.root;
   if (root === undefined) {
-    // The lock was re-entered, so its owner knows of the grant. Clear the `unconfirmed` flag that a cancel sets.
+    // The client has re-entered this lock, which proves that it received the grant. So clear the `unconfirmed` flag,
+    // which a cancel sets to mark a grant as never used.
     request.flags = (request.flags | FLAG.orphan) & ~FLAG.unconfirmed;
     addOrphan(state, request);
     shareIfEnough(state, request);

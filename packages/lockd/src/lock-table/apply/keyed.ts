@@ -161,7 +161,8 @@ function repeat(
   settleDue(state);
   if (request.isGranted) return held(request);
   if (waitMs === 0) {
-    // An acquire with `waitMs` 0 may be a late duplicate from before the wait began, so do not end the wait.
+    // Report the lock as busy, but leave the key's earlier acquire waiting: this acquire with `waitMs` 0 may be a late
+    // duplicate from before that wait began.
     const answer = blockerOf(state, request);
     setDetached(state, lock, request, wasDetached);
     return answer;
@@ -204,8 +205,9 @@ function extendAtLeast(state: TableState, request: LockRequest, leaseMs: number)
   const extra = request.extra as RequestExtra;
   const restMs = Math.max(leaseMs, restOfLeaseMs(state, extra.leaseMs, extra.countedStep));
   state.touchRequest(request);
-  // Restart the lease's age only when necessary. Each restart loses `UNCERTAIN_STEPS` of counted time, so frequent
-  // short extends would keep a long lease from aging.
+  // Reset the lease's start time only if the remaining lease is too short. A new leader ignores the first
+  // `UNCERTAIN_STEPS` time steps after each start, so frequent resets would make it restart a long lease at its full
+  // length.
   if (restMs < leaseMs + UNCERTAIN_STEPS * STEP_MS) {
     extra.leaseMs = restMs;
     extra.countedStep = state.steps;

@@ -74,7 +74,8 @@ export function cancel(state: TableState, session: Session, seq: number, handle:
     }
     releaseGrant(state, request);
     if (state.rules.cancelUndoesGrant) {
-      // Report that the request had been granted. Its client may not know, and other clients were refused meanwhile.
+      // Tell the client that its cancel came after the grant. It may not know that it briefly held the lock, and that
+      // other clients were refused meanwhile.
       state.done(session, seq, 'granted');
       return;
     }

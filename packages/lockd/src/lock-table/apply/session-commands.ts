@@ -231,8 +231,8 @@ export function admit(state: TableState, command: SessionCommand): Session | und
     return undefined;
   }
   state.touchSession(session);
-  // An operation proves that the client is connected. After a retried `open`, it may be on a second connection that
-  // also has epoch 1.
+  // An operation proves that the client is connected, so undo an earlier disconnect. This happens if the client retried
+  // its `open` on a second connection, and the first connection then closed.
   if (session.isDetached && !session.isConnectionBound) resumeSession(state, session);
   const answers = session.answers;
   if (acked > answers.acked) answers.acknowledge(acked);

@@ -42,12 +42,12 @@ function step(state: TableState, item: WorkItem): boolean {
       if (session.isDead) return true;
       const found = session.next(item.after, state.budget, waits);
       const visited = withinBudget(state, found);
-      // Mark all waiters as eligible before granting any, because some may have ended by the time the loop below visits
-      // them.
+      // Mark all of the session's waiters as grantable first. Granting one of them in the loop below can make a queue
+      // advance to another before the loop has reached it.
       if (session.isEligible)
         for (const request of visited) for (const part of partsOf(request)) part.record.becameEligible(part);
-      // These are the session's last waiters, so queues no longer need to be rescanned from the front, past all
-      // disconnected waiters.
+      // If this batch has the reconnected session's last waiters, all its waiters are now marked as grantable. Queues
+      // then no longer need to be searched from the front to find them.
       if (found.length < state.budget && visited.length === found.length) state.returning.delete(session);
       for (const request of visited) {
         if (state.budget <= 0) return false;

@@ -83,8 +83,9 @@ function isCommand(value: unknown): value is Command {
 }
 
 /**
- * Returns the field types of the command `op`. Like released versions, it also accepts '3' and [3] for 3, and such a
- * command is applied as `close`. No version writes such an entry, but all replicas must treat it alike.
+ * Returns the field types of the log command with the opcode `op`. Like released versions, this also accepts '3' or [3]
+ * for the opcode 3, and such a malformed command is applied as `close`. No version writes such an entry, but all
+ * replicas must treat it alike.
  */
 function shapeOf(op: unknown): string | undefined {
   if (typeof op === 'number') return SHAPES[op];

@@ -113,7 +113,10 @@ const DEFINITIONS = {
     fields: ['names: strings', 'value: string', 'token: count', 'leaseMs: count'],
   },
   redisRelease: { op: 57, level: 3, isOperation: true, fields: ['names: strings', 'value: string', 'token: count'] },
-  /** With `owner`, it is refused unless all locks were acquired with the credential of that name. */
+  /**
+   * Deletes locks of the Redis adapter. If `owner` is given, the command is refused unless all locks were acquired with
+   * the credential of that name.
+   */
   redisDelete: { op: 58, level: 3, isOperation: true, fields: ['names: strings'], optional: ['owner: string'] },
 } as const;
 

@@ -47,7 +47,10 @@ function hasRoom(wait: LockRequest): boolean {
   return partsOf(wait).every((part) => part.record.hasRoomFor(part.mode, limitOf(part), part.extra?.count));
 }
 
-/** Returns what to do with the first of `waits`, or undefined unless each of them is blocked by the others. */
+/**
+ * Checks that the waiting requests `waits` are deadlocked, and returns whether to grant or refuse the first of them.
+ * Returns undefined if any of them is not blocked by the others.
+ */
 export function verdictOn(state: TableState, waits: ReadonlySet<LockRequest>): Verdict | undefined {
   if (!state.rules.verdictUsesPinnedHolds) return verdictAtLevel2(state, waits);
   const pinned = new PinnedHolds(state);

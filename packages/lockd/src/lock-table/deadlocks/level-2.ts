@@ -12,7 +12,10 @@ const MAX_EXAMINED = 1000;
 /** Maps each held lock to the first waiting request of the caller that holds it. */
 type Callers = ReadonlyMap<LockRequest, LockRequest>;
 
-/** Returns what to do with the first of `waits`, or undefined if one of them is not blocked by the others. */
+/**
+ * Checks by the rules of cluster level 2 that the waiting requests `waits` are deadlocked, and returns whether to grant
+ * or refuse the first of them. Returns undefined if any of them is not blocked by the others.
+ */
 export function verdictAtLevel2(state: TableState, waits: ReadonlySet<LockRequest>): Verdict | undefined {
   const callers = callersOf(waits);
   const blockers = new Map<LockRequest, LockRequest>();

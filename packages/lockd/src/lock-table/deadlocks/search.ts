@@ -46,7 +46,10 @@ export function* searchDeadlocks(state: TableState, upTo: number): Steps<void> {
   }
 }
 
-/** A copy of a lock's wait queue, taken when the search first needed it. No waiter before `position` is stuck. */
+/**
+ * A copy of a lock's wait queue, taken when the deadlock search first needs it. The waiters before `position` are known
+ * not to be deadlocked.
+ */
 interface Queue {
   readonly waiters: readonly LockRequest[];
   position: number;
@@ -60,13 +63,15 @@ class StuckWaits {
   readonly #pinned: PinnedHolds;
   /** Maps each request that may be stuck to the waiting requests that suffice to block it. */
   readonly #blockers: Map<LockRequest, readonly LockRequest[]> = new Map();
-  /** The reverse of `#blockers`. It may have outdated entries. */
+  /**
+   * Maps each waiting request to the requests that it blocks: the reverse of `#blockers`. It may have outdated entries.
+   */
   readonly #blocked: Map<LockRequest, LockRequest[]> = new Map();
   /** Waits that only the order of a queue blocks. */
   readonly #behind: Set<LockRequest> = new Set();
   /** Waiting requests that are known not to be deadlocked. */
   readonly #ending: Set<LockRequest> = new Set();
-  /** Waits whose blockers have to be determined. */
+  /** Waiting requests for which the deadlock search has yet to determine which other requests block them. */
   readonly #due: Set<LockRequest> = new Set();
   readonly #queues: Map<NameRecord, Queue> = new Map();
   #sliceEnd = SLICE_STEPS;
@@ -83,8 +88,8 @@ class StuckWaits {
   }
 
   /**
-   * Yields the deadlocks of one pass. `resolved` has the waits that are already proposed to end, and the search adds to
-   * it.
+   * Yields the deadlocks that one pass of the search finds. `resolved` has the waiting requests that were already
+   * chosen to break a deadlock, and newly chosen requests are added to that set.
    */
   *search(resolved: Set<LockRequest>): Steps<void> {
     for (const wait of resolved) this.#ending.add(wait);
@@ -141,7 +146,7 @@ class StuckWaits {
     this.#blocked.delete(wait);
   }
 
-  /** Removes waits until each remaining one is blocked by remaining ones. */
+  /** Repeatedly discards the waiting requests that no remaining request blocks. Those that are left are deadlocked. */
   *#reduce(): Steps<void> {
     for (const wait of this.#due) {
       this.#due.delete(wait);
@@ -181,7 +186,7 @@ class StuckWaits {
     return [];
   }
 
-  /** Returns the first waiter of the queue that may be stuck. It blocks all waiters behind it. */
+  /** Returns the first waiter in the lock's queue that may be deadlocked. That waiter blocks all waiters behind it. */
   *#firstStuckIn(record: NameRecord): Steps<LockRequest | undefined> {
     let queue = this.#queues.get(record);
     if (queue === undefined) {
@@ -196,7 +201,8 @@ class StuckWaits {
       const part = queue.waiters[queue.position] as LockRequest;
       if (!part.session.isEligible || !this.#mayBeStuck(part.main)) continue;
       if (this.#blockers.has(part.main)) return part;
-      // Nothing before this waiter is stuck. If it has one name, only a holder can block it.
+      // No waiter ahead of this one is deadlocked. So if this waiter needs only this one lock, it can be deadlocked
+      // only through a holder of the lock.
       if (part.extra?.parts === undefined && this.#pinned.blockersOf(part).length === 0) continue;
       this.#add(part.main);
       return part;
@@ -243,8 +249,8 @@ class StuckWaits {
   }
 
   /**
-   * Whether applying `breakDeadlock` would have the result that this pass intends. At cluster level 2, its check is
-   * less exact than the search.
+   * Whether the `breakDeadlock` log command would break this deadlock in the way that the search intends. The command
+   * verifies the deadlock again, and at cluster level 2 less exactly than the search does.
    */
   *#isBreakable(target: LockRequest, waits: readonly LockRequest[]): Steps<boolean> {
     if (waits.length > MAX_WAITS) return false;

@@ -29,7 +29,10 @@ export class PinnedHolds {
   /** Units of work done so far: one for each request, lock or holder that was examined. The caller enforces a limit. */
   steps = 0;
   readonly #state: TableState;
-  /** By held lock, the waits that prevent its release. Undefined for a lock that cannot block a waiter forever. */
+  /**
+   * Maps each held lock to the waiting requests of its holder, which prevent its release. The value is undefined for a
+   * lock that cannot block a waiter forever.
+   */
   readonly #byHold: Map<LockRequest, Pin | undefined> = new Map();
   readonly #byName: Map<NameRecord, Map<LockRequest, Pin>> = new Map();
   readonly #byWait: Map<LockRequest, Pin[]> = new Map();

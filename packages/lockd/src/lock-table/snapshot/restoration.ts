@@ -390,7 +390,7 @@ function problemOf(
   return isKnown === undefined ? undefined : `duplicate handle ${handle}`;
 }
 
-/** Flags that only a granted request can have, and only if its record has the optional fields. */
+/** Flags that are valid only on a granted lock request whose snapshot record includes the optional fields. */
 const HELD = FLAG.reservation | FLAG.reentry | FLAG.shared | FLAG.orphan | FLAG.minHoldPending | FLAG.delayPending;
 
 function byOrder(a: LockRequest, b: LockRequest): number {

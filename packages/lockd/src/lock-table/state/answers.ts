@@ -62,7 +62,8 @@ function ringBytes(length: number): number {
 export class AnswerWindow {
   /** The client has acknowledged the responses to all operations up to this sequence number. */
   acked = 0;
-  // Operation `seq` is at `seq % length`. Only operations in (acked, acked + length] are stored.
+  // Ring buffer: the response to operation `seq` is at index `seq % length`. Only operations in (acked, acked + length]
+  // are stored.
   #slots: (Answer | undefined)[] = [];
   readonly #footprint: Footprint;
 

@@ -36,7 +36,8 @@ export function onceKeyIn(key: string): string {
 export function complete(state: TableState, key: string, keepMs: number, keys?: Set<string>): Completion | undefined {
   const before = state.completions.get(key);
   if (before !== undefined) {
-    // Replacing a record leaves the size estimate unchanged, because a latch reuses its set of keys.
+    // Replacing a completion record needs no update of the memory estimate: the new record has the same size, and a
+    // latch keeps the same set of keys.
     remove(state, before);
   } else if (state.completions.size >= state.limits.maxCompletions) {
     return undefined;
@@ -117,7 +118,7 @@ function unlink(state: TableState, completion: Completion): void {
   const name = nameIn(key);
   const list = state.completionsByName.get(name) as CompletionList;
   list.count--;
-  // Records expire in the order of their age, so the search is short.
+  // The `indexOf` is cheap: completion records expire oldest first, so this record is near the front of `failures`.
   if (list.failures !== undefined && isFailure(completion)) list.failures.splice(list.failures.indexOf(completion), 1);
   if (older !== undefined) older.newer = newer;
   if (newer !== undefined) newer.older = older;

@@ -41,22 +41,25 @@ interface SizedKeyedLock {
 export const BYTES = {
   name: 56,
   request: 136,
-  /** `RequestExtra`, and the `NameRecord` that comes with it. */
+  /** Bytes for a request's optional fields (`RequestExtra`), and for the `NameRecord` that such a request needs. */
   options: 400,
-  /** Each name of an acquire-all after the first. */
+  /** Bytes for each lock name of an acquire-all after the first. */
   part: 200,
-  /** The queue and the deadline of a waiter. */
+  /** Bytes for a waiter's queue and deadline. */
   wait: 280,
-  /** One Map or Set in wait-index.ts. `indexedWait` is one entry in it. */
+  /**
+   * Bytes for one Map or Set of the index of waiting requests (wait-index.ts). `indexedWait` is for one entry in it.
+   */
   waitGroup: 220,
   indexedWait: 40,
   deadline: 120,
   /**
-   * The slot bitmap and limit counts of a semaphore. Counted for each holder, because any holder may be the only one.
+   * Bytes for a semaphore's slot bitmap and limit counts. They are counted once per holder, because any holder may end
+   * up as the only one.
    */
   semaphore: 600,
   reservation: 680,
-  /** A session, including its lease and its attachment to a connection. */
+  /** Bytes for a session, including its lease and its attachment to a connection. */
   session: 1400,
   /**
    * A `KeyedLock` without its request, including its entries in the two lookup maps and in the leader's lease manager.

@@ -52,7 +52,9 @@ export class HandleTable<Entry extends { readonly handle: number }> {
     return this.#slots.filter((request) => request !== undefined);
   }
 
-  /** Returns the slot of the request with this handle, or the free one where it belongs. */
+  /**
+   * Returns the hash table slot of the request with this handle or, if there is no such request, the free slot for it.
+   */
   #find(handle: number): number {
     const slots = this.#slots;
     let at = this.#slotOf(handle);

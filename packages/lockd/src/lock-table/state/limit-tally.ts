@@ -37,7 +37,7 @@ export class LimitTally {
     if (this.#counts.delete(limit)) this.#limits.splice(this.#placeOf(limit), 1);
   }
 
-  /** Gives all taken permits this limit. */
+  /** Sets the semaphore limit of every held permit to `limit`. */
   replaceAll(limit: number): void {
     if (this.taken === 0) return;
     this.#counts.clear();
@@ -45,7 +45,9 @@ export class LimitTally {
     this.#limits = [limit];
   }
 
-  /** Returns the number of larger limits. */
+  /**
+   * Returns the position of `limit` in the descending list `#limits`, which is the number of larger limits in the list.
+   */
   #placeOf(limit: number): number {
     let low = 0;
     let high = this.#limits.length;

@@ -118,7 +118,9 @@ export class RequestExtra {
 export class LockRequest {
   #session: Session;
   readonly handle: number;
-  /** The name's record, or only the name: see `isAlone`. */
+  /**
+   * The lock's record with its holders and waiters, or only the lock name if this request is its sole user (`isAlone`).
+   */
   #place: NameRecord | string;
   flags: number;
   /**
@@ -127,7 +129,10 @@ export class LockRequest {
    * numbers, one large value would make V8 box it in all requests.
    */
   #tokenAbove: number | undefined = undefined;
-  /** While waiting: place in the queue, ascending (index of its entry, negative for `steal`). Once granted: number of the grant. */
+  /**
+   * Sort key. While the request waits: the log index of its acquire, negated for a `steal` so that it sorts first in
+   * the queue. Once granted: the sequential number of the grant.
+   */
   order: number;
   waitMs: number;
   next: LockRequest | undefined = undefined;

@@ -24,7 +24,10 @@ export class WaitQueue {
    * disconnected. Undefined if all are. This avoids rescanning thousands of disconnected waiters at each release.
    */
   candidate: LockRequest | undefined = undefined;
-  /** `TableState.returnCount` when `candidate` was last searched from the head. */
+  /**
+   * The value of `TableState.returnCount`, which counts session reconnects, when this queue was last searched from its
+   * head. A later reconnect makes `candidate` outdated.
+   */
   searchedAt = 0;
   /** Speeds up searches in a long queue. Undefined until the queue reaches `INDEXED_LENGTH`. */
   index: QueueIndex | undefined = undefined;
@@ -124,8 +127,9 @@ export class NameRecord {
   }
 
   /**
-   * Whether a request in `mode` can share the name with its holders. For permits, `limit` is the request's own limit and `count` is what it asks for. There are
-   * never more permits out than the smallest limit among the holders and this request.
+   * Whether a request in `mode` can share the lock with its current holders. For a semaphore, the request asks for
+   * `count` permits and specifies `limit`. The total of held permits must not exceed the smallest limit among the
+   * holders and this request.
    */
   hasRoomFor(mode: number, limit: number, count = 1): boolean {
     const { holder, sharing } = this;

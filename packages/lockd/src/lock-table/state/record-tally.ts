@@ -10,8 +10,9 @@ export interface NameGroups {
 }
 
 /**
- * Counts the completions and latches of each group of names. It is local to a replica, and never affects `apply`. Existing records are counted one shard at a
- * time. A change counts only if its shard has been visited, so the result is exact although the table changes in between.
+ * Counts the job completion records and latches of each group of lock names. The counts are local to a replica, and
+ * never affect `apply`. Existing records are counted one shard at a time. A concurrent change is added only if its
+ * shard was already counted, so the result is exact although the table changes in between.
  */
 export class RecordTally {
   readonly groups: NameGroups;
@@ -19,7 +20,7 @@ export class RecordTally {
   readonly #nameOf: (key: string) => string;
   readonly #counts: Float64Array;
   readonly #bytes: Float64Array;
-  /** Undefined once all shards are counted. */
+  /** The next shard of completion records to count. Undefined once all shards are counted. */
   #nextShard: number | undefined = 0;
 
   /** `nameOf` returns the name in a record's key. */

@@ -67,7 +67,8 @@ const DEFINITIONS = {
         'root: count',
       ],
     ],
-    // `count` is present only for several permits, and `moreSlots` then takes the rest of the record.
+    // Trailing fields of a request's snapshot record. `count` is present only if the request is for several permits,
+    // and all elements after it are then `moreSlots`.
     tail: [
       'parts',
       'grantedStep',
@@ -161,12 +162,15 @@ export const FIELD: {
   positionsOf(['kind', ...fields, ...optional.flat(), ...tail]),
 );
 
-/** Numbers of `RequestExtra` that a request's record has from cluster level 2 on, unless all are 0. */
+/**
+ * The numeric fields of `RequestExtra` that a request's snapshot record has from cluster level 2 on. They are omitted
+ * if all are 0.
+ */
 const LEVEL_2_REQUEST_FIELDS = DEFINITIONS.request.tail.filter(
   (name) => name !== 'parts' && name !== 'count' && name !== 'moreSlots',
 );
 
-/** By kind: the shape of the record after its kind. */
+/** Maps each kind of snapshot record to the type signature of its fields (see shape.ts). */
 const SHAPES: ReadonlyMap<unknown, string> = new Map(
   Object.values<Definition>(DEFINITIONS).map(({ kind, fields, optional = [] }) => [kind, shapeOf(fields, ...optional)]),
 );

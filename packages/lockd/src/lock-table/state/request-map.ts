@@ -34,7 +34,10 @@ export class RequestMap {
   readonly #footprint: Footprint;
   #size = 0;
   #timedCount = 0;
-  /** Names that the session holds or waits for, minus `#size`. */
+  /**
+   * Number of lock names that the session holds or waits for, minus its number of requests (`#size`). An acquire-all
+   * has several names, and a re-entry adds none.
+   */
   #moreNames = 0;
   #reservedRecords = 0;
   #usage: Usage | undefined = undefined;
@@ -69,7 +72,10 @@ export class RequestMap {
     this.#usage.records += sign * this.#reservedRecords;
   }
 
-  /** Counts names that the session holds without a request for each. A negative number removes them. */
+  /**
+   * Adds to the session's count of held locks those that have no request of their own in this map. A negative number
+   * subtracts them.
+   */
   countNames(names: number): void {
     this.#moreNames += names;
     if (this.#usage !== undefined) this.#usage.names += names;

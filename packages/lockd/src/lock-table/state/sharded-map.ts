@@ -47,7 +47,10 @@ export class ShardedMap<Key extends string | number, Value> {
     for (const map of this.maps()) yield* map.values();
   }
 
-  /** All Maps, for callers to whom a generator is too slow. They may change meanwhile, as `values` describes. */
+  /**
+   * Returns the underlying Maps, for callers that need faster iteration than `values` offers. The Maps may change
+   * during the iteration, as described at `values`.
+   */
   maps(): readonly ReadonlyMap<Key, Value>[] {
     return this.#few === undefined ? this.#shards : [this.#few];
   }

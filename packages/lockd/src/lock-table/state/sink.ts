@@ -84,8 +84,8 @@ export interface TableSink extends Partial<LockObserver> {
    */
   keyedAnswered?(lock: number, attempt: number, answer: KeyedAnswer): void;
   /**
-   * The lease of a keyed lock now lasts at least `lengthMs`, and no shorter than before. A leader that does not know the earlier deadline uses `restMs`, which
-   * covers both.
+   * Called when a keyed lock is extended. Its lease now lasts at least `lengthMs`, and ends no earlier than before. A
+   * new leader that does not know the previous deadline uses `restMs`, which is long enough for both conditions.
    */
   keyedExtended?(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
 
@@ -119,8 +119,11 @@ export type KeyedAnswer =
     };
 
 /**
- * - `wait`: how long a request waits. `lease`, `max-hold`: how long a grant lasts. They are named by session and handle.
- * - `steal`: how long a waiter asks the holders before it takes the lock. It is named like `wait`.
- * - `reserve`: `minHold`, lock-delay or a break period on the name `key`, distinguished by `generation`. `once`: the completion record `key`.
+ * The kinds of deadlines that the leader tracks.
+ * - `wait`: how long a request waits. `lease`, `max-hold`: how long a grant lasts. `steal`: the notice period before a
+ *   request steals a lock. These are identified by session and request handle.
+ * - `reserve`: how long the lock `key` stays reserved, for `minHold`, for `lockDelay` or after a forced release. It is
+ *   identified by `generation`.
+ * - `once`: how long the job completion record `key` is kept.
  */
 export type DeadlineKind = 'wait' | 'steal' | 'lease' | 'max-hold' | 'reserve' | 'once';

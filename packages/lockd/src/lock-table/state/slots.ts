@@ -5,7 +5,7 @@ const FULL = -1;
 export class Slots {
   /** The non-zero words of the bitmap, by position. An array would have to allocate all words below one high slot. */
   readonly #words: Map<number, number> = new Map();
-  /** No word before this one has a free slot. */
+  /** Where the search for a free slot starts: all earlier words of the bitmap are full. */
   #firstFreeWord = 0;
 
   /** Takes the `count` lowest free slots and returns their numbers, ascending. */

@@ -35,7 +35,7 @@ export interface Completion {
    * is ignored.
    */
   readonly generation: number;
-  /** `TableState.minutes` at that entry. */
+  /** The log's count of elapsed minutes (`TableState.minutes`) when this record was written. */
   readonly minute: number;
   /** Keys that a latch has counted. */
   readonly keys: Set<string> | undefined;
@@ -81,7 +81,7 @@ export interface CopyOnWrite {
    * the snapshot.
    */
   readonly id: number;
-  /** Whether the snapshot still needs the nonce of a session that ended at this index. */
+  /** Whether the snapshot in progress has yet to read the nonce of a session that ended at the log index `endedAt`. */
   wantsNonce(endedAt: number): boolean;
   save(record: StateRecord): void;
 }
@@ -152,7 +152,10 @@ export class TableState {
    * are searched from the front, because `WaitQueue.candidate` may point past such a waiter.
    */
   readonly returning: Set<Session> = new Set();
-  /** How often a session was added to `returning` on this replica. */
+  /**
+   * Number of times that a reconnected session was added to `returning` on this replica. Wait queues compare it to
+   * detect that they must be searched from the front again.
+   */
   returnCount = 0;
   readonly footprint: Footprint = { bytes: 0, answerBytes: 0, reservedRecords: 0 };
   /** Estimated heap bytes of job completion records and latches. */
@@ -210,7 +213,7 @@ export class TableState {
   /** Locks whose wait queues must be processed before the current log entry is finished. */
   readonly due: NameRecord[] = [];
 
-  /** The running snapshot or state hash, and how many were started. */
+  /** The snapshot or state hash that is in progress, if any. `snapshotCount` is the number that were started so far. */
   copyOnWrite: CopyOnWrite | undefined = undefined;
   snapshotCount = 0;
 

@@ -15,9 +15,9 @@ export const STEP_MS = 2000;
 export const UNCERTAIN_STEPS = 2;
 
 /**
- * Returns the remaining milliseconds of a lease that a client relies on. The clock of the leader that recorded the
- * elapsed time may run fast by a twelfth. So only 6/7 of that time is deducted, and the next leader's grace period
- * (`withGrace`) covers the rest.
+ * Returns the remaining milliseconds of a lease that a client relies on. The leader that recorded the elapsed time may
+ * have had a clock that ran a twelfth too fast. So only 6/7 of the recorded time is deducted from the lease, and the
+ * next leader's grace period (`withGrace`) covers the remaining drift.
  */
 export function restOfLeaseMs(state: TableState, lengthMs: number, since: number): number {
   return Math.ceil(lengthMs - ((lengthMs - restMs(state, lengthMs, since)) * 6) / 7);
