@@ -58,7 +58,9 @@ test('the manual and the files in deploy/ mention only metrics that exist', () =
 
 test('the protocol’s documentation lists every admin operation and refusal reason', () => {
   const sources = [...texts].flatMap(([path, text]) =>
-    /^packages\/lockd\/src\/(admin|levels)\//.test(path) ? [text] : [],
+    /^packages\/lockd\/src\/cluster\/(?!autopilot|embedded-members|listed-members|failure-domains)/.test(path)
+      ? [text]
+      : [],
   );
   const terms = found(sources.join('\n'), /(?:refused\(|reason: |op === |^ {2}\[)'([a-z]+(?:-[a-z]+)*)'/gm);
   expect(terms.length).toBeGreaterThan(20);
