@@ -203,3 +203,12 @@ test('instances that wait to join count toward the limit of 32 members', () => {
   const applicant = { name: nodeId('z') };
   expect([[], applying('y')].map((ahead) => hasRoomFor(applicant, ahead, crashed))).toEqual([true, false]);
 });
+
+test.each([
+  ['B A C:overdue', 'voters A'],
+  ['d e f g h A B C', 'remove h'],
+])('the autopilot prefers the leader, and then other voters, to older members (members %s: %s)', (text, expected) => {
+  const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+  for (const order of [members(text), members(text).toReversed()])
+    expect(shown(nextChange({ ...view, members: order }))).toBe(expected);
+});

@@ -140,10 +140,11 @@ describe("the leader's view of the members", () => {
   });
 
   test.each(['A', 'C'])('the autopilot replaces voter %s once its disk has been full for 5 s', (full) => {
-    const { tick, driver } = leaderOf('A B C d', { C: { isDiskFull: full === 'C' } });
+    const { tick, driver, view } = leaderOf('A B C d', { C: { isDiskFull: full === 'C' } });
     driver.isDiskFull = full === 'A';
     expect([tick(), tick(50), tick(4900)]).toEqual([[], [], []]);
     expect(tick(100)).toEqual([`add-voter d, add-learner ${full}`]);
+    expect(view('B')?.diskFullMs).toBe(0);
   });
 
   test('a re-elected leader resets its full-disk timers, and requires members to catch up to its new commit index', () => {
@@ -231,10 +232,10 @@ describe('join and leave requests', () => {
   });
 
   test("the leader times a member's leave from its first request, and cancels it on a join request or after 2 s without a repeat", () => {
-    const { roster, clock, view } = leaderOf('A B C');
-    for (const ms of [1500, 1999]) {
+    const { roster, clock, tick, view } = leaderOf('A B C');
+    for (const ms of [500, 1000, 1999]) {
       for (const name of ['B', 'C']) roster.leave(request(name));
-      clock.advance(ms);
+      tick(ms);
     }
     roster.join(request('C'));
     expect([view('B')?.leavingMs, view('C')?.leavingMs]).toEqual([3499, undefined]);

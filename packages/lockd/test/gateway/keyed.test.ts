@@ -469,3 +469,44 @@ describe('keyed requests that a node cannot serve', () => {
     expect([acquired(), keyed.underWay]).toMatchObject([answer, 0]);
   });
 });
+
+test('a keyed acquire that waits for the level of a new cluster is dropped if its client disconnects', () => {
+  const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
+  const { fixture, leader, pass, info } = setUp(cluster);
+  leader.acquire('k');
+  leader.connection.break();
+  for (const { table } of fixture.nodes.values()) table.raiseLevel(3, table.index, 1);
+  pass(100);
+  expect(info()).toBeUndefined();
+});
+
+test('a keyed acquire fails as retryable if its node is below level 3 and has no leader to confirm that level', () => {
+  const { fixture, follower, pass } = setUp(new GatewayFixture(undefined, { level: 2 }));
+  fixture.elect(undefined);
+  const answer = follower.acquire('k');
+  pass(5000);
+  expect(answer()).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
+});
+
+test('a keyed acquire that was proposed twice is skipped after a disconnect, even if only its first entry commits', () => {
+  const { fixture, leader, info } = setUp();
+  leader.acquire('first');
+  const other = new Caller(fixture, 'n1');
+  other.acquire('k', 4000);
+  const { gateway } = fixture.node('n1');
+  gateway.keyed.notifyPossibleLoss();
+  gateway.propose();
+  fixture.log.pop();
+  other.connection.break();
+  fixture.turn();
+  leader.release('first');
+  expect(info()?.holders).toEqual([]);
+});
+
+test('two keyed acquires with the same key that wait at one node both get the grant', () => {
+  const { leader, follower } = setUp();
+  leader.acquire('first');
+  const answers = [follower.acquire('k', 4000), follower.acquire('k', 2000, 9000)];
+  leader.release('first');
+  expect(answers.map((answer) => answer()?.['token'])).toEqual([4, 4]);
+});

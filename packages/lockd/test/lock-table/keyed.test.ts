@@ -394,3 +394,35 @@ test.each([
   acquireWith(fixture, 'k', { names: ['keyed'] });
   expect(operate(client, OP.redisDelete, names)).toMatchObject(outcome);
 });
+
+test('the lock table applies every keyed command with a sink that has none of the optional callbacks', () => {
+  const { table } = new TableFixture();
+  const keyed = (key: string, waitMs: number): Command => [OP.keyedAcquire, key, 1, ['a'], waitMs, 6000, 0, 0, []];
+  const commands: Command[] = [
+    ...[keyed('k', 0), keyed('waiter', 1000), keyed('k', 0), keyed('busy', 0), keyed('', 0)],
+    [OP.keyedExtend, 'k', 1, 1000],
+    [OP.keyedDetach, 'waiter', 1],
+    [OP.endKeyedWait, 2, 1, 0],
+    [OP.keyedRelease, 'k', 1],
+    keyed('k', 0),
+  ];
+  commands.forEach((command, at) => table.applyEntry(encodeCommand(command), at + 1, 1, SILENT_SINK));
+  expect(table.inspect('a')).toBeUndefined();
+});
+
+test('a disconnected keyed waiter is still skipped after it has repeated its acquire without a wait', () => {
+  const fixture = new TableFixture();
+  for (const key of ['holder', 'k']) acquireWith(fixture, key, { waitMs: 1000 });
+  fixture.apply([OP.keyedDetach, 'k', 2]);
+  expect(acquireWith(fixture, 'k')).toMatchObject(BUSY);
+  fixture.apply([OP.keyedRelease, 'holder', 0]);
+  expect(fixture.holders('a')).toEqual([]);
+});
+
+test('a Redis extend with a shorter lease also shortens the lease that a new leader would start', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  operate(client, OP.redisAcquire, ['a'], 'v', 60_000);
+  operate(client, OP.redisExtend, ['a'], 'v', 0, 1000);
+  expect(timersOf(fixture)).toEqual([1000]);
+});

@@ -73,6 +73,12 @@ describe('the choice of the first voter', () => {
 });
 
 describe('values that depend on all instances', () => {
+  test('lockd init in pods pauses for the longest session TTL of any pod', async () => {
+    const world = new World(report('a'), report('b', {}, { sessionTtlMs: 12_000 }), report('c'));
+    await init(world, {}, 14_000);
+    expect(world.bootstrap?.atMs).toBe(14_000);
+  });
+
   test.each([
     ['has seen', 900, 100],
     ['has in its log', 100, 900],
@@ -87,7 +93,7 @@ describe('values that depend on all instances', () => {
   );
 
   test.each<[string, Report, string]>([
-    ['belongs to the lost cluster', survivor('b'), OLD.family],
+    ['belongs to the lost cluster', survivor('b', { index: 0 }), OLD.family],
     ['has only seen the lost cluster', empty('b', { lastFound: OLD }), OLD.family],
     ['runs in a pod', report('b'), 'kubernetes-'],
     ['has only seen another cluster', empty('b', { lastFound: UNRELATED }), OLD.id],

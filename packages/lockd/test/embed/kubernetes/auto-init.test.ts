@@ -161,8 +161,8 @@ describe('changes while pods create or replace a cluster', () => {
   });
 
   it('an automatic cluster replacement recovers from the log with the latest term, and waits as long as any log requires', async () => {
-    const world = new World(voter('a', 30_000), voter('b', 30_000, { index: 150 }), voter('c', 30_000));
-    world.summaries.set(clientOf('b'), { term: 2 }).set(clientOf('c'), { pauseMs: 70_000 });
+    const world = new World(voter('a', 30_000), voter('b', 30_000), voter('c', 30_000));
+    world.summaries.set(clientOf('b'), { term: 2, index: 150 }).set(clientOf('c'), { pauseMs: 70_000 });
     await world.start({ ...REPLACEMENT, missingVoters: [] }).pass(70_000);
     const args = { above: 200, origin: { recoveredIndex: 150 } };
     expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 70_000, args });

@@ -156,7 +156,7 @@ it('an automatic cluster replacement takes the list of voters from the instance 
 });
 
 it('an automatic cluster replacement waits 30 s for an election if a quorum still has its logs, even if one voter has none', () => {
-  const reports = [voter('a', 5000), voter('b', 5000), voter('c', 5000, { name: null })];
+  const reports = [voter('a', 5000, { name: null }), voter('b', 5000), voter('c', 5000)];
   expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 25_000 });
 });
 
@@ -198,4 +198,11 @@ it('a leader that an unlisted pod reports from the address of a listed pod block
 it('an automatic replacement counts the time without a leader from the instance that had one last', () => {
   const reports = [voter('a', 60_000), voter('b', 1000), voter('c', 60_000)];
   expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 29_000 });
+});
+
+it('an automatic replacement ignores the voters of an earlier cluster, even if its log is longer', () => {
+  const members = [{ ...voterIn('x'), role: 'voter' as const }];
+  const earlier = voter('d', 5000, { cluster: { ...OLD, id: 'earlier', firstIndex: 1 }, members, index: 900 });
+  const plan = { lost: OLD, missingVoters: ['b', 'c'].map(voterIn) };
+  expect(verdictOn([pod('d')], [voter('a', 5000), earlier])).toMatchObject({ plan });
 });
