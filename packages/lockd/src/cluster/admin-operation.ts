@@ -93,9 +93,9 @@ export function isStalled(cluster: Cluster, node: NodeId): boolean {
 }
 
 /**
- * Returns the member's share of the entries that the leader keeps (`progress`, from 0 to 1), and the number of entries
- * that it lacks (`lag`). Both count from the leader's first entry and not from index 0, because a log begins at a
- * timestamp in microseconds.
+ * Returns the fraction of the leader's retained log that the member has stored (`progress`, from 0 to 1), and the
+ * number of entries that it lacks (`lag`). Both count from the leader's first entry, because log indexes do not start
+ * at 0 but at a timestamp in microseconds.
  */
 export function replicationOf(cluster: Cluster, node: NodeId): { readonly progress: number; readonly lag: number } {
   const { lastIndex } = cluster.driver.status();

@@ -67,7 +67,10 @@ export interface ListedView {
   readonly mode: 'listed';
   readonly members: readonly MemberView[];
   readonly listed: readonly NodeId[];
-  /** The listed members whose node is running with an empty data directory that the cluster has not registered. */
+  /**
+   * The members of `--initial-cluster` that have restarted with an empty data directory, which the cluster has not
+   * registered yet.
+   */
   readonly empty: readonly NodeId[];
   /** Whether every member runs with `--autopilot`. */
   readonly isEnabled: boolean;
@@ -136,8 +139,9 @@ function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined
   const isIntact = voters.length === AUTOPILOT.voters && !voters.some((voter) => isLeaving(voter) || hasFailed(voter));
   if (isIntact) return betterSpread(eligible);
   if (eligible.length >= AUTOPILOT.voters) return withVoters(mostSpread(eligible, AUTOPILOT.voters));
-  // Unresponsive voters alone never shrink the cluster to one voter, because they may be the side that survives a
-  // partition. The leader is never unresponsive, so if all voters have failed, its disk is full and it grants no locks.
+  // Do not shrink to one voter just because the other voters are unresponsive: they may be the side that survives a
+  // partition. Shrink only if a voter is leaving, or if all voters have failed, which means that the leader's own disk
+  // is full and it grants no locks.
   const mustShrink =
     voters.some(({ leavingMs = 0 }) => leavingMs >= AUTOPILOT.shrinkAfterMs) || voters.every(hasFailed);
   // Shrink to one voter, never to two: with two voters, a crash of either would stop the cluster.

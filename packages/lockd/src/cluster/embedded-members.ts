@@ -39,7 +39,7 @@ export class EmbeddedMembers implements Roster {
   readonly #dependencies: EmbeddedMembersDependencies;
   readonly #applicants = new Map<NodeId, Applicant & { readonly address: MemberAddress; readonly lastMs: number }>();
   readonly #leaving = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
-  /** When each member last reported that its peer port was not reached. */
+  /** For each member, when it last reported that no leader has been able to connect to its peer port. */
   readonly #unreached = new Map<NodeId, number>();
 
   constructor(dependencies: EmbeddedMembersDependencies) {
@@ -125,10 +125,10 @@ export class EmbeddedMembers implements Roster {
   }
 
   /**
-   * Whether an instance that is not in the configuration was removed from it. The instance then deletes its log, so the
-   * answer must be correct even if this leader has been deposed. Both checks therefore use only applied entries, and
-   * member names are never reused. The second check covers directories that are no longer recorded as removed: this
-   * node has applied at least as much as the instance's log contains, including any entry that added the instance.
+   * Whether an instance that is not in the Raft configuration was once a member and has been removed. The instance then
+   * deletes its log, so the result must be correct even on a deposed leader: it depends only on applied entries, and
+   * member names are never reused. If the removal of its directory is no longer on record, it suffices that this node
+   * has applied up to the instance's last index, which includes any entry that added the instance.
    */
   #wasRemoved({ directory, lastIndex }: MembershipRequest): boolean {
     const { driver } = this.#dependencies;

@@ -159,8 +159,8 @@ export class LevelKeeper {
    */
   #isTime(): boolean {
     const { clock, driver, firstIndexMin, table } = this.#dependencies;
-    // The log index identifies a new cluster even if clients have used it before the last initial member connected.
-    // Level 1 is needed only until all initial members have connected.
+    // A cluster counts as new if it is still at level 1, and its log indexes show that version 0.1 did not create it.
+    // Unlike a check for an untouched lock table, this holds even if clients connected before the last initial member.
     const isNew =
       firstIndexMin === undefined
         ? table.isUntouched

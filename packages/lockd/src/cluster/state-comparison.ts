@@ -9,7 +9,10 @@ import { type Proposer, proposeCommand } from '../support/proposer.ts';
 
 /** Time between two comparisons of the members' state hashes. */
 const INTERVAL_MS = 3600 * 1000;
-/** The lock table is hashed in slices of this many entries, about a millisecond each, with a pause in between. */
+/**
+ * The lock table is hashed in slices of this many entries, which take about a millisecond each, with a pause between
+ * slices.
+ */
 const SLICE_RECORDS = 300;
 const PAUSE_MS = 5;
 /** The cluster (feature) level that introduced the log command `compareState`. */
@@ -44,7 +47,7 @@ export class StateComparison {
   readonly #intervalMs: number;
   #nextMs: number | undefined;
   #isTimed = false;
-  /** If this node leads: the hashes of the latest comparison. */
+  /** The state hashes that the members have reported for the latest comparison. Set only on the leader. */
   #round: Round | undefined;
   /** Log index of the last state hash that this node has sent to the leader. */
   #ownIndex = 0;
@@ -65,7 +68,10 @@ export class StateComparison {
     );
   }
 
-  /** False if `tick` would do nothing. A node that has lost leadership must still clear its due time. */
+  /**
+   * False if `tick` would do nothing. After this node has lost leadership, one more `tick` must cancel the next
+   * comparison.
+   */
   hasWork(nowMs: number, isReadyLeader: boolean): boolean {
     if (this.#dependencies.table.sum !== undefined) return true;
     return isReadyLeader ? nowMs >= (this.#nextMs ?? nowMs) : this.#nextMs !== undefined;

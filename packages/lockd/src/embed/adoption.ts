@@ -23,9 +23,9 @@ const DATA_NAMES = ['member', 'member.next', 'cluster.json'];
 type Settings = Pick<InstanceSettings, 'peers' | 'port' | 'dataDir' | 'log'>;
 
 /**
- * If the default directory `dataDir` does not exist, renames the directory of this instance's earlier `host` to
- * `dataDir`. That must be the only unlocked directory of this port whose host is not in a fixed `peers` list, and it
- * must stay unlocked for `unlockedMs`. Rejects with a {@link NodeStartError}.
+ * Lets an instance keep its data after its `host` has changed: if the default directory `dataDir` does not exist,
+ * renames the old default directory to `dataDir`. Does so only if exactly one directory of this port qualifies: its
+ * host is not in a fixed `peers` list, and it stays unlocked for `unlockedMs`. Rejects with a {@link NodeStartError}.
  */
 export async function adoptDirectory(
   settings: Settings,
@@ -35,8 +35,8 @@ export async function adoptDirectory(
   const { dataDir, port } = settings;
   if (existsSync(dataDir) || (await candidatesFor(settings)).length === 0) return;
   try {
-    // Only one process chooses at a time. Otherwise a second worker would mistake the first one's lock on a directory
-    // for a running instance, and start with an empty directory.
+    // This lock lets only one process choose a data directory at a time. Otherwise a second worker would mistake the
+    // first one's lock on a directory for a running instance, and start with an empty directory.
     const turn = join(dirname(dataDir), `adoption-${port}`);
     const deadlineMs = clock.nowMs() + TURN_TIMEOUT_MS;
     while (!existsSync(dataDir) && !(await whileLocked(turn, () => adopt(settings, unlockedMs)))) {

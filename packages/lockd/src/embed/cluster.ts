@@ -101,7 +101,8 @@ export function clusterOf(
   };
   const warnUnlessReady = async (): Promise<void> => {
     const { state, reason, node } = await status();
-    // This process may not be ready and still get locks, if its client is connected to a leader that grants them.
+    // The client may be connected to a working leader although the local instance is not ready. The warning must not
+    // claim then that the process cannot get locks.
     const isServed =
       node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
     if (state === 'ready') recovered();

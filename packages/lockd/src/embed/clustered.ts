@@ -196,8 +196,8 @@ export class Clustered implements Instance {
   #isVoteAbandoned(): boolean {
     if (this.#handover.isFinished) return false;
     const thread = this.#election.server;
-    // A process that does not host the instance is its last one only if the host has exited, and only those two were
-    // registered.
+    // At exit, this process is the instance's last one in two cases: it runs the instance and is the only registered
+    // process, or the only other registered process ran the instance and has exited.
     const mayBeLast = thread !== undefined || this.#control?.isClosed === true || typeof this.#state === 'string';
     const isLast = mayBeLast && this.#registration?.processes === (thread === undefined ? 2 : 1);
     return thread?.checkSync('isLastOfVoter', EXIT_CHECK_MS) ?? (this.#isVoter && isLast);

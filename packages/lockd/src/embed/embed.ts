@@ -125,8 +125,8 @@ function withCluster(
   bound: OpenConnections | undefined,
 ): EmbeddedClient {
   const closeClient = client.close.bind(client);
-  // Called inside a `withLock` callback, `close` resolves before that callback ends. This copy runs outside the
-  // callback's async context and waits for it, so that the node runs until the lock is released.
+  // If `close` is called inside a `withLock` callback, it resolves before that callback ends. This function calls
+  // `close` outside the callback's async context, where it does wait, so that the node runs until the lock is released.
   const closeOutsideBodies = AsyncResource.bind((options: CloseOptions | undefined) => closeClient(options));
   if (bound !== undefined) {
     const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;

@@ -11,13 +11,20 @@ const POLL_MS = 20;
 export class Handover {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #register: () => Promise<void>;
-  /** Set by `request`. Returns false while a handover would cost this process a lock. */
+  /**
+   * Set while this process wants to leave the cluster. Returns false as long as handing over the vote would make the
+   * process lose a lock.
+   */
   #mayLeave: (() => boolean) | undefined;
   #isLeaving = false;
-  /** The instance's last answer since this process announced that it is leaving. */
+  /**
+   * Whether the instance is staying, leaving or has left, according to its last response since this process asked to
+   * leave.
+   */
   #phase: MachinePhase | undefined;
   /**
-   * When the handover may have started. Timeouts count from here, so that `close` does not repeat the wait of `leave`.
+   * The earliest time at which the handover of the vote may have started. Timeouts count from this time, so that
+   * `close` does not repeat the wait of `leave`.
    */
   #sinceMs: number | undefined;
   #hasWaited = false;
@@ -59,8 +66,8 @@ export class Handover {
   }
 
   /**
-   * Records the instance's answer to a registration that had `isLeaving: wasLeaving`. If this process is not registered
-   * with an instance, pass `staying`.
+   * Records the `phase` that the instance has reported to this process. `wasLeaving` is whether the process's request
+   * asked to leave. If this process is not registered with an instance, pass `staying`.
    */
   onAnswer(wasLeaving: boolean, phase: MachinePhase): void {
     if (!wasLeaving || !this.#isLeaving) return;
@@ -73,7 +80,8 @@ export class Handover {
    */
   async wait(timeoutMs: () => number): Promise<void> {
     const calledMs = this.#clock.nowMs();
-    // Ask again: the process for which the instance stayed in the cluster may have exited since.
+    // An earlier `staying` meant that another process still needed the instance. That process may have exited since, so
+    // discard the result and query the instance again.
     if (this.#phase === 'staying') this.#phase = undefined;
     const isOver = (): boolean =>
       this.#mayLeave === undefined ||

@@ -95,7 +95,8 @@ export class InPod {
     const pod = await findOwnPod(this.#api, { ...account.pod, selector });
     const { name, uid, ip } = pod;
     if (!isLocal(ip)) throw new Error(`the Kubernetes API shows the address ${ip}, which this pod does not have`);
-    // Other `peers` modes write no pod.json. Member data that is older than this pod came from a persistent volume.
+    // Detect a persistent volume that an earlier pod has used. pod.json cannot show that if the earlier pod used
+    // another `peers` mode, so also check whether the member data is older than this pod.
     const member = statSync(join(dataDir, 'member', 'member.json'), { throwIfNoEntry: false });
     if (isFirst && member !== undefined && member.mtimeMs < pod.createdMs) throw this.#foreign('an earlier pod');
     const record = { name, uid, ip, failureDomain: failureDomainOf(pod) };

@@ -29,8 +29,8 @@ export interface InstanceStatus {
 }
 
 /**
- * The embedded instance as one process sees it. Each `peers` mode implements this interface, and all clients with the
- * same data directory share one object.
+ * The embedded instance as one process sees it. Each `peers` mode implements this interface. Clients with the same data
+ * directory share one such object.
  */
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
@@ -64,7 +64,10 @@ export interface InstanceReference {
   delayLeaveWhile(isBusy: () => boolean): void;
   /** Implements `cluster.leave()`: asks to leave on behalf of all clients in this process that share the instance. */
   leave(handoverMs: number): Promise<void>;
-  /** Notes that the client has begun to close. Once all its clients are closing, the instance leaves its cluster. */
+  /**
+   * Records that the client has begun to close. Once all clients of the instance are closing, the instance leaves its
+   * cluster.
+   */
   beginRelease(handoverMs: number): void;
   /** Stops the instance if this was the last reference. Repeated calls return the same promise. */
   release(): Promise<void>;
@@ -83,7 +86,10 @@ interface Shared {
   closing: number;
   /** Number of references whose clients have called `leave`. */
   leaving?: number;
-  /** The clients that were created after the last call of `leave`, and have not begun to close. */
+  /**
+   * The clients that were created after the last call of `leave`, and have not begun to close. They indicate a hot
+   * reload, in which the instance should stay in the cluster.
+   */
   newcomers?: Set<symbol>;
   busyChecks?: Set<() => boolean>;
   /** Set once the instance takes no new clients. Resolves when it has stopped. */

@@ -18,7 +18,10 @@ export type ClusterPeers = Exclude<Peers, { readonly type: 'this-machine' }>;
 /** The addresses of an instance's client port. */
 export interface OwnAddresses {
   readonly bound: HostPort;
-  /** The address at which other machines reach the instance. A container may have no route to it. */
+  /**
+   * The address at which other machines reach the instance. From inside the instance's own container, this address may
+   * be unreachable.
+   */
   readonly advertised: HostPort;
   /** The address at which processes on the same machine reach the instance. */
   readonly local: HostPort;

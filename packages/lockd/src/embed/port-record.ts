@@ -12,7 +12,10 @@ import { accountHome, currentHome, hasIdentity, lockdDirectoryIn, readRecord, re
 
 const PRIVATE = { recursive: true, mode: 0o700 } as const;
 const TEMPORARY_DIRECTORIES = ['/tmp', '/var/tmp'];
-/** Limit on attempts to read a port's record, which other processes may replace during a read. */
+/**
+ * Limit on attempts to read the file that records a port's data directory, which other processes may replace during a
+ * read.
+ */
 const MAX_READS = 100;
 
 export interface DirectoryChoice {
@@ -41,8 +44,8 @@ export function directoryOfPort(port: number, own: string, mode: 'read' | 'updat
     const folder = join(lockdDirectoryIn(home), 'ports', String(port));
     const current = readPortRecord(folder);
     recorded = current.dataDir;
-    // If the recorded directory is still empty, record it again under a new number. Another process may have found it
-    // missing just before it was created, and must not replace the record after this process has begun to use it.
+    // Write the port's record again if the directory that it names is still empty. Another process may have seen that
+    // directory missing a moment ago. The rewrite makes that process's attempt to record a different directory fail.
     const isSettled = recorded === undefined ? isTemporary(own) : hasIdentity(recorded) || hasIdentity(own);
     if (mode === 'update' && !isSettled) recorded = replaceRecord(folder, current.version, recorded ?? own);
   } catch {
@@ -71,7 +74,8 @@ function readPortRecord(folder: string): PortRecord {
  * that is recorded now.
  */
 function replaceRecord(folder: string, version: number, dataDir: string): string | undefined {
-  // Create the data directory first, because a record is valid only while its directory exists.
+  // Create the data directory first, because the file that records it for this port is valid only while the directory
+  // exists.
   for (const directory of [dataDir, folder]) mkdirSync(directory, PRIVATE);
   recordOnce(folder, String(version + 1), realpathSync(dataDir));
   const current = readPortRecord(folder);

@@ -1,7 +1,7 @@
 /** A lock that is held or awaited for longer than this counts as long in the history and statistics. */
 export const LONG_MS = 1000;
 
-/** Number of marks (pairs of log index and time) that are added before old marks are thinned out again. */
+/** Number of samples (pairs of log index and time) that are added before old samples are thinned out again. */
 const MARKS_PER_THINNING = 2048;
 /** Maximum number of index ranges with exact times. Entries in older ranges count as inexact. */
 const MAX_EXACT_RANGES = 32;
@@ -16,11 +16,14 @@ export class EntryTimes {
   isLive = false;
   /** Time at which the latest entries were applied. */
   nowMs = 0;
-  /** Entries up to this index were applied more than `LONG_MS` before the latest ones, or may have committed that early. */
+  /**
+   * The highest log index that counts as old: entries up to it were applied, or may have been committed, more than
+   * `LONG_MS` before the latest entries.
+   */
   longIndex = 0;
   /** The last index of the latest snapshot that replaced the lock table, or 0. */
   snapshotIndex = 0;
-  /** The marks, as parallel arrays: `#indexes[i]` is the first log index that was applied at `#times[i]`. */
+  /** The recorded samples, as parallel arrays: `#indexes[i]` is the first log index that was applied at `#times[i]`. */
   #indexes: number[] = [];
   #times: number[] = [];
   #thinAt = MARKS_PER_THINNING;
@@ -45,8 +48,8 @@ export class EntryTimes {
   }
 
   /**
-   * Call this when a snapshot has replaced the lock table. Otherwise the entries in the snapshot would get the time of
-   * the last entry before them.
+   * Call this when a snapshot has replaced the lock table. Otherwise the log entries that the snapshot covers would
+   * appear as old as the last entry applied before it.
    */
   onReplaced(index: number, nowMs: number): void {
     this.isLive = false;
@@ -54,12 +57,18 @@ export class EntryTimes {
     this.onApply(Math.min(this.#lastIndex + 1, index), index, nowMs);
   }
 
-  /** Milliseconds since the entry was applied. Unless it `isExact`, the entry may have committed much earlier. */
+  /**
+   * Milliseconds since the log entry was applied. If `isExact` is false for the entry, it may have been committed much
+   * earlier.
+   */
   ageOf(index: number, nowMs: number = this.nowMs): number {
     return nowMs - (this.#times[Math.max(0, lastAtMost(this.#indexes, index))] ?? nowMs);
   }
 
-  /** Whether the entry was applied as it committed, and not during replay or catch-up. */
+  /**
+   * Whether the entry's recorded time is close to its commit time. False if it was applied during log replay or
+   * catch-up.
+   */
   isExact(index: number): boolean {
     for (const range of this.#exact) if (index >= range.first) return index <= range.last;
     return false;
@@ -72,13 +81,15 @@ export class EntryTimes {
   }
 
   /**
-   * Thins out the recorded times: removes each mark whose distance from the previous one is small relative to its age.
+   * Bounds memory use by dropping (log index, time) samples that are close to the previous sample. The older the
+   * samples are, the larger the allowed gap.
    */
   #thin(nowMs: number): void {
     const [indexes, times] = [this.#indexes, this.#times];
     let kept = 1;
     for (let place = 1; place < times.length; place++) {
-      // Measure up to the next mark, which bounds the times of all entries that this mark covers.
+      // If this sample is dropped, all entries up to the next sample get the previous sample's time. That span is the
+      // largest error, so compare it with the tolerance.
       const [timeMs, nextMs] = [times[place] as number, times[place + 1] ?? nowMs];
       const ageMs = nowMs - nextMs;
       if (nextMs - (times[kept - 1] as number) <= Math.max(Math.min(ageMs / 50, 1000), ageMs / 1000)) continue;

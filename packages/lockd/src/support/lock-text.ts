@@ -67,7 +67,8 @@ export interface Chain {
   /** The state of the inspected lock, then of the lock that blocks it, and so on. */
   readonly names: readonly NameInfo[];
   /**
-   * Whether the chain ends in a cycle of waits that existed at the same time, and that each certainly block a holder.
+   * Whether the chain ends in a certain deadlock: a cycle of waits that all existed at the same time, each of which
+   * keeps a holder from releasing its lock.
    */
   readonly isDeadlock: boolean;
 }
@@ -83,17 +84,17 @@ export async function chainFrom(name: string, inspect: (name: string) => Promise
   }
   const cycle = cycleIn(names);
   let isDeadlock = isCertainCycle(cycle);
-  // The locks were read at different log indexes, so read them again. Waits that are unchanged existed at the same
-  // time.
+  // Locks that were read at different log indexes may show a cycle that never existed. Read them again: if no wait has
+  // changed, all of them existed at the same time.
   if (cycle.some(({ index }) => index !== cycle[0]?.index))
     for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await inspect(info.name)));
   return { names, isDeadlock };
 }
 
 /**
- * Whether a wait of the same session may delay the holder of the lock `held`. Unless the wait is certain to block the
- * holder, two kinds are ignored: a wait without a timeout, usually for an election, and a wait for `held` itself,
- * usually by another task of the process.
+ * Whether a session's wait for another lock may keep that session from releasing the lock `held`. Unless the wait is
+ * certain to do so, two kinds are ignored: a wait without a timeout, usually for a leader election, and a wait for
+ * `held` itself, usually by another task of the process.
  */
 function mayDelay({ name, isCertain, isStandby, latchCount }: BlockedBy, held: string): boolean {
   return isCertain || latchCount !== undefined || (isStandby !== true && name !== held);
@@ -119,7 +120,7 @@ function isSameLink(first: Link | undefined, second: Link | undefined): boolean 
   return textOf(first) === textOf(second);
 }
 
-/** Returns the end of the chain that leads back to itself, or an empty array. */
+/** Returns the locks at the end of the wait-for chain that form a cycle, or an empty array if there is no cycle. */
 function cycleIn(names: readonly NameInfo[]): readonly NameInfo[] {
   const last = names.at(-1);
   const next = last && linkOf(last)?.name;
@@ -134,7 +135,7 @@ export function isCycle(names: readonly NameInfo[]): boolean {
 function isCertainCycle(cycle: readonly NameInfo[]): boolean {
   const isStuck = (info: NameInfo, at: number): boolean => {
     const { holder, wait } = linkOf(info) ?? {};
-    // A disconnected client may have crashed, and then it waits for nothing.
+    // A disconnected holder may have crashed, so its wait does not prove a deadlock.
     if (wait?.isCertain !== true || wait.isStealing === true || holder?.isDisconnected === true) return false;
     return excludes(cycle[(at + 1) % cycle.length] as NameInfo, wait);
   };
@@ -142,7 +143,8 @@ function isCertainCycle(cycle: readonly NameInfo[]): boolean {
 }
 
 /**
- * Whether the lock's next holder in the wait-for chain would block `wait` even after all other holders have released.
+ * Whether the holder of the lock `info` that is part of the wait cycle blocks the given request by itself, even after
+ * all other holders have released the lock.
  */
 function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
   const holder = linkOf(info)?.holder;
@@ -150,7 +152,8 @@ function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
   if (holder.mode === 'exclusive') return true;
   // Servers before 0.4.0 do not report the mode.
   if (mode !== holder.mode) return mode !== undefined;
-  // With other holders or reservations, the semaphore's limit may rise when one of them leaves.
+  // A wait for permits is certain to be blocked only by a sole holder. If there are other holders or reservations, one
+  // of them may impose the current limit, which can rise when it leaves.
   const isAlone = info.holderCount === 1 && info.reservationCount === undefined;
   return mode === 'permit' && isAlone && (holder.permits ?? 1) + permits > (info.limit ?? Number.POSITIVE_INFINITY);
 }
@@ -310,12 +313,12 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. The lock is not granted during this break, because the former holder may still be working. Wait for it to end.`;
   const { reservations = [] } = info;
-  // Prefer a reservation other than `minHold`. The others matter more, because they protect against a holder that has
-  // not detected its loss.
+  // If there are several reservations, prefer one that is not a `minHold`. The other kinds matter more, because they
+  // protect against a former holder that does not know yet that it has lost the lock.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
-    // Always add the warning: below cluster level 3, the waiting period after a forced release looks like any other
-    // `minHold`.
+    // Warn for every kind of reservation, because below cluster (feature) level 3, the waiting period after a forced
+    // release cannot be told from an ordinary `minHold`.
     return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 || info.latchWaiterCount !== undefined ? `Nobody holds ${name}.` : `${name} is free.`;

@@ -9,12 +9,12 @@ export function ownerText(owner: Owner, ...more: readonly string[]): string {
   return rest.length === 0 ? first : `${first} (${rest.join(', ')})`;
 }
 
-/** Returns the identity, the metadata and the ID. */
+/** Like `ownerWords`, followed by the ID of the session, or of the HTTP or Redis lock. */
 export function ownerParts(owner: Owner): readonly string[] {
   return [...ownerWords(owner), `${owner.isKeyed === true ? 'keyed lock' : 'session'} ${owner.session}`];
 }
 
-/** Returns the identity and the metadata. */
+/** Describes a holder or waiter as a list of phrases: its process (program, host and so on), then its metadata. */
 export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly string[] {
   // Omit the metadata `host` and `pid` if they repeat the identity, as they do for `lockd run` and many applications.
   const own = Object.entries(metadata).filter(

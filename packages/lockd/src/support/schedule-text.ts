@@ -53,7 +53,7 @@ export function scheduleOf(info: NameInfo, nowMs: number): ScheduleReport | unde
   // Sort by the order of recording, not by time. Otherwise a run that a wrong clock has dated in the future would hide
   // later runs.
   const all = ticksOf(info).sort((a, b) => positionOf(a) - positionOf(b));
-  // If the node truncated the records, the oldest run may lack its start record. Drop that run.
+  // If the node has truncated the list of records, the record of the oldest run's start may be missing. Drop that run.
   const whole = all.filter((tick, at) => !isCut || at === 0 || at < all.length - 1 || tick.runs.length > 0);
   const latestRun = whole.find(({ runs }) => runs.length > 0);
   const [run] = latestRun?.runs ?? [];

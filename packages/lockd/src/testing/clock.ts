@@ -8,8 +8,8 @@ const realSetInterval = (setInterval as FakeTimers).clock?._setInterval ?? setIn
 const realClearInterval = (clearInterval as FakeTimers).clock?._clearInterval ?? clearInterval;
 
 /**
- * The second is measured in several short checks, so that one pause of the process is not taken for a stopped virtual
- * clock.
+ * The second of real time is measured in several short intervals, so that a single pause of the process is not mistaken
+ * for a virtual clock that has stopped.
  */
 const CHECK_MS = 200;
 const CHECKS = 5;

@@ -16,7 +16,7 @@ export interface ClusterParts {
   readonly names: readonly string[];
   /** The highest cluster level; undefined for the latest. */
   readonly clusterLevel: number | undefined;
-  /** Default false. */
+  /** Whether the nodes run with `--autopilot`. Default false. */
   readonly autopilot?: boolean;
   /** Whether the nodes record the lock history, in memory. */
   readonly hasHistory?: boolean;

@@ -5,7 +5,9 @@ import { SimulatedSocket } from './simulated-socket.ts';
 export interface Party {
   readonly host: string;
   readonly process: SimulatedProcess;
-  /** Whether events for this process may settle promises. */
+  /**
+   * Whether the process runs promise-based code, whose callbacks the simulation must let run after each socket event.
+   */
   readonly usesPromises: boolean;
 }
 

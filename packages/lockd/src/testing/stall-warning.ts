@@ -1,8 +1,8 @@
 import type { Clock } from '../support/clock.ts';
 
 /**
- * Real time without activity in the cluster after which the warning is emitted. A test that is merely busy seldom takes
- * longer.
+ * The warning that a test is stuck is emitted after this much real time without activity in the test cluster. A test
+ * that is merely busy seldom takes longer.
  */
 const TIMEOUT_MS = 1000;
 

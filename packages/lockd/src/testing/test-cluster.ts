@@ -115,9 +115,9 @@ export class TestCluster {
   }
 
   /**
-   * Starts a cluster at the latest feature level. A new cluster raises its level only until its first client connects.
-   * With some seeds the client wins that race, so the cluster is started again and the client waits. Waiting with every
-   * seed would change the fencing tokens that users' tests expect.
+   * Starts a cluster at the latest feature level. A new cluster raises its level at once only if no client has
+   * connected yet. With some seeds the client connects first, so the cluster is then started again with a delayed
+   * client. Delaying the client for every seed would change the fencing tokens that users' tests expect.
    */
   static async #atLatestLevel(seed: number): Promise<TestCluster> {
     const first = new TestCluster(seed);
@@ -202,8 +202,8 @@ export class TestCluster {
   }
 
   async #noticeJump(): Promise<void> {
-    // Make each client detect the jump: any of its methods, such as `on`, first compares the wall clock with the
-    // monotonic one.
+    // Make each client notice that its wall clock has jumped. Calling any method, such as `on`, makes it compare the
+    // wall clock with the monotonic clock.
     for (const client of this.#clients.keys()) client.on('lost', () => {})();
     await this.#time.settle();
   }

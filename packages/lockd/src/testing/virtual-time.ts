@@ -77,7 +77,8 @@ export class VirtualTime extends World {
         }
       } while (this.isDue || this.#waiters.size > 0);
     } catch (error) {
-      // Without a waiter, the error must reach the test runner as an unhandled rejection.
+      // If no caller is waiting that could receive the error, rethrow it, so that the test runner sees an unhandled
+      // rejection.
       if (this.#waiters.size === 0) throw error;
       for (const { reject } of this.#waiters) reject(error);
       this.#waiters.clear();
@@ -86,7 +87,7 @@ export class VirtualTime extends World {
     }
   }
 
-  /** Returns the time at which the first wait ends. */
+  /** Returns the earliest virtual time at which a waiting caller must be resumed. */
   #nextUs(): number {
     let next = Number.POSITIVE_INFINITY;
     for (const waiter of this.#waiters) {

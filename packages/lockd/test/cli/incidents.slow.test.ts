@@ -100,7 +100,7 @@ test('lockd top shows the locks and name prefixes with the most waiting or grant
   await crowd.close();
 });
 
-test('lockd top and history print a hint for a wildcard, an escaped name or a leading dash, and a long cell does not widen other rows', async () => {
+test('lockd top and history print a hint for a name with a wildcard, an escape or a leading dash, and long values do not widen other table rows', async () => {
   const odd = await client('odd'.repeat(500));
   await Promise.all([odd.acquire('odd\tname'), odd.acquire(`odd${'x'.repeat(400)}`)]);
   expect((await lockd('top', 'odd*'))[1]).toContain('give the part before the *');

@@ -7,7 +7,7 @@ afterEach(() => void vi.unstubAllEnvs());
 
 test.each([
   ['03:10', '2026-03-29T01:10:00Z', 59_999],
-  // 9:30 is still in the future today, so it means yesterday, which was before the change to summer time.
+  // At the test's current time, 9:30 has not come yet, so it means 9:30 yesterday, before daylight saving time began.
   ['9:30:15', '2026-03-28T08:30:15Z', 999],
   ['03:10 UTC', '2026-03-29T03:10:00Z', 59_999],
   ['23:00-08:00', '2026-03-28T07:00:00Z', 59_999],

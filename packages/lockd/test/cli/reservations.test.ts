@@ -14,7 +14,8 @@ vi.mock('../../src/cli/client/connection.ts', () => ({
 const HOUR_MS = 3_600_000;
 
 /**
- * Returns the lock table after a recovery from a cluster in which keyed locks held two of the three permits of `pool`.
+ * Returns the lock table after a recovery from a cluster in which HTTP or Redis locks held two of the three permits of
+ * `pool`.
  */
 function recovered(): TableFixture {
   const [lost, next] = [new TableFixture(), new TableFixture()];
@@ -26,7 +27,7 @@ function why(fixture: TableFixture): string {
   return explain([fixture.table.inspect('pool') ?? expect.unreachable()], 0).join(' ');
 }
 
-test('lockd why lists the semaphore permits that stay reserved for keyed locks after lockd recover', () => {
+test('lockd why lists the semaphore permits of HTTP or Redis clients that stay reserved after lockd recover', () => {
   const fixture = recovered();
   fixture.open('holder').acquire('pool', 0, { permits: 3 });
   expect(why(fixture)).toContain(
@@ -44,7 +45,7 @@ test('lockd why reports the lockDelay of an expired shared holder while another 
   );
 });
 
-test('lockd release --force warns that the holder of a keyed lock from before lockd recover may still be working', async () => {
+test('lockd release --force warns that the holder of an HTTP or Redis lock from before lockd recover may still be working', async () => {
   client.inspect.mockReturnValue(recovered().table.inspect('pool'));
   const stdout = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   await release('pool', new Settings({ force: true }, {}));

@@ -81,18 +81,21 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
   test.each([
     ['refuses to run if a port accepts TLS', () => createTlsServer(), 1],
     ['ignores a proxy without a node behind it', () => createServer((socket) => socket.destroy()), 0],
-  ])('when it checks peer addresses and endpoints for running nodes, lockd recover %s', async (_, serverOf, code) => {
-    const server = serverOf();
-    await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));
-    const asPeer = await recover('n2', `peer-${code}`, ['n2', 'n3']);
-    const asEndpoint = await recover('n2', `endpoint-${code}`, ['n2'], '--endpoints', `127.0.0.1:${ports.n3}`);
-    await new Promise((resolve) => server.close(resolve));
-    const stderr = code === 0 ? '' : (expect.stringContaining(`127.0.0.1:${ports.n3} responds`) as string);
-    expect([asPeer, asEndpoint]).toMatchObject([
-      { code, stderr },
-      { code, stderr },
-    ]);
-  });
+  ])(
+    'when lockd recover checks whether nodes of the old cluster are still running, it %s',
+    async (_, serverOf, code) => {
+      const server = serverOf();
+      await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));
+      const asPeer = await recover('n2', `peer-${code}`, ['n2', 'n3']);
+      const asEndpoint = await recover('n2', `endpoint-${code}`, ['n2'], '--endpoints', `127.0.0.1:${ports.n3}`);
+      await new Promise((resolve) => server.close(resolve));
+      const stderr = code === 0 ? '' : (expect.stringContaining(`127.0.0.1:${ports.n3} responds`) as string);
+      expect([asPeer, asEndpoint]).toMatchObject([
+        { code, stderr },
+        { code, stderr },
+      ]);
+    },
+  );
 
   test('if lockd recover is run on two machines of one cluster, one node serves and the other is quarantined', async () => {
     const members: Name[] = ['n1', 'n2', 'n3'];

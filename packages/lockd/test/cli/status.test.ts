@@ -51,7 +51,8 @@ test('lockd status shows one row for a member that is also queried at a second a
   ];
   expect(await nodesOf(`ws://127.0.0.1:${here}`)).toEqual(both);
   expect(await nodesOf(`ws://127.0.0.1:${here}`, `ws://localhost:${gone}`)).toEqual(both);
-  // Every member already has a row for its own endpoint, so this unreachable endpoint gets an extra row.
+  // An unreachable endpoint could be a second address of an unreachable member. Here every member's own address is
+  // among the endpoints too, so `stranger` is shown as a separate row.
   const stranger = `ws://localhost:${inside}`;
   expect(await nodesOf(`ws://127.0.0.1:${here}`, `ws://127.0.0.1:${gone}`, stranger)).toEqual([
     ...both,

@@ -140,7 +140,8 @@ const permit =
     client.semaphore('a', { limit }).withPermit(body);
 const SHARED = lock('a', { mode: 'shared' });
 
-// One client holds `a` and waits for `b`. The other holds `b` and waits for `a`, after a third has made its request.
+// One client holds `a` and waits for `b`. A second client holds `b` and requests `a`, after a third client has made its
+// own request.
 test.each<[string, boolean, { holds?: Take; third?: Take; waits?: Take; options?: TestConnectOptions }]>([
   ['two nested locks', true, {}],
   ['a writer behind two readers, of which one waits', true, { holds: SHARED, third: SHARED }],

@@ -30,7 +30,7 @@ const held = (name: string, session: number, waitsFor?: string, isCertain = true
 });
 
 describe('lockd why', () => {
-  test('lockd why reports when a keyed lock expires, and that one restored by lockd recover may be reserved without expiry', () => {
+  test('lockd why reports when an HTTP or Redis lock expires, and that one restored by lockd recover may be reserved without expiry', () => {
     const holders = [{ session: 7, handle: 0, token: 7, mode: 'exclusive', isKeyed: true, restMs: 5000 }] as const;
     expect(explain([{ ...nothing, holders, holderCount: 1 }], 0)).toEqual([
       'report is held by keyed lock 7. Unless it is extended or released, it expires within 5 s.',

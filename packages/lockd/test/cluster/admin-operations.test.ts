@@ -227,7 +227,7 @@ describe('admin operations on the leader', () => {
     cluster.heard('n3', cluster.lastIndex);
     clock.advance(100);
     expect(answer.value).toMatchObject({ ok: true });
-    // The wait for a follower that never responds is bounded.
+    // The leader waits only for a limited time for a follower that never responds.
     cluster.voters = ['n1', 'n2', 'n3'].map(node);
     cluster.heard('n3', 0, 'probe');
     const refusal = ask('member-remove', { name: 'n2' });

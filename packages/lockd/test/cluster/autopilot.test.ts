@@ -219,7 +219,7 @@ describe('join and leave requests', () => {
     expect(addresses.onDiscovered.mock.calls).toEqual([[new Map([['x', 'again:7100']])]]);
   });
 
-  test("an instance that repeats its join request keeps the cluster's last free slot, until it leaves or stops asking", () => {
+  test('when the cluster has room for one more member, the leader reserves it for the first instance that asks to join, until that instance stops asking', () => {
     const { roster, clock } = leaderOf('A B C d e f');
     const join = (...names: string[]) => names.map((name) => roster.join(request(name)));
     expect(join('x', 'y', 'x')).toEqual(['waiting', 'full', 'waiting']);

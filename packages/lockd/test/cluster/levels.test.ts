@@ -64,7 +64,8 @@ describe('the recorded time of an upgrade', () => {
     try {
       expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
       expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
-      // The jump from 6 to 8 means that start number 7 was by an older version, which does not write the file.
+      // The third argument counts the node's starts. Skipping 7 simulates one start by an older lockd version, which
+      // does not write upgraded.json.
       expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
       expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);
       // If the clock was set back, the elapsed time is unknown.

@@ -82,7 +82,7 @@ describe("the directory of a port of 'this-machine'", () => {
     expect(readdirSync(join(records(), '1'))).toHaveLength(1);
   });
 
-  test("with peers: 'this-machine', a process whose own default directory has data keeps it, and warns that the port has two directories", () => {
+  test("with peers: 'this-machine', a process keeps using its default directory if that has data, and warns that other processes on the port use another one", () => {
     for (const name of ['shell', 'cron']) fill(at(name));
     expect(directoryOfPort(1, at('shell'), 'update')).toEqual({ dataDir: at('shell') });
     expect(directoryOfPort(1, at('cron'), 'update')).toEqual({
@@ -120,7 +120,7 @@ describe("the directory of a port of 'this-machine'", () => {
     },
   );
 
-  test("the data directory of a 'this-machine' port is not recorded for other processes by the CLI, or if it is a temporary directory", () => {
+  test("with peers: 'this-machine', neither the CLI nor a process with a temporary data directory sets the directory that other processes on the port use", () => {
     directoryOfPort(1, at('shell'), 'read');
     vi.stubEnv('HOME', '/srv/account');
     expect([start('one'), start('two')]).toEqual([at('one'), at('two')]);

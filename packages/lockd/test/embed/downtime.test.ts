@@ -24,8 +24,8 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
   script.child.kill('SIGKILL');
   await once(script.child, 'exit');
 
-  // Wait for 7/6 of the TTL, plus one second because the node records its running time that far ahead, plus the
-  // rounding of the system uptime.
+  // Wait until the killed script's session has certainly expired: 7/6 of its TTL, plus one second because the node
+  // records itself as running one second ahead, plus the rounding of the system uptime.
   const machine = localMachine(dataDir, '');
   const expiredMs = machine.uptimeMs() + 3400 + 4 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);

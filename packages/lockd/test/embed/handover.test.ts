@@ -27,7 +27,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(5000);
   });
 
-  test('a later call waits for the vote handover anew if the other process that kept the machine in the cluster has exited', async () => {
+  test('if an instance stayed in the cluster because another process needed it, and that process has exited, the next leave waits for the vote handover', async () => {
     const { handover, time, phases } = setUp('staying');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -37,7 +37,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(63_000);
   });
 
-  test('waiting for the vote handover sends no request once the machine has left the cluster', async () => {
+  test('once an embedded instance has left the cluster, waiting again for it to hand over its vote sends no further request', async () => {
     const { handover, register } = setUp('left');
     handover.request(() => true);
     await handover.wait(() => 5000);

@@ -14,7 +14,7 @@ test.each([
   ['embed a, embed b, leave a, embed c, close c, close a', true],
   ['embed a, embed b, leave a, leave b, embed c, close a', true],
 ])(
-  'after its embedded clients make the calls "%s", the process is leaving the cluster: %s',
+  'whether a process leaves the cluster depends on the order of its clients\' embed(), leave() and close() calls (calls: "%s", leaving: %s)',
   async (steps, expected) => {
     let isLeaving = false;
     const instance: Partial<Instance> = {

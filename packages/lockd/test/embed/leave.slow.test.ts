@@ -115,7 +115,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('a machine leaves the cluster when its last process closes right after the others were killed', async () => {
+  test('an embedded instance leaves the cluster if the last of the processes that share it calls close() right after the others were killed', async () => {
     const [other, last, ...killed] = await workersOfVoter(3).then(
       ([client, ...all]) => [client, ...all.toReversed()] as const,
     );
@@ -125,7 +125,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('a machine stays a member if one process calls leave() while the node moves to another, and leaves when that other is killed', async () => {
+  test("a machine stays in the cluster if one of its processes calls leave() just after the node's process was killed, and leaves when the remaining process is killed", async () => {
     const [other, host, leaver, stayer] = (await workersOfVoter(3)) as [EmbeddedClient, Worker, Worker, Worker];
     const { members } = await other.status();
     host.child.kill('SIGKILL');

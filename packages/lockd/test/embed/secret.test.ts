@@ -139,7 +139,7 @@ describe('LOCKD_SECRET', () => {
     [{}, { LOCKD_PEERS: 'a', LOCKD_ENDPOINTS: 'b' }, 'ws://b:7101', false],
     [{}, { LOCKD_PEERS: 'n1=a:7201', LOCKD_SECRET: '' }, 'ws://127.0.0.1:7101', false],
   ])(
-    'with LOCKD_SECRET set, the flags %j and the variables %j, a CLI command connects to %s',
+    'with LOCKD_SECRET set, the CLI chooses its endpoints from its flags and environment (flags %j, variables %j, connects to %s)',
     (flags, variables, endpoint, hasSecret) => {
       const settings = new Settings(flags, { LOCKD_SECRET: OLD, ...variables }, undefined, declared);
       expect(givenEndpoints(settings)[0]).toBe(endpoint);

@@ -75,7 +75,7 @@ export class DistantNodes {
     return this.#time.pass(ms);
   }
 
-  /** Lets time pass until `isDone`, and returns how many hops that took. */
+  /** Lets time pass until `isDone` returns true, and returns the elapsed time in one-way network delays (hops). */
   async hopsUntil(isDone: () => boolean): Promise<number> {
     const begunUs = this.#time.nowUs;
     await this.#time.pass(TIMEOUT_MS, isDone);
@@ -83,7 +83,7 @@ export class DistantNodes {
     return (this.#time.nowUs - begunUs) / 1000 / this.#hopMs;
   }
 
-  /** Lets time pass until the promise has settled, and returns how many hops that took. */
+  /** Lets time pass until the promise has settled, and returns the elapsed time in one-way network delays (hops). */
   async hopsOf(promise: Promise<unknown>): Promise<number> {
     let isSettled = false;
     const settled = (): void => {

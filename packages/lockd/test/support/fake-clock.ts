@@ -11,7 +11,7 @@ interface Timer {
 export class FakeClock implements Clock, ClientClock {
   /** In the order of their creation. */
   readonly timers = new Set<Timer>();
-  /** The end-of-turn callbacks. */
+  /** The callbacks that wait for the end of the current event loop iteration. */
   readonly turns: (() => void)[] = [];
   #nowMs: number;
   #wallOffsetMs: number;

@@ -220,8 +220,8 @@ export class FixtureNode {
    */
   turn(): void {
     this.clock.endTurn();
-    // Propose again, because peer messages arrive synchronously in this fixture. One that arrives during an iteration
-    // schedules no further iteration.
+    // This fixture delivers peer messages synchronously, and one that arrives during a main loop iteration schedules no
+    // further iteration. Propose the commands from such messages here.
     this.gateway.propose();
     this.#sink.onApply(0, 0);
     this.#fixture.applyTo(this.table, this.#sink);

@@ -193,11 +193,14 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
   },
 };
 
-test.each(LINES)('the migration guide’s replacement for %s works: %s', async (_there, here = '') => {
-  const check = CHECKS[here];
-  expect(check, 'a check of this line').toBeDefined();
-  await check?.(here);
-});
+test.each(LINES)(
+  'the lockd code that the migration guide gives in place of %s works as described: %s',
+  async (_there, here = '') => {
+    const check = CHECKS[here];
+    expect(check, 'a check of this line').toBeDefined();
+    await check?.(here);
+  },
+);
 
 test('every snippet that the migration guide’s tests check still appears in the guide', () => {
   expect(LINES.length).toBeGreaterThan(20);

@@ -331,7 +331,7 @@ test('the warning about a test cluster’s stopped clock is emitted only once, a
   notice.moved();
   notice.moved();
   await pass();
-  // There was activity after the timer had started, so the first timeout did not look for a cause.
+  // `moved()` reported activity after the timer had started, so the first timeout consumed none of the `causes`.
   expect(causes).toHaveLength(3);
   await pass();
   expect([causes.length, told, due]).toEqual([2, [], []]);

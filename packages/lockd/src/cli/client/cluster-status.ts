@@ -148,7 +148,7 @@ export async function clusterStatusBy(
     newestTerm = Math.max(newestTerm, status.term);
     if (status.role === 'leader' && status.term >= (leader?.term ?? -1)) leader = status;
   }
-  // A leader that is unreachable from here may still be the leader, so trust the nodes with the newest term.
+  // The leader may be unreachable from this machine. In that case take its name from a node with the newest term.
   const informed = [...answers.values()].find(
     (answer) => answer.isReachable && answer.status.term === newestTerm && answer.status.leader !== null,
   );

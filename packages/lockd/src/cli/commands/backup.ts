@@ -98,7 +98,8 @@ async function download(connection: NodeConnection, path: string, settings: Sett
       downloadedBytes += chunk.length;
       if (realClock.nowMs() - printedMs < PROGRESS_MS) continue;
       printedMs = realClock.nowMs();
-      // Halve the count, because the snapshot is downloaded twice in order to remove the secrets from it.
+      // Report half of the downloaded bytes, because the snapshot is downloaded twice in order to remove the secrets
+      // from it.
       const bytes = Math.floor(downloadedBytes / 2);
       if (settings.isJson) printJson({ event: 'progress', bytes, byteLength });
       else printError(`${sizeOf(bytes)} of ${sizeOf(byteLength)}`);
@@ -115,8 +116,8 @@ async function download(connection: NodeConnection, path: string, settings: Sett
   } catch (error) {
     if (interruption !== undefined) throw new CommandFailure(`interrupted. ${outcome}`, exitCodeFor(interruption));
     const { code } = error as NodeJS.ErrnoException;
-    // After a node's failure, the caller retries on another node. That is not possible with stdout, which already has
-    // part of the backup.
+    // Rethrow a node's failure, so that the caller retries on another node. A backup to stdout cannot be retried,
+    // because part of it has already been written.
     if (code === undefined && !(error instanceof BackupFileError) && !isStdout) throw error;
     const reason = code === 'ENOSPC' ? 'the disk is full' : reasonOf(error);
     throw new CommandFailure(`${isStdout ? 'the backup' : path} cannot be written: ${reason}. ${outcome}`, EXIT.failed);

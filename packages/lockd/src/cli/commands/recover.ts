@@ -157,7 +157,8 @@ async function refuseIfRunning({ clients, peers }: OldAddresses, access: Access)
       living.push(`${name} at ${url}`);
     }
   }
-  // If a peer port needs TLS, only the client port can show that the node is empty, and therefore harmless.
+  // A peer port that requires TLS does not reveal whether its node has data. Count that node as running, unless its
+  // client port has reported that it is empty.
   for (const { name, address, isCertain } of atPeerPorts)
     if (!found.has(name) && (isCertain || !empty.has(name))) living.push(`${name} at ${address}`);
   if (living.length === 0) return;

@@ -65,8 +65,8 @@ async function testWrite(settings: Settings): Promise<Voter[]> {
     const hasStored = ({ reachable, lag, matchIndex = lastIndex - lag }: Replica): boolean =>
       reachable && matchIndex >= wanted;
     const voters = (answer['members'] as readonly Replica[]).filter(({ role }) => role === 'voter');
-    // A leader before 0.3.0 does not report its own log position, but steps down if its disk hangs. In that case wait
-    // for the full timeout, to give it time to do so.
+    // A leader before 0.3.0 does not report its own log position, so a hung disk shows only when that leader steps
+    // down. With such a leader, wait for the full timeout, to give it time to step down.
     const isExact = voters.every(({ matchIndex }) => matchIndex !== undefined);
     if (isLast || (isExact && voters.every(hasStored)))
       return voters.map((voter) => ({ name: voter.name, hasStored: hasStored(voter) }));

@@ -210,7 +210,8 @@ export function misspeltVariables(environment: NodeJS.ProcessEnv, settings: read
     if (!/^lockd/i.test(variable) || known.includes(variable)) return [];
     const near = known.filter((name) => stemOf(name) === stemOf(variable));
     const meant = near.find((name) => lettersOf(variable).startsWith(lettersOf(name))) ?? near[0];
-    // If the correct variable is set too, the other one probably has another purpose.
+    // Do not report a misspelling if the correctly spelled variable is set too. The similar variable then probably has
+    // another purpose.
     return meant === undefined || environment[meant] !== undefined ? [] : [{ variable, meant }];
   });
 }

@@ -45,7 +45,7 @@ export class ProcessGroup {
   }
 }
 
-/** Names the members in a message: `sleep (pid 123), sh (pid 124) and 2 more`. */
+/** Lists processes for a message, like `sleep (pid 123), sh (pid 124) and 2 more`. */
 export function named(members: readonly GroupMember[]): string {
   const names = members.slice(0, NAMED_MAX).map(({ pid, command }) => `${command} (pid ${pid})`);
   const more = members.length - names.length;

@@ -32,7 +32,10 @@ done
 kill -KILL "-$group"
 stop_timer`;
 
-/** The lock's remaining time is sent to the watchdog again after a quarter of it, but not more often than this. */
+/**
+ * `lockd run` sends the watchdog the lock's remaining time whenever a quarter of that time has passed, but at most once
+ * in this interval.
+ */
 const SHORTEST_PAUSE_MS = 250;
 
 /**

@@ -42,7 +42,7 @@ export function isReachable({ name: own, peers = [] }: NodeStatus, { name }: Mem
   return name === own || peers.includes(name);
 }
 
-/** Judges the cluster by the status of one node, and adds the problems that others report. */
+/** Computes the cluster's health summary from the status of one node, plus the problems that other nodes report. */
 export function verdictOf(status: DashboardStatus): Verdict {
   const { name, role, leader, members, others } = status;
   const nodes = [status, ...(others ?? [])];

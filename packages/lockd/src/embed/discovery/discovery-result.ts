@@ -28,9 +28,9 @@ export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): D
   const clusters = [...new Map(known.map(({ cluster }) => [cluster.id, cluster])).values()].sort(
     (one, other) => other.firstIndex - one.firstIndex,
   );
-  // The later cluster wins, because clients only switch to a cluster whose log starts at a higher index. Unless it
-  // names the earlier cluster in `replaces`, it must have a leader: it could be left over from an interrupted `lockd
-  // init`.
+  // A later cluster supersedes an earlier one, because clients only switch to a log that starts at a higher index. The
+  // later cluster must either name the earlier one in `replaces` or have a leader. Otherwise it could be left over from
+  // an interrupted `lockd init`.
   const replaces = (later: ClusterRecord, earlier: ClusterRecord): boolean =>
     later.replaces === earlier.id || (isLater(later, earlier) && isLed(later));
   const current = clusters.filter((cluster) => !clusters.some((other) => replaces(other, cluster)));
@@ -45,8 +45,9 @@ export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): D
   }
   cluster ??= live[0] ?? current[0];
   if (cluster === undefined) return withoutCluster(probe);
-  // After a clean restart, an instance has only its cluster's ID and no log. If `secret` or `peers` seems to be wrong,
-  // report that instead of a lost quorum, so that the instance stays unready and the deploy stops.
+  // After a clean restart, an instance knows only its cluster's ID, and has no log. If it then finds no leader and
+  // `secret` or `peers` seems to be wrong, report that instead of a lost quorum, so that the instance stays unready and
+  // the deploy stops.
   const isMisconfigured = probe.discoveryProblem !== undefined || probe.unreachable.some(({ mayBeNode }) => mayBeNode);
   if (isMisconfigured && known.every(({ isRemembered }) => isRemembered)) return withoutCluster(probe);
 

@@ -57,7 +57,9 @@ export interface InitResult {
   readonly clusterId: string;
   /** Address of the leader's client port. */
   readonly leader: string;
-  /** Whether an earlier call with the same `replaces` had created the cluster. */
+  /**
+   * Whether the replacement cluster already existed, because an earlier `init` with the same `replaces` had created it.
+   */
   readonly already: boolean;
 }
 
@@ -78,8 +80,8 @@ export async function initCluster(request: InitRequest, environment: InitEnviron
 }
 
 /**
- * Returns the family ID that all clusters of these pods share. A client switches to a new cluster only if it has the
- * family ID of the client's previous cluster.
+ * Returns the family ID, which links all clusters that these pods create one after another. A client switches to a new
+ * cluster only if that cluster has the same family ID as its previous one.
  */
 export function familyOf({ namespace, selector }: Pick<PodReport, 'namespace' | 'selector'>): string {
   return `kubernetes-${createHash('sha256').update(`${namespace}/${selector}`).digest('hex').slice(0, 24)}`;
@@ -100,11 +102,13 @@ export class Init {
   readonly #connections = new Map<string, ControlConnection>();
   /** The instances that this run has reserved against concurrent runs, by `Report.id`. */
   #instances = new Map<string, Reserved>();
-  /** The instances that were unreachable when the operator was asked about a replacement. Undefined before that. */
+  /**
+   * The unreachable instances that the operator was asked to confirm as gone for good. Undefined until that question.
+   */
   #writtenOff: readonly Unreachable[] | undefined;
   /** The summaries of all quarantined logs, including those of instances that have stopped since. */
   readonly #summaries: LogSummary[] = [];
-  /** The assumptions and warnings about the pause that were already printed. */
+  /** The messages about the wait for old locks to expire that were already printed, so that none is repeated. */
   readonly #announced = new Set<string>();
   #cancelRenewal: () => void = () => {};
 
@@ -132,7 +136,8 @@ export class Init {
       notify(`Waiting ${durationText(pauseMs - waitedMs)} for the locks of the earlier cluster to expire.`);
       await this.#wait(pauseMs - waitedMs);
       waitedMs = pauseMs;
-      // An instance that has started during the pause may know of longer leases, which extend the pause.
+      // An instance that has started during the wait for old locks to expire may know of longer leases, which extend
+      // that wait.
       done = await this.#reserveAll();
     }
     return done;
@@ -170,8 +175,8 @@ export class Init {
   }
 
   /**
-   * Reserves the instances from `probe`, so that they join or create no other cluster, and refreshes their reports. The
-   * later steps apply to exactly these instances.
+   * Reserves the `found` instances for this run of `lockd init`, so that they join or create no other cluster, and
+   * refreshes their status reports. All later steps apply to exactly these instances.
    */
   async reserve(found: ReadonlyMap<string, Reserved>): Promise<void> {
     const advertised = [...found.values()].map(({ report }) => report.client);
@@ -260,7 +265,8 @@ export class Init {
       if (cluster === null) continue;
       const isReplaced = lost !== undefined && (cluster.id === lost.id || isLater(lost, cluster));
       if (isReplaced && leader === null) continue;
-      // An instance that only remembers an unrelated cluster, and has no log of it, will join the new cluster.
+      // An instance that only remembers an unrelated cluster, and has no log of it, is no obstacle: it will join the
+      // new cluster.
       if (isRemembered === true && lost !== undefined && cluster.family !== lost.family) continue;
       const belongs = `${addressOf(client)} belongs to cluster ${cluster.id}`;
       if (leader !== null)
@@ -369,11 +375,13 @@ export class Init {
     if (founder.summary !== undefined) this.#announceReservations(founder.summary);
     const above = Math.max(...[...this.#reports, ...this.#summaries].map((each) => each.index));
     const pod = instances.find(({ report }) => report.pod !== undefined)?.report.pod;
-    // An instance that never joined the lost cluster may still have seen it, and so know its family ID.
+    // The new cluster needs the lost cluster's family ID, which clients check before they switch. An instance that only
+    // discovered the lost cluster, without joining it, may know that ID too.
     const seen = this.#reports.find(({ lastFound }) => lastFound?.id === replaces)?.lastFound;
     const family = (this.#lostCluster(this.#reports) ?? seen)?.family ?? (pod === undefined ? replaces : familyOf(pod));
     const lineage = automatic && { ...automatic, origin: { ...automatic.origin, recoveredIndex: index } };
-    // In Kubernetes, a new cluster always counts as the successor of any earlier cluster of these pods.
+    // In Kubernetes, `replaces` is set even for a plain `lockd init`, so that the new cluster supersedes any earlier
+    // cluster of these pods.
     const args = { replaces: replaces ?? family, family, above, ...lineage };
     const { cluster } = await ask(founder, 'bootstrap', args, DISK_TIMEOUT_MS);
     if (!isClusterRecord(cluster)) throw malformed(founder);

@@ -34,21 +34,24 @@ export const MAX_HOST_IN_NAME = 48;
 
 export interface ClusterRecord {
   readonly id: string;
-  /** ID of the original cluster that this one has replaced, directly or not. Clients switch only within a family. */
+  /**
+   * ID of the first cluster in this cluster's chain of replacements. Clients switch to a new cluster only if it has the
+   * same `family`.
+   */
   readonly family: string;
   /** The first index of the cluster's log. A replacement cluster starts at a higher index. */
   readonly firstIndex: number;
   /** ID of the cluster that `lockd init --replaces` named. */
   readonly replaces: string | null;
-  /** Set if the instances created the cluster automatically, without an operator. */
+  /** How and when the cluster was created, if the instances created it automatically, without an operator. */
   readonly origin?: Origin | undefined;
 }
 
-/** Why and when instances have created a cluster by themselves. */
+/** Records why and when the instances created a cluster automatically, without `lockd init`. */
 export interface Origin {
   /** `created` if no instance knew an earlier cluster. */
   readonly kind: 'created' | 'replaced';
-  /** Unix time. */
+  /** When the cluster was created, in Unix milliseconds. */
   readonly atMs: number;
   /** Last index of the log that the cluster was recovered from, or 0 if no log survived. */
   readonly recoveredIndex: number;
@@ -71,7 +74,7 @@ export interface PodReport {
 export interface LogReport {
   /** Last index of the log. */
   readonly index: number;
-  /** Whether the directory was ever detected as a copy. */
+  /** Whether the data directory was ever detected to be a copy of another node's directory. */
   readonly isCopy: boolean;
   /** Whether the member is the only voter. */
   readonly isSoleVoter: boolean;
@@ -106,8 +109,8 @@ export interface Report {
   /** The cluster that the instance has joined, or null. */
   readonly cluster: ClusterRecord | null;
   /**
-   * Whether the instance has only a note of `cluster` from an earlier start, and would join another cluster. Absent
-   * before 0.4.0.
+   * Whether the instance only remembers `cluster` from an earlier start, has no log of it, and would join another
+   * cluster. Absent before 0.4.0.
    */
   readonly isRemembered?: boolean | undefined;
   /** The last cluster that the instance has found among its peers, if that is not `cluster`. Absent before 0.4.0. */
@@ -142,7 +145,10 @@ export interface LogSummary extends PauseCoverage {
   readonly term: number;
   /** Time until the locks in this log have expired, unless the request gave its own `pauseMs`. */
   readonly pauseMs: number;
-  /** Some names of the keyed locks without expiry in this log. `withoutExpiryCount` has the total. Absent if none. */
+  /**
+   * Some names of the HTTP or Redis locks in this log that never expire. `withoutExpiryCount` has the total. Absent if
+   * none.
+   */
   readonly withoutExpiry?: readonly string[];
   readonly withoutExpiryCount?: number;
 }
@@ -164,13 +170,14 @@ export function addressOf(client: string): string {
 
 /** Whether `later` was created, directly or not, to replace `earlier` or a cluster that `earlier` replaced. */
 export function isLater(later: ClusterRecord, earlier: ClusterRecord): boolean {
-  // If no instance knew the family ID of a replaced cluster, the successor uses that cluster's own ID as its family.
+  // `later.family` is normally `earlier.family`. It is `earlier.id` if no instance knew that family ID when `later` was
+  // created.
   return [earlier.family, earlier.id].includes(later.family) && later.firstIndex > earlier.firstIndex;
 }
 
 /**
- * Like `isLater`, but also true if `later` names `earlier` in `replaces`. Their family IDs differ if no instance knew
- * the family of `earlier` when it was replaced.
+ * Whether the cluster `later` has replaced `earlier`. Unlike `isLater`, this is also true if `later.replaces` names
+ * `earlier` but their `family` IDs differ, as when no instance knew the old ID at the time of the replacement.
  */
 export function isSuccessor(later: ClusterRecord, earlier: ClusterRecord): boolean {
   return later.replaces === earlier.id || isLater(later, earlier);

@@ -20,8 +20,8 @@ const MAX_LISTS = 5;
 const POLL_MS = 250;
 const RETRY_MS = 1000;
 /**
- * After the wait for old locks to expire, a starting pod gets this long to respond. The instances stay reserved
- * meanwhile, so a longer time would block `lockd init --force`.
+ * After the wait for old locks to expire, a starting pod gets this long to respond. Keep it short, because `lockd init
+ * --force` cannot run while the automatic attempt has the instances reserved.
  */
 const AFTER_PAUSE_MS = 30_000;
 const MAX_MISSING_VOTERS = 12;
@@ -36,12 +36,13 @@ export interface AutoInitDependencies extends Dialer {
   readonly notify: (line: string) => void;
   /** Receives what the procedure is waiting for. */
   readonly onProgress: (reason: string) => void;
-  /** Receives the client URLs of other pods of the namespace that know a cluster. */
+  /** Receives the client URLs of pods outside the label selector that know a cluster. */
   readonly onOutsiders: (clients: readonly string[]) => void;
 }
 
 /**
- * The conditions that an attempt to create a cluster has checked no longer hold. It must start over, and wait again.
+ * Thrown if the pods or their cluster have changed during an attempt to create a cluster. The attempt must start over,
+ * including its wait for old locks to expire.
  */
 class OutdatedError extends Error {}
 
@@ -49,7 +50,8 @@ class OutdatedError extends Error {}
 export class BlockedError extends Error {
   readonly obstacles: readonly Obstacle[];
   /**
-   * Whether those pods do not match the selector. Such a pod may have granted locks while this instance was waiting.
+   * Whether the blocking pods are outside the label selector. Such a pod may have granted locks while this instance was
+   * waiting for old locks to expire.
    */
   readonly isOutside: boolean;
 
@@ -117,16 +119,20 @@ export class AutoInit {
   readonly #init: Init;
   /** The connection that reserves this pod's own instance. While it is open, no other pod can create a cluster. */
   #own: ControlConnection | undefined;
-  /** UIDs of the pods whose old nodes were stopped. Set when the wait for old locks to expire begins. */
+  /**
+   * UIDs of the pods whose nodes this attempt has stopped, because they belong to the lost cluster. Set when the wait
+   * for old locks to expire begins.
+   */
   #quarantined: ReadonlySet<string | undefined> | undefined;
   #isAborted = false;
 
-  /** `plan` comes from an earlier observation, and is checked again. */
+  /** `plan` says which cluster to replace. It comes from an earlier look at the pods, so `run` validates it again. */
   constructor(plan: Plan, dependencies: AutoInitDependencies) {
     const { clock, dial, notify } = dependencies;
     this.#dependencies = dependencies;
     this.#plan = plan;
-    // The first start of an application looks the same as the loss of all its pods, so always act as a replacement.
+    // The first start of an application looks the same as a restart after all its pods were lost, so always proceed as
+    // if an earlier cluster were being replaced.
     const request = { replaces: plan.lost?.id ?? plan.family };
     this.#init = new Init(request, { clock, dial, notify, discover: async () => [] });
   }
@@ -196,8 +202,8 @@ export class AutoInit {
       const isReserved = (pod: Pod): boolean => reserved.some(({ report }) => report.pod?.uid === pod.uid);
       pods = await api.list({ selector: self.selector });
       if (pods.some((pod) => mayRun(pod) && !isReserved(pod))) continue;
-      // Confirm that every reservation has lasted. If one ended before the list was read, that instance may have joined
-      // or created a cluster unnoticed.
+      // Confirm that every instance is still reserved for this attempt. If a reservation ended before the pod list was
+      // read, that instance may have joined or created a cluster unnoticed.
       const confirmed = await this.#reserve(pods);
       if (confirmed.every(({ connection }) => reserved.some((each) => each.connection === connection)))
         return confirmed;
@@ -220,8 +226,8 @@ export class AutoInit {
       if (this.#quarantined === undefined && (verdict.waitMs > 0 || verdict.plan.lost?.id !== this.#plan.lost?.id))
         throw new OutdatedError('the cluster has changed');
     };
-    // Check before reserving, so as not to disturb a running cluster, and again afterwards, when the instances can no
-    // longer change their cluster.
+    // Validate the pods' reports twice: before reserving their instances, so as not to disturb a running cluster, and
+    // afterwards, when the instances can no longer join or create a cluster.
     check();
     await this.#init.reserve(found);
     check();
@@ -230,7 +236,8 @@ export class AutoInit {
   }
 
   /**
-   * Throws if a pod reports a cluster that was not stopped before the wait, and so may have granted locks during it.
+   * Throws if a pod reports a cluster that was not stopped before the wait for old locks to expire, and so may have
+   * granted locks during that wait.
    */
   #checkNoNewCluster(reports: readonly Report[], quarantined: ReadonlySet<string | undefined>): void {
     const { lost } = this.#plan;

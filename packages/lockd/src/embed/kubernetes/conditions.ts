@@ -37,7 +37,10 @@ export interface Plan {
 export type Verdict =
   | { readonly type: 'has-leader' }
   | { readonly type: 'blocked'; readonly plan: Plan; readonly obstacles: readonly Obstacle[] }
-  /** A new cluster may be created after `waitMs`. Until then, the old cluster may still elect a leader. */
+  /**
+   * Nothing prevents a new cluster, but it must wait for `waitMs`, during which the old cluster may still elect a
+   * leader.
+   */
   | { readonly type: 'clear'; readonly plan: Plan; readonly waitMs: number };
 
 /**
@@ -67,7 +70,8 @@ export function judge(observation: Observation, self: PodIdentity, clientOf: (ip
     const reason = objectionTo(pod, observation, self, clientOf) ?? foreignClusterIn(pod, reports, lost);
     return reason === undefined ? [] : [{ name: pod.name, reason }];
   });
-  // Other instances query only the listed pods. If this pod is not listed, they would not notice its attempt.
+  // Other instances query only the pods in the list. If this pod is missing from it, they would not notice that this
+  // pod is creating a cluster.
   if (!listed.some(({ uid }) => uid === self.uid))
     obstacles.push({ name: self.name, reason: 'runs this instance, but is not listed as running' });
   if (obstacles.length > 0) return { type: 'blocked', plan, obstacles };
@@ -127,8 +131,8 @@ export function objectionOfOutsider(report: Report, self: PodIdentity): string |
   const { cluster, pod } = report;
   if (isOfOtherNamespace(report, self)) return undefined;
   if (cluster !== null) return `does not match the selector, but belongs to cluster ${cluster.id}`;
-  // While a label is being changed, both groups of pods may be about to create a cluster. The group whose selector
-  // sorts first goes ahead.
+  // While a label is being changed, the pods with the old label and those with the new one may both be about to create
+  // a cluster. To break the tie, the selector that sorts first wins.
   if (pod?.isInitializing === true && pod.selector < self.selector)
     return `is creating a cluster for the selector ${pod.selector}`;
   return undefined;

@@ -36,9 +36,12 @@ const TIMING = {
   searchMs: 10_000,
   /** The oldest pod creates the cluster. In case it cannot reach the API, each younger pod tries this much later. */
   takeOverMs: 5000,
-  /** How long the status shows a warning after a cluster was created or replaced automatically. */
+  /** How long the status warns of possible data loss after a cluster was created or replaced automatically. */
   lossWarningMs: 600_000,
-  /** A new pod waits this long for unresponsive terminating pods to end or respond, before `settled()` resolves. */
+  /**
+   * If the only unresponsive pods are terminating, a new pod waits this long for them to end or respond. After that,
+   * `settled()` resolves anyway.
+   */
   terminatingMs: 30_000,
 } as const;
 
@@ -65,8 +68,8 @@ export function openPodController(
   pod: PodEnvironment,
 ): Promise<Controller> {
   const platform = new PodPlatform(environment, pod);
-  // A cluster that was created with `dns:` or another selector has a different family ID. Announce the ID of these pods
-  // too, so that its clients switch to an automatically created cluster.
+  // Clients switch to a new cluster only if they know its family ID. A cluster created with `dns:` or another selector
+  // has a different ID from the clusters that these pods create, so tell its clients the pods' ID too.
   const node = { ...environment.node, nextFamily: familyOf(pod.identity) };
   return Controller.open({ ...environment, node, platform, discover: () => platform.discover() });
 }
@@ -94,10 +97,14 @@ class PodPlatform implements Platform {
   #attempt: AutoInit | undefined;
   /** What keeps a cluster from being created or replaced, while the instance has no leader. */
   #progress: string | undefined;
-  /** The cluster to replace according to the last check. Undefined while the instance has a leader. */
+  /**
+   * Which cluster to replace, as determined by the last check of the pods. Undefined while the instance has a leader.
+   */
   #plan: Plan | undefined;
   #checkAtMs: number;
-  /** Since when this instance could create a cluster, and is only waiting for an older pod to do so first. */
+  /**
+   * The time since which nothing has prevented a new cluster, except that an older pod has the first turn to create it.
+   */
   #clearSinceMs: number | undefined;
   #reportedClusterId: string | undefined;
 
@@ -190,18 +197,20 @@ class PodPlatform implements Platform {
   }
 
   #stateOf({ state, cluster, leader, leaderlessMs, isLeaving }: Report): Report['state'] {
-    // The pod of a dead machine stays terminating, and would otherwise keep the whole application from becoming ready.
+    // A pod on a dead machine stays in the state Terminating indefinitely. Stop waiting for such pods after a timeout,
+    // or the application would never become ready.
     const isStuck = this.#awaitsOnlyTerminating && leaderlessMs >= TIMING.terminatingMs && isLeaving !== true;
     const isUninitialized = state === 'uninitialized' || (isStuck && cluster === null && leader === null);
     if (!isUninitialized) return state;
-    // Stay unready until the namespace has been searched. Otherwise a rolling deploy could remove pods with another
-    // label before this instance has found their cluster.
+    // Report `uninitialized`, which passes readiness probes, only after a search of the namespace has found no cluster.
+    // Otherwise a rolling deploy could remove pods with another label before this instance has found their cluster.
     return this.#outsiders?.length === 0 ? 'uninitialized' : 'pending';
   }
 
   #reasonWithoutLeader({ cluster, reason, isLeaving }: Report): string | null {
     const lost = this.#plan?.lost ?? cluster ?? undefined;
-    // Before the first check, keep the general reason unless it recommends `lockd init`, which pods do not need.
+    // Until the pods have been checked, report the reason that applies outside Kubernetes. Replace that reason if it
+    // recommends `lockd init`, because pods create their cluster automatically.
     const isAdviceWrong = lost === undefined && reason?.endsWith(this.#initCommand) === true;
     const progress = this.#progress ?? (isAdviceWrong ? CREATING : undefined);
     if (progress === undefined || isLeaving === true) return reason;
@@ -261,8 +270,8 @@ class PodPlatform implements Platform {
   }
 
   /**
-   * Time between two checks. The oldest pod checks often, because it creates the cluster. The others check mainly to
-   * keep their status current.
+   * Time between two checks whether a cluster must be created. The oldest pod checks often, because it creates the
+   * cluster. The others check mainly to keep their status current.
    */
   get #intervalMs(): number {
     const { pods = [], intervalMs } = this.#list;
@@ -293,8 +302,8 @@ class PodPlatform implements Platform {
       areTerminating(unreachable, pods, clientOf);
     if (verdict.type === 'has-leader') return undefined;
 
-    // Keep the earlier plan if no pod knows the old voters any more, because an interrupted attempt stopped their
-    // nodes.
+    // An interrupted attempt may have stopped the old nodes, after which no pod reports the old voters. In that case
+    // keep the earlier plan, which still lists them.
     const isForgotten =
       verdict.plan.lost?.id === this.#plan?.lost?.id && reports.every(({ members }) => members.length === 0);
     const plan = (isForgotten ? this.#plan : undefined) ?? verdict.plan;
@@ -304,7 +313,8 @@ class PodPlatform implements Platform {
     if (failure !== undefined) throw failure;
     const rank = this.#rank;
     const active = pods.find(({ uid }) => reports.some(({ pod }) => pod?.uid === uid && pod.isInitializing));
-    // This search reserves no instance, because a reserved instance could not join a cluster that the search finds.
+    // Do not reserve the instances during this search, because a reserved instance could not join a cluster that the
+    // search finds.
     const search = async (): Promise<string | undefined> => {
       const obstacles = await searchNamespace(this.#dependencies, plan, clients);
       this.#isBlockedOutside = obstacles.length > 0;

@@ -18,13 +18,19 @@ import { GATEWAY_LIMITS } from '../../requests/limits.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 
-/** Limit on concurrent requests per connection. A well-behaved caller has one, plus the renewal of its reservation. */
+/**
+ * Limit on concurrent requests per connection. `lockd init` needs only two: one request, and the renewal that keeps the
+ * instance reserved for it.
+ */
 const MAX_PENDING_OPERATIONS = 16;
 
 export interface ControlServerDependencies {
   readonly clock: Clock;
   readonly status: () => NodeStatus;
-  /** Returns the reason why a client cannot open a session at this instance. Called when a client has tried to. */
+  /**
+   * Called when a client tries to open a session that this instance cannot serve. Returns the reason to send to the
+   * client.
+   */
   readonly turnAway: () => string;
   /** Handles an operation of a control connection. Never rejects. */
   readonly control: (op: string, args: Readonly<Record<string, unknown>>, from: Connection) => Promise<AdminAnswer>;

@@ -51,8 +51,8 @@ const PROBES = {
 } as const;
 
 /**
- * A member with a leader spreads the queries of a probe by this much. Its node runs on the same thread, and a burst of
- * TLS handshakes would delay commits.
+ * Delay between a member's status queries to other instances while it has a leader. Its node runs on the same thread,
+ * so a burst of TLS handshakes would delay commits.
  */
 const QUERY_SPACING_MS = 40;
 
@@ -67,11 +67,17 @@ export interface Target {
 /** What this instance has learned by querying (probing) the other instances. */
 interface Discovery extends Evidence {
   readonly unreachable: readonly Unreachable[];
-  /** The last cluster that a probe has found. `lockd init --replaces` may have no other source for its family ID. */
+  /**
+   * The last cluster that this instance has found among its peers. It is kept because `lockd init --replaces` may have
+   * no other source for that cluster's `family`.
+   */
   readonly lastFound?: ClusterRecord | undefined;
   /** For how long the probes have found no cluster, excluding the time in which discovery failed. */
   readonly noClusterMs: number;
-  /** The part of `noClusterMs` in which discovery listed this instance, which shows that its result was not stale. */
+  /**
+   * The part of `noClusterMs` (the time without finding a cluster) in which discovery listed this instance itself,
+   * which shows that the list was not stale.
+   */
   readonly listedMs: number;
   /** When the last probe ended. */
   readonly atMs: number;
@@ -179,8 +185,8 @@ export function freshContact(state: InstanceState, view: LocalView): InstanceSta
 }
 
 /**
- * Returns the instance's membership status according to the leader. `caught-up` stays valid while the node has a
- * leader, because such a member sends no more join requests.
+ * Returns the instance's membership status from the leader's last answer to a join or leave request. The status
+ * `caught-up` does not expire while the node has a leader, because such a member sends no more join requests.
  */
 export function joinStatusOf(state: InstanceState, view: LocalView): JoinStatus | undefined {
   if (state.contact?.seat !== 'caught-up') return freshContact(state, view)?.seat;
@@ -224,8 +230,8 @@ export function nextAction(state: InstanceState, view: LocalView): Action {
   if (phase === 'staying' && joinStatusOf(state, view) === 'caught-up') return { probe, delayMs: TIMING.checkMs };
   const hasFailed = storeFailure !== undefined && view.nowMs - storeFailure.atMs < TIMING.storeRetryMs;
   const canRun = view.isRunning || !(hasFailed || view.isDiskFull);
-  // An instance that cannot or should not be a member sends leave requests, whose answers keep the leader's address
-  // current.
+  // An instance that cannot or should not be a member sends leave requests instead of join requests. The answers tell
+  // it the current leader's address.
   return { probe, request: { op: phase === 'staying' && canRun ? 'join' : 'leave', target } };
 }
 
@@ -256,8 +262,8 @@ export function probePlan(kind: ProbeKind, { discovery }: InstanceState, view: L
 }
 
 /**
- * Returns the state after the instance has given up its directory because of a split brain. It must then find the
- * leader of the side that continues.
+ * Returns the controller's state after the instance has lost a split brain and given up its data directory. The
+ * instance must then find the leader of the surviving side.
  */
 export function afterFork(state: InstanceState, cluster: ClusterRecord): InstanceState {
   return withUrgentProbe({ ...state, joined: cluster, target: undefined, contact: undefined });
@@ -349,7 +355,8 @@ export function afterProbe(
   const { nowMs: atMs } = view;
   const reports = probe.reports.filter(({ id }) => id !== own.id);
   const result = conclude(clusterOf(state, view), { ...probe, reports: [own, ...reports] });
-  // A discovery failure only pauses the time counted without a cluster. Resetting it could stall a first deploy.
+  // While discovery fails, pause the timer that measures how long no cluster has been found. If each failure reset the
+  // timer, a first deploy might never report `uninitialized`.
   const isPaused = result.type === 'unknown' && probe.discoveryProblem !== undefined;
   const isCounted = !isPaused && previous.result.type === 'no-cluster' && Number.isFinite(previous.atMs);
   const passedMs = isCounted ? atMs - previous.atMs : 0;

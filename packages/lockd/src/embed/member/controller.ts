@@ -203,7 +203,10 @@ export class Controller {
     this.updateLeaving();
   }
 
-  /** Applies `setLeaving` and the platform's `isLeaving`. Either makes the instance leave. */
+  /**
+   * Makes the instance leave its cluster if either `setLeaving` or the platform (Kubernetes) asks for that, and
+   * otherwise stay.
+   */
   updateLeaving(): void {
     const isLeaving = this.#isAskedToLeave || this.#environment.platform?.isLeaving === true;
     const state = withLeaving(this.#state, this.#view(), isLeaving);
@@ -255,8 +258,8 @@ export class Controller {
     const { service } = this.#member;
     const isControl = subprotocol === SUBPROTOCOL_CONTROL;
     const codec = codecFor(isControl ? SUBPROTOCOL_JSON : subprotocol);
-    // A node without a leader still accepts clients, so that they learn of the next leader at once. The exception is an
-    // instance that has reached the leader by other means, and can redirect them.
+    // A node without a leader still accepts clients, so that they learn of the next leader at once. But if the instance
+    // has heard from a leader through a join or leave request, it redirects the clients there instead.
     const isServed = this.#member.hasLeader || freshContact(this.#state, this.#view()) === undefined;
     if (service !== undefined && isServed && !isControl) service.acceptClient(socket, subprotocol, arrival);
     else if (codec !== undefined) this.#controlServer.accept(socket, codec, isControl, arrival.refusal);
@@ -417,7 +420,8 @@ export class Controller {
     };
     const answer =
       target.leader === client ? this.#answerMembership(op, args) : await this.#prober.ask(target.leader, op, args);
-    // The answer applies only to the node and log that the request described. Do not act on it if they have changed.
+    // The node may have been replaced, or its log may have grown, while the request was in flight. The leader's answer
+    // is then outdated, and must not cause a change of the data directory.
     const now = this.#member.identity();
     if (now?.name !== before?.name) return TIMING.minRepeatMs;
     const { state, change, delayMs } = afterAnswer(this.#state, this.#view(), request, answer);
@@ -490,8 +494,8 @@ export class Controller {
   }
 
   /**
-   * Resolves to a verdict if the node must not start. If a copy of this member starts at the same time, the two compare
-   * their logs first, and the winner gives the other time to stop.
+   * Resolves to the reason why the node must not start, if there is one. If another instance starts at the same time on
+   * a copy of this member's directory, the two compare their logs, and the winner waits for the other to stop.
    */
   async #beforeStart(): Promise<Verdict | undefined> {
     const clock = this.#clock;
@@ -508,8 +512,8 @@ export class Controller {
   }
 
   /**
-   * Stops the node permanently, because its cluster was replaced or has lost against a copy of itself. In the second
-   * case the leader also stops its followers, which would otherwise elect a new leader and continue.
+   * Stops the node permanently, because its cluster was replaced, or is the losing side of a split brain. In a split
+   * brain the leader also stops its followers, which would otherwise elect a new leader and continue.
    */
   async #yield({ cause, reason }: Verdict): Promise<void> {
     const member = this.#member;

@@ -16,8 +16,8 @@ import type { Outage } from './member.ts';
  */
 const UNINITIALIZED_AFTER_MS = 3000;
 /**
- * The wait before `uninitialized` if discovery does not list this instance. Such a result may come from a stale cache,
- * and may omit a running cluster too.
+ * If discovery does not list the instance itself, the instance waits this long before it reports `uninitialized`. Such
+ * a list may come from a stale cache, and may omit a running cluster too.
  */
 const UNLISTED_AFTER_MS = 60_000;
 /**
@@ -37,7 +37,10 @@ export interface Situation {
    * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
    */
   readonly noClusterMs: number;
-  /** The part of `noClusterMs` in which the discovery result was known to be current. */
+  /**
+   * The part of `noClusterMs` (the time without finding a cluster) in which the list from discovery was known to be
+   * current.
+   */
   readonly listedMs: number;
   /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
   readonly leaderlessMs: number;
@@ -46,7 +49,7 @@ export interface Situation {
   readonly askFailure: string | undefined;
   /** Why the last change of the data directory failed. */
   readonly storeFailure: string | undefined;
-  /** Why the disk has too little room for a node. */
+  /** An error message if the disk has too little free space to run a node. */
   readonly diskShortage: string | undefined;
   /** Why the leader could not connect to this instance's peer port. */
   readonly portProblem: string | undefined;

@@ -1,14 +1,14 @@
 import type { Clock } from '../../support/clock.ts';
 import { type FrameSocket, SOCKET_OPEN } from '../../support/frame-socket.ts';
 
-/** Half of the time for which a node waits for the answer to its handshake. */
+/** How long a peer connection may wait for the node to start: half of the dialing node's handshake timeout. */
 const HOLD_MS = 1000;
 const MAX_HELD = 16;
 
 /**
- * Holds the peer connections that reach a joining instance before its node has started. All members dial a new learner
- * as soon as the leader adds it. If they were refused, each would repeat the TLS handshake several times, beside its
- * commits.
+ * Keeps peer connections waiting that reach a joining instance before its node has started. All members dial a new
+ * learner as soon as the leader adds it. If they were refused, each would repeat the TLS handshake several times, which
+ * would slow its commits.
  */
 export class EarlyPeers {
   readonly #clock: Pick<Clock, 'after'>;

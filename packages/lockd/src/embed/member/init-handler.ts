@@ -15,7 +15,7 @@ export interface InitHandlerDependencies {
   readonly member: Member;
   readonly report: () => Report;
   readonly newName: () => string;
-  /** Called when the reservation has ended. */
+  /** Called when `lockd init` no longer has this instance reserved. */
   readonly onReleased: () => void;
 }
 

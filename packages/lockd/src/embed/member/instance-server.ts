@@ -33,7 +33,7 @@ export interface InstanceConfiguration {
   readonly secrets: readonly string[];
   /** The `lockd init` command for these instances, for use in messages. */
   readonly initCommand: string;
-  /** Whether `peers` is a fixed list, which cannot be out of date. */
+  /** Whether `peers` is a fixed list of addresses, which unlike a DNS or API result cannot be stale. */
   readonly hasFixedPeers?: boolean | undefined;
 }
 
@@ -43,7 +43,7 @@ export interface InstanceServer {
   acceptLocal(socket: FrameSocket): void;
   /** Records whether the process that hosts the instance is leaving, and returns whether the instance is. */
   registerHost(isLeaving: boolean): Registration;
-  /** Whether the instance is a voter, and no other process could take it over. */
+  /** Whether the instance is a voter, and no other process on this machine could keep it running if this one exits. */
   isLastOfVoter(): boolean;
   stop(): Promise<void>;
 }

@@ -88,7 +88,7 @@ export class Member {
   #record: MemberRecord | undefined;
   #remembered: ClusterRecord | undefined;
   #service: NodeService | undefined;
-  /** The node while it is open but not started, until `beforeStart` has resolved. */
+  /** The node after it has opened its log, while it waits for `beforeStart` to allow it to start. */
   #unstarted: NodeService | undefined;
   #freeBytes = Number.POSITIVE_INFINITY;
   #nextMeasurementMs = 0;
@@ -156,7 +156,8 @@ export class Member {
     const service = this.#service ?? this.#unstarted;
     if (service === undefined) return undefined;
     const standing = service.driver.standing();
-    // A joining node has no `standing()` yet, because its log is empty. Report it anyway: its directory may be a copy.
+    // `standing()` is undefined for a joining node, whose log is empty. Report such a node anyway, because its
+    // directory may be a copy of another member's.
     if (standing === undefined && service.driver.condition() !== 'joining') return undefined;
     const { lastIndex: index, configuration } = service.driver.status();
     const { hasLeader } = this;
@@ -169,7 +170,10 @@ export class Member {
     return (this.#service ?? this.#unstarted)?.driver.status().term;
   }
 
-  /** Stops the node and moves its directory aside, unless the instance's member is no longer the one called `name`. */
+  /**
+   * Stops the node and moves its data directory aside. Does nothing if the instance no longer runs as the member
+   * `name`.
+   */
   abandon(name: string, reason: string): Promise<void> {
     return this.#enqueue(async () => {
       if (this.#record?.name === name) await this.#abandon(this.#record, reason);
@@ -291,8 +295,9 @@ export class Member {
       this.#remembered = cluster;
     };
     if (this.#record !== undefined) {
-      // Store the cluster before the directory is removed. Otherwise, after a crash, the instance would report that no
-      // cluster exists, and allow a second one. On a full disk, only the second attempt below may succeed.
+      // Write the cluster's ID to disk before the directory is removed. Otherwise, after a crash, the instance would
+      // report that no cluster exists, and allow a second one. If the disk is full, the write is repeated below, after
+      // the removal.
       await remember().catch(() => undefined);
       await (isKept ? store.setAside() : store.discard());
       this.#record = undefined;

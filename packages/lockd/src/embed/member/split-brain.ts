@@ -6,11 +6,14 @@ import type { DiscoveryResult } from '../discovery/discovery-result.ts';
 import { addressOf, type ClusterRecord, isSuccessor, type LogReport, type Report } from '../discovery/protocol.ts';
 
 /**
- * Two leaders that coexist for this long each have their own quorum, because a deposed leader steps down within two
- * election timeouts.
+ * Two leaders that coexist for this long prove a split brain, because a deposed leader steps down within two election
+ * timeouts.
  */
 const FORK_AFTER_MS = 5000;
-/** The time between two probes counts as at most this much, because this process may have been frozen in between. */
+/**
+ * When measuring how long two leaders have coexisted, the gap between two checks counts as at most this much, because
+ * this process may have been frozen in between.
+ */
 const MAX_STEP_MS = 1500;
 
 /**
@@ -22,7 +25,7 @@ export interface Verdict {
   readonly reason: string;
 }
 
-/** Another leader of the cluster that this instance leads. */
+/** Another instance that claims to lead the same cluster as this instance, which may indicate a split brain. */
 export interface SecondLeader {
   /** Identifies the pair of leaders. It changes if either leader or its term changes. */
   readonly key: string;
@@ -40,9 +43,10 @@ export interface Evidence {
 }
 
 /**
- * Returns why the node must stop, or undefined if it may run. `own` must be more recent than the evidence: logs only
- * grow, so two instances then never both stop. `cluster` is the cluster of the node's data directory, which may be
- * newer than the evidence.
+ * Returns why this instance's node must stop to prevent a split brain, or undefined if it may run. The instance's
+ * report `own` must be newer than the other reports in `evidence`: logs only grow, so two instances then never both
+ * conclude that they have the shorter log. `cluster` comes from the node's data directory, and may also be newer than
+ * `evidence`.
  */
 export function verdictOn(cluster: ClusterRecord, own: Report, evidence: Evidence): Verdict | undefined {
   const { result, reports, secondLeader } = evidence;
@@ -115,18 +119,20 @@ function isLasting({ id }: Report, secondLeader: SecondLeader | undefined): bool
 }
 
 /**
- * Whether the reports prove that the two instances are not part of one Raft cluster. Two leaders at one moment do not
- * prove that, because one may just have been deposed.
+ * Whether the reports prove a split brain, in which two instances have the same cluster ID but separate Raft logs.
+ * Seeing two leaders once is no proof, because one may just have been deposed.
  */
 function isFork(own: Report, other: Report, secondLeader: SecondLeader | undefined): boolean {
   const [ours, theirs] = [logOf(own), logOf(other)];
   if (ours === undefined || theirs === undefined || !isPeer(own, other)) return false;
-  // Two copies of one member prove a fork. But if each has its own quorum, the two leaders decide which side stops.
+  // Two running copies of one member prove a split brain. But if each copy belongs to a quorum with a leader, leave it
+  // to the two leaders to decide which side stops.
   if (isTwin(own, other) && !(isBacked(ours) && isBacked(theirs))) return true;
   if (ours.isServing && isLasting(other, secondLeader)) return true;
   if (!theirs.isServing || other.term <= own.term) return false;
-  // The other instance leads in a later term, which is impossible in one cluster if this member is the sole voter. A
-  // copy that has not applied its log may not know yet that it is the sole voter.
+  // The other instance leads in a later term. In a single cluster that is impossible if this member is the only voter.
+  // A copied member that has not applied its log may not know yet that it is the only voter, so for it, being absent
+  // from the other leader's member list counts as proof too.
   const isUnlisted = other.members.length > 0 && !other.members.some(({ name }) => name === own.name);
   return ours.isSoleVoter || (ours.isCopy && !ours.hasLeader && isUnlisted);
 }
@@ -137,10 +143,10 @@ function isBacked({ hasLeader, isSoleVoter }: LogReport): boolean {
 }
 
 /**
- * Whether `own` must stop in favor of `other`, when both run from copies of one cluster. If both can grant locks, a
- * detected copy that is the only voter stops. Otherwise a member that other voters accept wins over one that cannot
- * grant locks. Then the longer log wins, so that fencing tokens keep rising. Terms are not compared, because between
- * copies they only count restarts.
+ * Decides a split brain between two copies of one cluster: returns whether `own` must stop in favor of `other`. If both
+ * can grant locks, a sole voter whose directory was detected as a copy stops. Otherwise a member that has a leader and
+ * other voters wins. On a tie, the longer log wins, so that fencing tokens keep rising. Raft terms are not compared,
+ * because between copies they only count restarts.
  */
 function yieldsTo(own: Report, other: Report): boolean {
   const [ours, theirs] = [logOf(own), logOf(other)] as [LogReport, LogReport];

@@ -10,7 +10,7 @@ export interface PortSocketEnd {
   readonly port: MessagePort;
   /** Bytes that each side has read, modulo 2^32. The memory is shared, so no acknowledgements are needed. */
   readonly taken: Int32Array;
-  /** The index of this side in `taken`. */
+  /** Which element of the shared `taken` array, which counts the bytes read, belongs to this end of the connection. */
   readonly side: 0 | 1;
 }
 

@@ -65,7 +65,7 @@ test.each([
   ['x', 'x* x3*', 'leader x3'],
   ['x1', 'x1* z*', 'leader z'],
 ])(
-  'an embedded instance of cluster %s that discovers the clusters %s (* has a leader, - is none) concludes: %s',
+  'an embedded instance decides which of the discovered clusters it belongs in (own cluster %s; discovered %s, where * has a leader and - is none; result: %s)',
   (own, found, expected) => {
     expect(shown(conclude(CLUSTERS[own], probeOf(found)))).toBe(expected);
   },
@@ -170,7 +170,7 @@ test.each<[Partial<Situation>, string, RegExp]>([
   [{ joinStatus: 'waiting', phase: 'leaving' }, 'pending', /shutting down/],
   [{ joinStatus: 'removed', phase: 'left', diskShortage: '1 MiB' }, 'ready', /^$/],
 ])(
-  'an embedded instance that is in contact with a leader, in the situation %o, reports the state %s',
+  'an embedded instance that is in contact with a leader reports whether it is ready (situation %o, state %s)',
   (given, state, reason) => {
     const diagnosis = diagnose({ phase: 'staying', peerAddress: 'a:101', ...given } as Situation);
     expect([diagnosis.state, diagnosis.reason ?? '']).toEqual([state, expect.stringMatching(reason)]);

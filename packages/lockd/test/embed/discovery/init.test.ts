@@ -69,7 +69,7 @@ test('lockd init --replaces waits for old locks to expire as long as the longest
   expect(output).not.toMatch(/Warning|keyed/);
 });
 
-test("lockd init --replaces warns of a keyed lock whose lease is longer than the command's wait for old locks to expire", async () => {
+test("lockd init --replaces warns of an HTTP or Redis lock whose lease is longer than the command's wait for old locks to expire", async () => {
   const keyed: Command = [OP.keyedAcquire, 'key', 1, ['a'], 0, 60 * MINUTE, MODE.exclusive, 0, []];
   expect(await outputUntil('Waiting', [[open(15_000)], [keyed]])).toMatch(
     /Warning: .*keyed lease of 60 min.*--pause 4200s/,
@@ -87,7 +87,7 @@ test.each([
   ['a', 'b'],
   ['b', 'a'],
 ])(
-  'if two instances have equal logs and %s has a full disk, lockd init --replaces creates the cluster on %s',
+  'among instances with equal logs, lockd init --replaces creates the cluster on one with free disk space (full: %s, chosen: %s)',
   async (full, other) => {
     const line = await new Promise((resolve, reject) => {
       initCluster(

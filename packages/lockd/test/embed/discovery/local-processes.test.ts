@@ -49,7 +49,7 @@ describe('the instance of several local processes', () => {
   });
 
   test.each([true, false])(
-    'an embedded instance that has just moved to a leaving process waits for other processes before it leaves (one reconnects: %s)',
+    'after a process that is shutting down takes over an embedded instance, the instance leaves the cluster only if no other process reconnects (one does: %s)',
     (returns) => {
       const { clock, controller, processes, register } = setUp(true);
       expect(processes.registerHost(true).phase).toBe('leaving');

@@ -250,7 +250,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     });
 
     it.each([{}, { app: 'shop' }])(
-      'a new pod joins the cluster of a 0.3.0 pod with the labels %o, and clients follow a new cluster after all pods are lost',
+      "a new pod joins the cluster of a lockd 0.3.0 pod, and clients switch to its replacement after all pods are lost (old pod's labels: %o)",
       async (labels) => {
         const release = new Release('8708b40');
         onTestFinished(() => release.remove());

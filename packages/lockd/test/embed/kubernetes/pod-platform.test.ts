@@ -55,7 +55,7 @@ it.each([
   ['lets settled() resolve after 30 s if that pod is terminating', true, 'uninitialized'],
   ['stays pending if that pod is not terminating', false, 'pending'],
 ])(
-  'a new instance that cannot create a cluster because another pod does not respond %s',
+  'if an unresponsive pod keeps a new embedded instance from creating a cluster, that instance %s',
   async (_, isTerminating, state) => {
     const world = new World(report('a'));
     world.pods.set('b', pod('b', { isTerminating }));
@@ -77,7 +77,7 @@ it('a new instance logs one warning if it finds a cluster in pods that do not ma
   expect(warnings).toEqual([expect.stringContaining('give each application its own secret')]);
 });
 
-it('a pod that is not the oldest searches the namespace only every 10 s while a cluster outside its selector blocks a new one', async () => {
+it('while a cluster in pods outside the label selector prevents a new one, all pods but the oldest search the namespace only every 10 s', async () => {
   const world = new World(report('b'));
   world.add(report('a'), { createdMs: 1 });
   world.add(voter('x', 60_000), { labels: {} });

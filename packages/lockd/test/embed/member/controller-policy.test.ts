@@ -75,18 +75,21 @@ test.each<[string, Given, string]>([
   ['is leaving without a leader', { ...NODE, phase: 'leaving' }, 'search, wait 20'],
   ['has left', { ...answered('removed'), phase: 'left' }, 'leave'],
   ['has left and lost its leader', { ...answered('removed'), phase: 'left', target: undefined }, 'failover, wait 250'],
-])('an embedded instance chooses the correct discovery step and leader request if it %s', (_, given, expected) => {
-  const [state, view] = instance(given);
-  const action = nextAction(observe(state, view), view);
-  const step = 'request' in action ? action.request.op : `wait ${action.delayMs}`;
-  expect([action.probe, step].filter(Boolean).join(', ')).toBe(expected);
-});
+])(
+  'an embedded instance decides correctly whether to search for peers, and what to request from the leader, if it %s',
+  (_, given, expected) => {
+    const [state, view] = instance(given);
+    const action = nextAction(observe(state, view), view);
+    const step = 'request' in action ? action.request.op : `wait ${action.delayMs}`;
+    expect([action.probe, step].filter(Boolean).join(', ')).toBe(expected);
+  },
+);
 
 test.each([
   ['watch', ['missing', 'rival', 'replaced voter']],
   ['recheck', ['missing', 'rival', 'silent']],
 ] as const)(
-  'a periodic check for other clusters (kind: %s) skips the members that the instance is connected to',
+  "an instance's periodic search for other clusters skips the members that it is already connected to (kind of search: %s)",
   (kind, expected) => {
     const peers = [peer('connected', true), peer('missing', false)];
     const origin = { missingVoters: [{ client: 'replaced voter' }] };
@@ -123,7 +126,7 @@ describe('the leader’s response', () => {
     ],
     ['the instance has left', { phase: 'left' }, 'leave', answerOf('removed'), undefined, 1000],
   ])(
-    'after the leader answers a join or leave request, an instance chooses the correct directory change and retry delay if %s',
+    "the leader's answer to a join or leave request decides whether an instance creates or deletes its member data, and when it asks again (case: %s)",
     (_, given, op, answer, type, delay) => {
       const { change, delayMs } = afterAnswer(...instance(given), { op, target }, answer);
       expect([change?.type, delayMs]).toEqual([type, delay]);
@@ -174,7 +177,7 @@ test.each([
   ['it under another name', ['alias'], [{ id: 'own' }], 1500],
   ['only others', ['other'], [], 500],
 ])(
-  'an instance counts time without a cluster as confirmed only while discovery includes the instance (discovery lists %s)',
+  'an instance trusts a search that found no cluster only if service discovery also returned the instance itself (discovery lists %s)',
   (_, discovered, reports, listedMs) => {
     const given = probed(1000, { result: { type: 'no-cluster' }, noClusterMs: 2000, listedMs: 500 });
     const own = { id: 'own', client: 'own', cluster: null, leader: null } as Report;

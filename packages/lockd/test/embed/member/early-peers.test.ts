@@ -37,7 +37,7 @@ test('a peer connection that arrives before the node has started is passed on wi
   expect(String((await once(dialer, 'message'))[0])).toBe('received hello');
 });
 
-test('an early peer connection is closed if the node has not started within a second', async () => {
+test("a peer connection that arrives before an instance's node has started is closed if the node does not start within a second", async () => {
   const { clock, peers, dial } = await fixture();
   const dialer = await dial();
   clock.advance(1000);
@@ -47,7 +47,7 @@ test('an early peer connection is closed if the node has not started within a se
   expect(accept).not.toHaveBeenCalled();
 });
 
-test('a joining instance holds at most 16 early peer connections', async () => {
+test('a joining instance keeps at most 16 peer connections waiting for its node to start', async () => {
   const { wasHeld, dial } = await fixture();
   for (let count = 0; count < 17; count++) await dial();
   expect(wasHeld.indexOf(false)).toBe(16);

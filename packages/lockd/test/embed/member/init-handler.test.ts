@@ -109,12 +109,15 @@ test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
   ['refuses', 'to replace an unrelated cluster', {}, { replaces: 'x', family: 'x' }],
   ['agrees', 'to replace that cluster', {}, REPLACEMENT],
   ['agrees', 'to replace any cluster after leaving its own', { isRemembered: true }, { replaces: 'x', family: 'x' }],
-])('asked by lockd init, an instance that already knows a cluster %s %s', async (verb, _, report, args) => {
-  const { member, handler, own } = setUp(report);
-  handler.reserve(own);
-  const answer = await handler.bootstrap({ ...args, above: 900 }, own);
-  const call = ['name', { id: args['replaces'], family: args['family'] }, 900, undefined];
-  expect([answer, member.bootstrap.mock.calls]).toMatchObject(
-    verb === 'agrees' ? [{ ok: true, cluster: OLD }, [call]] : [{ ok: false, reason: 'initialized' }, []],
-  );
-});
+])(
+  'an instance that already knows a cluster checks whether lockd init may create another one: it %s %s',
+  async (verb, _, report, args) => {
+    const { member, handler, own } = setUp(report);
+    handler.reserve(own);
+    const answer = await handler.bootstrap({ ...args, above: 900 }, own);
+    const call = ['name', { id: args['replaces'], family: args['family'] }, 900, undefined];
+    expect([answer, member.bootstrap.mock.calls]).toMatchObject(
+      verb === 'agrees' ? [{ ok: true, cluster: OLD }, [call]] : [{ ok: false, reason: 'initialized' }, []],
+    );
+  },
+);

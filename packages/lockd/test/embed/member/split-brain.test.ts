@@ -68,7 +68,7 @@ test.each([
   ['a sole copy', 'a sole leads 0.3', 'first'],
   ['a sole leads i=51', 'a sole leads 0.3', 'neither'],
 ])(
-  'if two instances run copies of one member in the states "%s" and "%s", the one that stops is: %s',
+  'if two instances run on copies of one member\'s data directory, their states decide which one stops ("%s" and "%s", stopping: %s)',
   (first, second, expected) => {
     expect(loser(first, second)).toBe(expected);
   },
@@ -86,7 +86,7 @@ describe('the split-brain check between two members of one cluster', () => {
     ['a sole leads t=4', 'b leads t=3', 'neither'],
     ['a sole leads', 'b follows t=3', 'neither'],
   ])(
-    'if two members in the states "%s" and "%s" may form a split brain, the one that stops immediately is: %s',
+    'in a suspected split brain, the states of two members decide whether one stops immediately ("%s" and "%s", stopping: %s)',
     (first, second, expected) => {
       expect(loser(first, second)).toBe(expected);
     },
@@ -102,13 +102,13 @@ describe('the split-brain check between two members of one cluster', () => {
     ['a sole leads copy i=90', 'b sole leads', 'first'],
     ['a follows', 'b leads', 'neither'],
   ])(
-    'if two members in the states "%s" and "%s" may form a split brain, the one that stops after 5 s is: %s',
+    'in a suspected split brain, the states of two members decide whether one stops after 5 s ("%s" and "%s", stopping: %s)',
     (first, second, expected) => {
       expect(loser(first, second, SECONDS)).toBe(expected);
     },
   );
 
-  test('a leader does not conclude that there is a split brain if it sees a second leader only before and after a long process stall', () => {
+  test('a leader does not declare a split brain just because it saw a second leader once before and once after its own process stalled', () => {
     expect(loser('a sole leads t=4', 'b leads t=3', [60_000])).toBe('neither');
   });
 });
@@ -119,12 +119,12 @@ test('a member stops its node when it finds that its cluster has been replaced',
   expect(verdict).toEqual({ cause: 'replaced', reason: 'cluster x1 has replaced cluster x' });
 });
 
-test('the first member of a replacement cluster is not stopped by discovery results from before that cluster was created', () => {
+test('the first node of a replacement cluster keeps running although an earlier discovery result still shows the old cluster', () => {
   const own = { ...reportOf('1', 'a sole'), cluster: successor };
   expect(verdictOn(successor, own, evidenceOf(reportOf('2', 'b')))).toBeUndefined();
 });
 
-test("another instance's status triggers a split-brain check only if it shows a replacement cluster, the same member name or a second leader", () => {
+test('an instance checks for a split brain only if another instance reports a replacement cluster, the same member name or a second leader', () => {
   const own = reportOf('1', 'a leads');
   const stranger = { ...reportOf('2', 'a leads'), cluster: { ...successor, family: 'y', replaces: 'y' } };
   const callers = [{ ...stranger, cluster: successor }, reportOf('2', 'a'), reportOf('2', 'b leads')];
@@ -132,7 +132,7 @@ test("another instance's status triggers a split-brain check only if it shows a 
   expect([own, stranger, reportOf('2', 'b follows')].filter((caller) => isEvidence(own, caller))).toEqual([]);
 });
 
-test("another instance's status triggers a split-brain check if its cluster names this one as replaced, even with a different lineage ID", () => {
+test('an instance checks for a split brain if another instance reports a cluster that has replaced its own, even if the two clusters share no ancestor ID', () => {
   const own = { ...reportOf('1', 'a leads'), cluster: successor };
   const caller = { ...reportOf('2', 'b leads'), cluster: { id: 'x2', family: 'x1', firstIndex: 30, replaces: 'x1' } };
   expect([isEvidence(own, caller), isEvidence(caller, own)]).toEqual([true, false]);
