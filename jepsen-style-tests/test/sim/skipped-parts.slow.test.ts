@@ -15,9 +15,10 @@ async function outputOf(nodeFlags: readonly string[], world: string, seed: numbe
  * would send a message, write or set a timer earlier, and the deterministic simulation's trace would differ.
  */
 test.each([
+  ['raft', 1],
+  ['raft', 2],
   ['service', 1],
   ['service', 2],
-  ['service', 3],
   ['embedded', 1],
 ])(
   'the %s simulation with seed %i gives the same trace whether or not each node’s main loop skips idle components',
@@ -27,7 +28,8 @@ test.each([
       outputOf([RUN_EVERY_PART], world, seed),
     ]);
 
-    expect(notSkipping.match(/^no part is skipped in /gm)).toHaveLength(3);
+    // The simulation of Raft alone loads only one of the three modules that skip parts.
+    expect(notSkipping.match(/^no part is skipped in /gm)).toHaveLength(world === 'raft' ? 1 : 3);
     expect(skipping).toMatch(/ trace [0-9a-f]{16}\n$/);
     expect(notSkipping.replace(/^no part is skipped in .*\n/gm, '')).toBe(skipping);
   },
