@@ -8,7 +8,6 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../security/certificates.ts';
-import { sendSmallFramesInOneWrite } from '../support/small-frames.ts';
 import type { SocketRequest } from './authentication.ts';
 
 /** Idle time after which TCP keep-alive probes a connection, and closes it if there is no response. */
@@ -121,10 +120,7 @@ export class Listener {
     });
     // The WebSocket server re-emits the errors of the HTTP server. Listen errors are handled below.
     sockets.on('error', () => {});
-    sockets.on('connection', (socket, request) => {
-      sendSmallFramesInOneWrite(socket, request.socket, 'server');
-      options.onSocket(socket, senderOf(request, streams));
-    });
+    sockets.on('connection', (socket, request) => options.onSocket(socket, senderOf(request, streams)));
     const { host, port } = options.address;
     return new Promise((resolve, reject) => {
       server.once('error', (error) => reject(new ListenError(formatHostPort(options.address), options.what, error)));

@@ -7,7 +7,6 @@ import { WebSocket } from 'ws';
 import { hostPortProblem, splitHostPort } from '../config/addresses.ts';
 import type { Pem } from '../security/certificates.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import { sendSmallFramesInOneWrite } from '../support/small-frames.ts';
 import { PEER_LIMITS } from './limits.ts';
 
 const systemLookup: LookupFunction = lookup;
@@ -33,7 +32,6 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
     // a pass over every byte.
     generateMask: (mask) => mask.fill(0),
   });
-  socket.once('upgrade', (response) => sendSmallFramesInOneWrite(socket, response.socket, 'client'));
   socket.on('error', (error) => {
     const secretProblem = pem !== undefined && 'servername' in pem ? tlsProblem(error.message, '', pem) : undefined;
     if (secretProblem !== undefined) error.message = secretProblem;
