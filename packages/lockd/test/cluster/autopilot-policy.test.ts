@@ -105,7 +105,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@2 C@3 d@1 e@1 f@2 g@2', 'x@4', 'nothing'],
     ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
   ])(
-    'with the members %s (voters in capitals) and join requests from "%s", the autopilot\'s next membership change is: %s',
+    'the autopilot chooses the next membership change from the members\' health and join requests (members %s, voters in capitals; joining: "%s"; change: %s)',
     (text, applicants, expected) => {
       const view = {
         mode: 'embedded',
@@ -167,9 +167,12 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C:full', ['the disk of voter C is full']],
     ['A B C:stalled', ['the disk of voter C does not complete writes']],
     ['A@x/1 B@x/2 C@x/2', ['a quorum of the voters runs on "x/2"']],
-  ])('for the members %s (voters in capitals), the leader reports the availability warnings %j', (text, expected) => {
-    expect(voterWarnings(members(text)).map((warning) => warning.split(',')[0])).toEqual(expected);
-  });
+  ])(
+    'the leader warns if one more failure would stop an embedded cluster (members %s, voters in capitals; warnings: %j)',
+    (text, expected) => {
+      expect(voterWarnings(members(text)).map((warning) => warning.split(',')[0])).toEqual(expected);
+    },
+  );
 
   test('the autopilot adds no member beyond 32, so that crash-looping instances cannot grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
@@ -189,7 +192,7 @@ describe('a standalone cluster that lists A, B and C or c', () => {
     ['A B c', '', 'voters A B c'],
     ['A B C d', '', 'nothing'],
   ])(
-    'with --autopilot and the members %s (voters in capitals), of which "%s" lost its data, the next membership change is: %s',
+    'with --autopilot, the leader chooses the next step in replacing a member that lost its data (members %s, voters in capitals; lost: "%s"; step: %s)',
     (text, empty, expected) => {
       const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
       expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);

@@ -147,7 +147,7 @@ describe("the leader's view of the members", () => {
     expect(view('B')?.diskFullMs).toBe(0);
   });
 
-  test('a re-elected leader resets its full-disk timers, and requires members to catch up to its new commit index', () => {
+  test("after its re-election, a leader forgets how long members' disks have been full, and counts a member as healthy only once it has caught up again", () => {
     const { tick, status, view } = leaderOf('A B C', { C: { isDiskFull: true } });
     status.isReady = false;
     tick(5000);
@@ -181,7 +181,7 @@ describe('join and leave requests', () => {
     ['x', { lastIndex: 5001, directory: 'unknown' }, 'waiting', 'waiting'],
     ['x', { lastIndex: 5001, directory: 'removed' }, 'removed', 'removed'],
   ])(
-    'for instance %s with the state %j, the leader adds no member, and answers a join with "%s" and a leave with "%s"',
+    'the leader answers a join or leave request that needs no membership change (instance %s, state %j, join answer "%s", leave answer "%s")',
     (name, more, joined, left) => {
       const { roster, tick } = leaderOf('A B C d', { d: { isRegistered: false } });
       expect([roster.join(request(name, more)), tick(50), roster.leave(request(name, more))]).toEqual([
@@ -192,7 +192,7 @@ describe('join and leave requests', () => {
     },
   );
 
-  test('a leader with an unconfirmed configuration never tells an instance with a log that it was removed', () => {
+  test('a leader that is not sure that its member list is current never tells an instance with a log that the instance was removed', () => {
     const { roster, driver } = leaderOf('A B C');
     driver.isConfigurationConfirmed = () => false;
     const asked = request('x', { lastIndex: 10, directory: 'removed' });
@@ -231,7 +231,7 @@ describe('join and leave requests', () => {
     expect(join('x')).toEqual(['waiting']);
   });
 
-  test("the leader times a member's leave from its first request, and cancels it on a join request or after 2 s without a repeat", () => {
+  test('the leader counts a member as leaving from its first leave request, until the member asks to join or sends no request for 2 s', () => {
     const { roster, clock, tick, view } = leaderOf('A B C');
     for (const ms of [500, 1000, 1999]) {
       for (const name of ['B', 'C']) roster.leave(request(name));
@@ -250,7 +250,7 @@ describe('join and leave requests', () => {
   });
 
   test.each(['repeats its join request after the port was reached', 'stops reporting the problem'])(
-    'a learner whose peer port was not reached is promoted only after it %s',
+    'the leader does not promote a learner that reports its own peer port as unreachable until that learner %s',
     (how) => {
       const { roster, tick } = leaderOf('A b c');
       roster.join(request('c', { isUnreached: true }));

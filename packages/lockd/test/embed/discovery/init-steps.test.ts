@@ -98,7 +98,7 @@ describe('values that depend on all instances', () => {
     ['runs in a pod', report('b'), 'kubernetes-'],
     ['has only seen another cluster', empty('b', { lastFound: UNRELATED }), OLD.id],
   ])(
-    'a replacement cluster gets the correct lineage ID, which old clients follow, if one of three instances %s',
+    "lockd init --replaces marks the new cluster as the old one's successor if it can, so that clients switch to it (one of three instances %s)",
     async (_, one, family) => {
       const world = new World(empty('a'), one, empty('c'));
       await init(world, AT_ONCE);
@@ -106,13 +106,13 @@ describe('values that depend on all instances', () => {
     },
   );
 
-  test('lockd init --replaces warns of the longest session TTL and keyed lease in any surviving log', async () => {
+  test('lockd init --replaces warns of the longest session TTL, and the longest lease of an HTTP or Redis lock, in any surviving log', async () => {
     const world = new World(survivor('a'), survivor('b'), survivor('c'));
     world.summaries.set(clientOf('b'), { longestTtlMs: 120_000, longestKeyedLeaseMs: 180_000, coveredTtlMs: 51_000 });
     expect((await init(world, REPLACE)).lines.join()).toMatch(/above 51 s.*session TTL of 2 min.*keyed lease of 3 min/);
   });
 
-  test('lockd init --replaces takes the missing voters from the most advanced instance that knows the members', async () => {
+  test('lockd init --replaces determines the missing voters from the instance with the highest log index among those that have a member list', async () => {
     const members: Report['members'] = [
       { name: 'b-0f', role: 'voter', client: clientOf('b') },
       { name: 'x', role: 'voter', client: clientOf('x') },
@@ -230,7 +230,7 @@ describe('repeated and concurrent commands', () => {
     [{ ...REPLACE, replaces: SUCCESSOR.id }, { code: 'has-leader' }],
     [{ force: true }, { code: 'initialized' }],
   ])(
-    'after a cluster has been replaced, another lockd init with %j changes nothing, and ends with %j',
+    'once a lost cluster has been replaced, running lockd init again changes nothing (options %j, outcome %j)',
     async (request, outcome) => {
       const world = new World(empty('a'), survivor('b', { cluster: SUCCESSOR, leader: clientOf('x') }));
       expect((await init(world, request)).outcome).toMatchObject(outcome);
@@ -245,7 +245,7 @@ describe('repeated and concurrent commands', () => {
     expect([(await init(world, {})).outcome, world.bootstrap]).toMatchObject([{ code: 'initialized' }, undefined]);
   });
 
-  test('lockd init claims instances in the order of their IDs, so that one of two concurrent commands gets them all', async () => {
+  test('lockd init reserves the embedded instances in the order of their IDs, so that of two concurrent commands, one reserves them all', async () => {
     const world = new World(empty('b'), empty('c'), empty('a'));
     await init(world, {});
     expect(world.clientsOf('reserve')).toEqual(['a', 'b', 'c'].map(clientOf));
@@ -270,7 +270,7 @@ describe('results and errors', () => {
     [1, 'until lockd release --force: x'],
     [3, '2 more locks had no expiry'],
   ])(
-    'if %i locks had no expiry and the instance lists only one of them, the output of lockd init --replaces ends with "%s"',
+    'lockd init --replaces reports the recovered locks that never expire, and counts those that it cannot name (%i locks, last line: "%s")',
     async (count, last) => {
       const world = new World(survivor('a'));
       world.summaries.set(clientOf('a'), { withoutExpiry: ['x'], withoutExpiryCount: count });
@@ -308,9 +308,12 @@ describe('results and errors', () => {
     ['quarantine', { ok: false, reason: 'has-leader' }, 'has-leader'],
     ['bootstrap', { ok: false, reason: 'initialized' }, 'initialized'],
     ['bootstrap', { ok: false, reason: 'not-reserved' }, 'failed'],
-  ])('if an instance answers the %s step with %j, lockd init fails with the code %s', async (failing, answer, code) => {
-    const world = new World(survivor('a'));
-    world.onRequest = (op) => (op === failing ? answer : undefined);
-    expect((await init(world, AT_ONCE)).outcome).toMatchObject(failure(code, 'a:7101'));
-  });
+  ])(
+    'lockd init fails with a matching error code if an instance refuses one of its requests (request %s, response %j, code %s)',
+    async (failing, answer, code) => {
+      const world = new World(survivor('a'));
+      world.onRequest = (op) => (op === failing ? answer : undefined);
+      expect((await init(world, AT_ONCE)).outcome).toMatchObject(failure(code, 'a:7101'));
+    },
+  );
 });

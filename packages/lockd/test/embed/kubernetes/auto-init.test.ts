@@ -14,7 +14,7 @@ const REPLACEMENT: Plan = { lost: OLD, family: OLD.family, missingVoters: ['b', 
 const PAUSE_MS = 7000;
 
 describe('an attempt to create or replace a cluster', () => {
-  it('a pod creates the cluster automatically after waiting 7/6 of the longest session TTL of any pod', async () => {
+  it('before it creates a cluster automatically, a pod waits for old locks to expire, for 7/6 of the longest session TTL of any pod', async () => {
     const world = await new World(report('a'), report('b', {}, { sessionTtlMs: 12_000 })).start(CREATION).pass(15_000);
     expect(world.outcome).toBe('done');
     expect(world.bootstrap).toMatchObject({
@@ -153,7 +153,7 @@ describe('changes while pods create or replace a cluster', () => {
     expect((await world.start(CREATION).pass(250)).outcome).toBe('the pods keep changing');
   });
 
-  it('automatic cluster creation waits up to 30 s more for a new pod to respond after the old locks have expired', async () => {
+  it('before it creates a cluster, a pod waits for old locks to expire, and then up to 30 s more for a newly started pod to respond', async () => {
     const world = await new World(report('a')).start(CREATION).pass(3000);
     world.pods.set('b', pod('b'));
     expect((await world.pass(PAUSE_MS + 26_750)).outcome).toBeUndefined();
@@ -186,10 +186,13 @@ describe('changes while pods create or replace a cluster', () => {
   it.each([
     [5, 'p4 is silent'],
     [7, 'p4 is silent; and 2 more'],
-  ])('the message about %i pods that block a new cluster ends with "%s"', (length, end) => {
-    const obstacles = Array.from({ length }, (_, at) => ({ name: `p${at}`, reason: 'is silent' }));
-    expect(describeObstacles(obstacles).slice(-end.length)).toBe(end);
-  });
+  ])(
+    'the message that lists the pods that block a new cluster stays short (%i pods, message ends with "%s")',
+    (length, end) => {
+      const obstacles = Array.from({ length }, (_, at) => ({ name: `p${at}`, reason: 'is silent' }));
+      expect(describeObstacles(obstacles).slice(-end.length)).toBe(end);
+    },
+  );
 });
 
 describe('lockd init in pods', () => {
@@ -204,7 +207,7 @@ describe('lockd init in pods', () => {
     [{ pauseMs: 0 }, 0, family],
     [{ force: true, replaces: 'forgotten' }, 60_000, 'forgotten'],
   ])(
-    'in pods, lockd init with %o waits %i ms, and creates a cluster that the clients of earlier clusters follow',
+    'in Kubernetes, lockd init waits for old locks to expire, and creates a cluster that old clients switch to (options %o, wait %i ms)',
     async (request, atMs, replaces) => {
       const world = new World(report('a'));
       await Promise.all([init(world, request), world.pass(atMs)]);

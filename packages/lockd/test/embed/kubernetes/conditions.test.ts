@@ -58,11 +58,14 @@ describe('the conditions for a new cluster', () => {
     ["a voter's pod has lost its data", [voter('a', 5000), voter('b', 5000, { name: null })], 0],
     ['no log is left', [voter('a', 5000, { name: null, members: [] }), report('b')], 0],
     ['no instance knows the voters', [voter('a', 5000, { members: [] }), report('b')], 25_000],
-  ])('an automatic cluster replacement leaves the correct time for a leader election if %s', (_, reports, waitMs) => {
-    expect(verdictOn([pod('b')], reports)).toMatchObject({ type: 'clear', waitMs, plan: { lost: OLD } });
-  });
+  ])(
+    'before pods replace a cluster without a leader, they wait for an election only as long as one may still succeed (case: %s)',
+    (_, reports, waitMs) => {
+      expect(verdictOn([pod('b')], reports)).toMatchObject({ type: 'clear', waitMs, plan: { lost: OLD } });
+    },
+  );
 
-  it("an automatic replacement targets the newest of several successive clusters, and lists that cluster's missing voters", () => {
+  it("if pods know both an old cluster and its successor, automatic recovery replaces the successor, and lists the successor's missing voters", () => {
     const later = { ...OLD, id: 'later', firstIndex: 300, replaces: OLD.id };
     expect(verdictOn([pod('b')], [voter('a', 5000), voter('b', 5000, { cluster: later })])).toMatchObject({
       type: 'clear',
@@ -95,7 +98,7 @@ describe('the conditions for a new cluster', () => {
       false,
     ],
   ])(
-    'automatic cluster creation decides correctly whether to stop for a pod outside the selector that %s',
+    'before it creates a cluster, a pod checks whether a pod outside its label selector could cause a split brain (the other pod %s)',
     (_, outsider, isBlocked) => {
       expect(objectionOfOutsider(outsider, SELF) !== undefined).toBe(isBlocked);
     },
@@ -126,7 +129,7 @@ it.each<[string, Pod, Report]>([
   ['an ended pod', pod('b', { hasEnded: true }), voter('b', 0)],
   ['an unlisted pod', pod('b', { hasStarted: false }), voter('x', 0)],
   ['an unlisted address that reports no pod', pod('b', { hasStarted: false }), voter('x', 0, { pod: undefined })],
-])('automatic cluster creation ignores a leader that is reported by %s', (_, other, led) => {
+])('a reported leader does not keep pods from creating a cluster if the report comes from %s', (_, other, led) => {
   expect(verdictOn([other], [report('a'), { ...led, leader: clientOf('c') }])).toMatchObject({ type: 'clear' });
 });
 
@@ -136,7 +139,7 @@ it('a 0.3 instance and an unresponsive pod each block automatic cluster creation
   });
 });
 
-it('an automatic cluster replacement takes the list of voters from the instance with the highest log index that knows it', () => {
+it('when pods replace a lost cluster, they take its list of voters from the instance with the highest log index among those that have the list', () => {
   const members: Report['members'] = [
     ...['a', 'b', 'x'].map((name) => ({ ...voterIn(name), role: 'voter' as const })),
     { name: 'without an address', client: null, role: 'voter' },
@@ -167,7 +170,7 @@ it.each([
   ['shop-0', 'other', 'shop-0-0f', false],
   ['shop-1', 'b', 'shop-0-0f', false],
 ])(
-  "a pod counts as a missing voter's only if name and address match (pod %s at %s, voter %s at b, match: %s)",
+  'a pod is identified as that of a missing voter only if both its name and its address match (pod %s at %s, voter %s at b, match: %s)',
   (name, ip, member, isSame) => {
     const plan = {
       lost: OLD,
@@ -178,7 +181,7 @@ it.each([
   },
 );
 
-it('pods of equal age take turns to create a cluster in the same order, however the pod list is sorted', () => {
+it('pods of equal age agree on the order in which they try to create a cluster, however the pod list is sorted', () => {
   for (const names of ['abc', 'cba', 'bca']) {
     const pods = names.split('').map((name) => pod(name));
     expect(['a', 'b', 'c'].map((name) => rankOf(pods, `uid-${name}`))).toEqual([0, 1, 2]);
@@ -190,12 +193,12 @@ it('discovery returns each address of a running pod once, and none of other pods
   expect(addressesIn(pods)).toEqual(['a']);
 });
 
-it('a leader that an unlisted pod reports from the address of a listed pod blocks a new cluster', () => {
+it("no cluster is created automatically if an unknown pod responds at a listed pod's address and reports a leader", () => {
   const foreign = report('b', { leader: clientOf('c') }, { uid: 'unlisted' });
   expect(verdictOn([pod('b')], [report('a'), foreign])).toMatchObject({ type: 'blocked' });
 });
 
-it('an automatic replacement counts the time without a leader from the instance that had one last', () => {
+it('the wait before pods replace a cluster without a leader starts at the latest time at which any of them had a leader', () => {
   const reports = [voter('a', 60_000), voter('b', 1000), voter('c', 60_000)];
   expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 29_000 });
 });
