@@ -84,10 +84,12 @@ export function webSocketTransport(options: WebSocketTransportOptions = {}): Tra
   };
 }
 
-function tlsOf({ tls, secret }: WebSocketTransportOptions): TlsOptions | undefined {
+function tlsOf({ tls, secret, agent }: WebSocketTransportOptions): TlsOptions | undefined {
   if (secret === undefined) return tls;
   if (tls !== undefined) throw invalid('give `secret` or `tls`, not both');
   const read = readSecrets(secret);
   if ('problem' in read) throw invalid(`\`secret\` ${read.problem}`);
-  return withSecureContext(secretTls(read.secrets));
+  const derived = secretTls(read.secrets);
+  // An agent may have TLS options of its own, which a prepared context would override.
+  return agent === undefined ? withSecureContext(derived) : derived;
 }
