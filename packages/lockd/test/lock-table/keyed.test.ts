@@ -406,7 +406,8 @@ test('the lock table applies every keyed command with a sink that has none of th
     [OP.keyedRelease, 'k', 1],
     keyed('k', 0),
   ];
-  commands.forEach((command, at) => table.applyEntry(encodeCommand(command), at + 1, 1, SILENT_SINK));
+  const { keyedAnswered: _answered, keyedExtended: _extended, ...sink } = SILENT_SINK;
+  commands.forEach((command, at) => table.applyEntry(encodeCommand(command), at + 1, 1, sink));
   expect(table.inspect('a')).toBeUndefined();
 });
 
