@@ -406,7 +406,9 @@ test('the lock table applies every keyed command with a sink that has none of th
     [OP.keyedRelease, 'k', 1],
     keyed('k', 0),
   ];
-  const { keyedAnswered: _answered, keyedExtended: _extended, ...sink } = SILENT_SINK;
+  const sink = { ...SILENT_SINK };
+  delete sink.keyedAnswered;
+  delete sink.keyedExtended;
   commands.forEach((command, at) => table.applyEntry(encodeCommand(command), at + 1, 1, sink));
   expect(table.inspect('a')).toBeUndefined();
 });
