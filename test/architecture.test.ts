@@ -32,7 +32,7 @@ describe('this repository', () => {
     expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
   }, 120_000);
 
-  test('the repository has no to-do markers, machine-specific paths or focused tests', () => {
+  test('the repository has no to-do comments, machine-specific paths or focused tests', () => {
     const leftovers = [...repository].flatMap(([path, text]) => findLeftovers(path, text));
     expect(leftovers.map(({ path, line, what }) => `${path}:${line}: ${what}`)).toEqual([]);
   });
@@ -120,7 +120,7 @@ describe('the architecture rules', () => {
     ],
     ['a script imports an npm package', 'scripts/a.mjs', `import 'ws';`],
   ];
-  test.each(forbiddenImports)('the architecture check reports a violation if %s', (_, path, text) => {
+  test.each(forbiddenImports)('the architecture check reports a forbidden import (case: %s)', (_, path, text) => {
     expect(check({ [path]: text })).toEqual([`imports ${path}`]);
   });
 
@@ -232,7 +232,7 @@ describe('the architecture rules', () => {
 describe('the search for leftovers', () => {
   const kinds = (path: string, text: string): string[] => findLeftovers(path, text).map(({ what }) => what);
 
-  test('the repository check finds to-do markers, machine-specific paths and focused tests', () => {
+  test('the repository check finds to-do comments, machine-specific paths and focused tests', () => {
     expect(kinds('docs/a.md', 'first TODO: write this')).toEqual(['marker']);
     expect(kinds('packages/lockd/src/a.ts', '// FIXME later')).toEqual(['marker']);
     expect(kinds('docs/a.md', 'see `/home/somebody/x`')).toEqual(['machine path']);

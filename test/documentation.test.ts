@@ -106,6 +106,6 @@ test.each([
   ['rolling', 'docs/upgrade.md'],
   ['rotate', 'docs/security.md'],
   ['split brain', 'docs/guarantees.md'],
-])('the term "%s", which readers search for, appears in %s', (term, page) => {
+])('the term "%s", which readers search for, appears in the documentation page %s', (term, page) => {
   expect(textOf(page).toLowerCase()).toContain(term.toLowerCase());
 });

@@ -70,14 +70,17 @@ async function problemOf(command: readonly string[]): Promise<string | undefined
 
 afterEach(() => vi.restoreAllMocks());
 
-test.each([...pages])('the commands in %s use only arguments and flags that exist', async (page, text) => {
-  const problems: string[] = [];
-  for (const command of commandsIn(page, text)) {
-    const problem = await problemOf(command);
-    if (problem !== undefined) problems.push(`${command.join(' ')}: ${problem}`);
-  }
-  expect(problems).toEqual([]);
-});
+test.each([...pages])(
+  'the commands in the documentation file %s use only arguments and flags that exist',
+  async (page, text) => {
+    const problems: string[] = [];
+    for (const command of commandsIn(page, text)) {
+      const problem = await problemOf(command);
+      if (problem !== undefined) problems.push(`${command.join(' ')}: ${problem}`);
+    }
+    expect(problems).toEqual([]);
+  },
+);
 
 test('the check of documented commands detects misspelled flags, unknown commands and missing files', async () => {
   const page = [

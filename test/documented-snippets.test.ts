@@ -89,7 +89,7 @@ test('the JavaScript snippets in the manual type-check against the real API', as
 }, 60_000);
 
 test.each(FRAMEWORKS)(
-  'each code block of the %s guide equals the example file that its first line names',
+  'each code block of the guide "%s" equals the example file that its first line names',
   (framework) => {
     const page = guideOf(framework);
     const snippets = snippetsOf(page, pages.get(page) ?? '').filter(({ language }) => language !== 'sh');

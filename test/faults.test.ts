@@ -74,7 +74,10 @@ const FAULTS: readonly Fault[] = [
   {
     row: 35,
     what: 'leases get shorter when the leader changes',
-    shownBy: [LEASES, 'at cluster level 1, a new leader restarts minHold, waits and leases at their full length'],
+    shownBy: [
+      LEASES,
+      'at cluster feature level 1, a new leader restarts minHold, waits and leases at their full length',
+    ],
   },
   {
     row: 36,
@@ -116,7 +119,7 @@ test('the list of known bugs from other Raft implementations is numbered consecu
 });
 
 test.each(FAULTS)(
-  'a test covers bug $row from the list of known Raft implementation bugs: $what',
+  'a test covers bug $row from the list of known Raft implementation bugs ($what)',
   ({ row, shownBy }) => {
     if (shownBy !== undefined) {
       const [file, name] = shownBy;

@@ -93,7 +93,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version',
     ],
     'packages/lockd/test/leases/renewals.test.ts': [
-      'after a partition, a follower resends only recent session renewals (a %s renewal, %i ms old, is sent %i times)',
+      'after a partition, a follower resends only recent session renewals (renewal: %s, age: %i ms, times sent: %i)',
     ],
     'packages/lockd/test/with-clients/steal.test.ts': [
       'if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed',
@@ -104,7 +104,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '7. The holder is notified first': {
     'packages/client/test/lease-renewer.test.ts': [
-      'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows: %s',
+      'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (case: %s)',
     ],
     'packages/client/test/lease.test.ts': [
       'a client counts the session TTL from when the acknowledged renewal was sent, not from when the response arrived',
@@ -113,7 +113,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'after a host suspension, a client detects its expired session before the server can grant its locks to others',
     ],
     'packages/client/test/many-losses.test.ts': [
-      'the last of 100,000 signals aborts before the server can grant its lock again, with a TTL of %i ms and maximum clock drift',
+      'when a session with 100,000 locks expires, all lock signals abort before the server can grant the locks again (TTL %i ms, maximum clock drift)',
     ],
     'packages/client/test/loss.test.ts': [
       'every public SDK method aborts the signals of expired locks before it returns',
@@ -154,7 +154,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a data directory with one flipped bit either opens with all its data or is refused',
     ],
     'packages/raft/test/damage/power-failure.test.ts': [
-      'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file %s',
+      'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file is damaged (it %s)',
     ],
     'packages/raft/test/storage/faults.test.ts': [
       'after a power failure, the log store has every acknowledged write, and all or none of the interrupted one',

@@ -85,7 +85,7 @@ describe('the linter, run on a package that breaks the rules', () => {
     ['a floating promise', 'packages/lockd/src/promises.ts: typescript(no-floating-promises)'],
     ['a promise used as a condition', 'packages/lockd/src/promises.ts: typescript(no-misused-promises)'],
     ['a switch that is not exhaustive', 'packages/lockd/src/promises.ts: typescript(switch-exhaustiveness-check)'],
-  ])('the linter reports %s', (_, diagnostic) => {
+  ])('the linter reports a forbidden code pattern (%s)', (_, diagnostic) => {
     expect(found).toContain(diagnostic);
   });
 

@@ -11,7 +11,7 @@ test.each([
   ['reservePorts', reservePorts],
   ['the finder of the examples', examplePorts],
 ])(
-  'the port finder %s reserves its ports against other tests, but leaves them free for a TCP server',
+  'the tests’ free-port helper (%s) reserves its ports against other tests, but leaves them free for a TCP server',
   async (_, find) => {
     const first = await find(3);
     for (const port of [first, first + 1, first + 2]) {

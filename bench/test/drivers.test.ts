@@ -39,7 +39,7 @@ describe('RESP', () => {
     [':7\r\n', 7],
     ['$-1\r\n', null],
     ['$2\r\nab\r\n', 'ab'],
-  ])('the Redis reply parser decodes %j to its value and end offset', (text, value) => {
+  ])('the Redis reply parser decodes the reply %j to its value and end offset', (text, value) => {
     expect(parseReply(`xx${text}`, 2)).toEqual({ value, end: text.length + 2 });
   });
 

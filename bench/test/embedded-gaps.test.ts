@@ -15,7 +15,7 @@ test.for([
   ['+a2 -a2 +a1', ['a: token 1 follows 2']],
   ['+a2 -a2 +a2', ['a: token 2 follows 2']],
 ] as const)(
-  'the benchmark’s checker, given the grants (+) and releases (-) %s, reports the violations %j',
+  'the benchmark’s lock safety checker reads the sequence of grants (+) and releases (-) %s, and reports exactly the violations %j',
   ([text, violations]) => {
     expect(violationsIn(history(text))).toEqual(violations);
   },

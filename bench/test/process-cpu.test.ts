@@ -24,7 +24,7 @@ describe('ps', () => {
     ['12:34.00 10\n', 754, 10 * 1024],
     ['01:02:03 1\n', 3723, 1024],
     ['2-00:00:01 1\n', 172_801, 1024],
-  ])('the parser for ps output reads CPU time and resident memory from %j', (output, cpuSeconds, rssBytes) => {
+  ])('the parser for ps output reads CPU time and resident memory from the line %j', (output, cpuSeconds, rssBytes) => {
     expect(parsePs(output)).toEqual({ cpuSeconds, rssBytes });
   });
 

@@ -62,7 +62,7 @@ describe('number formatting', () => {
     [0, '0'],
     [undefined, '–'],
     [Number.NaN, '–'],
-  ])('a benchmark report formats the number %s as %s', (value, text) => {
+  ])('a benchmark report formats the number %s as the text %s', (value, text) => {
     expect(formatNumber(value)).toBe(text);
   });
 

@@ -7,7 +7,7 @@ describe('the median', () => {
     [[3], 3],
     [[9, 1, 5], 5],
     [[4, 1, 3, 2], 2.5],
-  ])('the median of %j is %d', (values, expected) => {
+  ])('median() of the numbers %j returns %d', (values, expected) => {
     expect(median(values)).toBe(expected);
   });
 

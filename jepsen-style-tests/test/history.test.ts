@@ -77,7 +77,7 @@ describe('history line validation', () => {
     ],
   ];
   for (const [name, value, message] of cases) {
-    test(`the history file parser rejects a line ${name}`, () => {
+    test(`the history file parser rejects a malformed line (a line ${name})`, () => {
       expect(() => parseHistoryLine(typeof value === 'string' ? value : JSON.stringify(value), 'h:1')).toThrow(message);
     });
   }

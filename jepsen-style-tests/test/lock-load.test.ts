@@ -22,7 +22,7 @@ test.each([
   ['failover', () => new LockLoad(generousClients(2), { workers: 4, names: 2 })],
   ['membership', () => new OperationsLoad(generousClients(3))],
 ])(
-  'the load generator of the %s tests reports a violation if a lock is granted to two holders',
+  'the load generator of the test suite "%s" reports a violation if a lock is granted to two holders',
   async (_what, start) => {
     const load = start();
     const { violations } = load.ledger;

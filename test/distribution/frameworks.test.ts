@@ -184,7 +184,7 @@ describe('Next.js', { timeout: BUILD_MS }, () => {
   }, BUILD_MS);
 
   test.each(['--turbopack', '--webpack'])(
-    'a Next.js application built with %s finishes its job and request on SIGTERM, and hands the cluster over to its replacement',
+    'a Next.js application built with the bundler flag %s finishes its job and request on SIGTERM, and hands the cluster over to its replacement',
     async (bundler) => {
       await build(project, bundler);
       // As in a container image, the output runs in another place, and the project no longer exists.

@@ -49,7 +49,7 @@ afterAll(() => {
 });
 
 test.for(Object.keys(sources))(
-  'every package manager installs a working lockd from the %s',
+  'every package manager installs a working lockd from the package source "%s"',
   { timeout: TIMEOUT_MS },
   async (source) => {
     const specifier = sources[source];

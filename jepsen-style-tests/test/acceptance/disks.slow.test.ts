@@ -17,7 +17,7 @@ describe('real disks that fail (known bugs 40 and 41)', () => {
     ['disk-hang', 'a node whose disk hangs reports it, and grants continue'],
     ['disk-full', 'a node with a full disk pauses, and resumes once space is freed'],
   ])(
-    'a real cluster handles the injected disk fault %s as documented: %s',
+    'a real cluster tolerates the injected disk fault %s (expected behavior: %s)',
     async (kind, _claim) => {
       const fault = DISK_FAULTS.find((candidate) => candidate.kind === kind);
       if (fault === undefined) throw new Error(`unknown fault ${kind}`);

@@ -5,7 +5,7 @@ import { simulate } from '../support/sim-cli.ts';
 
 describe('a bug planted in the shipped code', () => {
   test.concurrent.each(PLANTED_BUGS)(
-    'the simulator detects the deliberately injected bug $name: $what',
+    'the simulator detects the deliberately injected bug $name ($what)',
     async ({ name, shownBy: { seed } }) => {
       const planted = ['--planted', name];
       const first = await simulate(...planted);

@@ -54,7 +54,7 @@ describe.each([
     ),
   ],
 ])('%s', (_what, promise, faulty) => {
-  test(`a program that triggers a known reentrant lock bug violates "${promise}" at cluster feature level 2`, async () => {
+  test(`a program that triggers a known reentrant lock bug violates the guarantee "${promise}" at cluster feature level 2`, async () => {
     await expect(runProgram(faulty, { level: 2 })).rejects.toMatchObject({ promise });
   });
 
@@ -136,9 +136,12 @@ describe('jobs and drains', () => {
       'a reentrant acquire of a held lock while the client drains',
       { call: 'acquire', name: 'a', workMs: 0, end: 'release', body: [drain] },
     ],
-  ])('the SDK keeps its guarantees when a close or a steal interrupts running work: %s', async (_what, step) => {
-    await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
-  });
+  ])(
+    'the SDK keeps its guarantees when a close or a steal interrupts running work (scenario: %s)',
+    async (_what, step) => {
+      await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
+    },
+  );
 });
 
 describe('a tick that close() interrupts', () => {

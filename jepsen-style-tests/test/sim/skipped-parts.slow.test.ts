@@ -21,7 +21,7 @@ test.each([
   ['service', 2],
   ['embedded', 1],
 ])(
-  'the %s simulation with seed %i gives the same trace whether or not each node’s main loop skips idle components',
+  'the simulation of the layer "%s" with the seed %i gives the same trace whether or not each node’s main loop skips idle components',
   async (world, seed) => {
     const [skipping, notSkipping] = await Promise.all([
       outputOf([], world, seed),

@@ -676,7 +676,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     ['a', { reentrant: {} }, /`reentrant`/],
     ['a', 5000, /options must be an object/],
   ])(
-    'acquire(%j, %j) rejects with LOCKD_INVALID and a message that names the problem',
+    'acquire() with the lock name %j and the options %j rejects with LOCKD_INVALID and a message that names the problem',
     async (name, options, message) => {
       const { client } = await connected();
       await expect(client.acquire(name as string, options as never)).rejects.toMatchObject({

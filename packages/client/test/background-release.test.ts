@@ -26,7 +26,7 @@ describe('awaitRelease: false', () => {
     ['withLock', (client) => client.withLock('a', () => 7)],
     ['withAll', (client) => client.withAll(['a', 'b'], () => 7)],
     ['withPermit', (client) => client.semaphore('a', { limit: 2 }).withPermit(() => 7)],
-  ])('with awaitRelease: false, %s resolves before its release is acknowledged', async (_name, call) => {
+  ])('with awaitRelease: false, the call %s resolves before its release is acknowledged', async (_name, call) => {
     const scene = await inBackground();
     ignoreReleases(scene);
     const result = outcome(call(scene.client));
@@ -39,13 +39,16 @@ describe('awaitRelease: false', () => {
     ['cronJob', (client) => client.cronJob('a', { key: 'k' }, () => 7)],
     ['an election', (client) => client.election('a').run(() => 7)],
     ['a Web Lock', (client) => client.locks.request('a', () => 7)],
-  ])('with awaitRelease: false, %s still waits for its release', async (_name, call) => {
-    const scene = await inBackground();
-    ignoreReleases(scene);
-    const result = outcome(call(scene.client));
-    await scene.world.settle();
-    expect([result.state, scene.cluster.sent('release').length]).toEqual(['pending', 1]);
-  });
+  ])(
+    'with awaitRelease: false, a call that must confirm its release (%s) still waits for that release',
+    async (_name, call) => {
+      const scene = await inBackground();
+      ignoreReleases(scene);
+      const result = outcome(call(scene.client));
+      await scene.world.settle();
+      expect([result.state, scene.cluster.sent('release').length]).toEqual(['pending', 1]);
+    },
+  );
 
   test('with awaitRelease: false, withLock() rejects with the error of its callback, and releases the lock', async () => {
     const { world, cluster, client } = await inBackground();
@@ -73,7 +76,7 @@ describe('awaitRelease: false', () => {
     ['inspect', async (client) => (await client.inspect('b')).holderCount === 0],
     ['list', async (client) => (await client.list()).length === 0],
   ])(
-    'with awaitRelease: false, %s finds a just-released lock free even if the release had to be retried',
+    'with awaitRelease: false, a later call (%s) finds a just-released lock free, even if the release had to be retried',
     async (_name, isFree) => {
       const scene = await inBackground({ prefix: 'app:' });
       refuseOneRelease(scene);
@@ -108,7 +111,7 @@ describe('awaitRelease: false', () => {
       },
     ],
   ])(
-    'with awaitRelease: false, %s takes effect after an earlier release, even if that had to be retried',
+    'with awaitRelease: false, a later call (%s) takes effect after an earlier release, even if that had to be retried',
     async (_name, work) => {
       const scene = await inBackground({ prefix: 'app:' });
       refuseOneRelease(scene);

@@ -35,28 +35,34 @@ async function silenced(): Promise<Scene & { readonly lock: HeldLock }> {
 }
 
 describe('if no node responds', () => {
-  test.each(CALLS)('%s() rejects with LOCKD_NO_QUORUM after its `timeout` if no node responds', async (_name, call) => {
-    const { world, client, lock } = await silenced();
-    const called = outcome(call(client, lock, { timeout: 300 }));
-    await world.advance(299);
-    expect(called.state).toBe('pending');
-    await world.advance(10);
-    expect(called.error).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
-  });
+  test.each(CALLS)(
+    'the SDK method %s() rejects with LOCKD_NO_QUORUM after its `timeout` if no node responds',
+    async (_name, call) => {
+      const { world, client, lock } = await silenced();
+      const called = outcome(call(client, lock, { timeout: 300 }));
+      await world.advance(299);
+      expect(called.state).toBe('pending');
+      await world.advance(10);
+      expect(called.error).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
+    },
+  );
 
-  test.each(CALLS)('%s() rejects when its `signal` aborts while no node responds', async (_name, call) => {
-    const { world, client, lock } = await silenced();
-    const reason = new Error('the request was closed');
-    const controller = new AbortController();
-    const called = outcome(call(client, lock, { signal: controller.signal }));
-    await world.advance(100);
-    controller.abort(reason);
-    await world.settle();
-    expect(called).toEqual({ state: 'rejected', error: reason });
-    const late = outcome(call(client, lock, { signal: controller.signal }));
-    await world.settle();
-    expect(late.state).toBe('rejected');
-  });
+  test.each(CALLS)(
+    'the SDK method %s() rejects when its `signal` aborts while no node responds',
+    async (_name, call) => {
+      const { world, client, lock } = await silenced();
+      const reason = new Error('the request was closed');
+      const controller = new AbortController();
+      const called = outcome(call(client, lock, { signal: controller.signal }));
+      await world.advance(100);
+      controller.abort(reason);
+      await world.settle();
+      expect(called).toEqual({ state: 'rejected', error: reason });
+      const late = outcome(call(client, lock, { signal: controller.signal }));
+      await world.settle();
+      expect(late.state).toBe('rejected');
+    },
+  );
 
   test('connect() rejects when its signal aborts, and leaves no timer or listener', async () => {
     const world = new World();
@@ -115,7 +121,7 @@ describe('tryLock', () => {
 
 describe('wait: Infinity', () => {
   test.each(['acquire', 'tryLock'] as const)(
-    '%s() with `wait: Infinity` queues again when the server times out its wait',
+    'the SDK method %s() with `wait: Infinity` queues again when the server times out its wait',
     async (call) => {
       const { world, cluster, client } = await connected();
       const free = cluster.occupy('a');

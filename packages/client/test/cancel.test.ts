@@ -318,7 +318,7 @@ describe('the wait deadline', () => {
   });
 });
 
-test('retrying an aborted keyed.acquire() with the same key rejects, instead of returning a lock that the abort then releases', async () => {
+test('retrying an aborted sessionless acquire (keyed.acquire()) with the same key rejects, instead of returning a lock that the abort then releases', async () => {
   const { world, cluster, client } = await connected();
   const options = { lease: '1m', key: 'k'.repeat(16) } as const;
   const controller = new AbortController();

@@ -195,7 +195,7 @@ const OPERATIONS = [
 ] as const;
 
 test.each(OPERATIONS)(
-  'close() waits for a %s request that is delayed while the client checks the cluster ID of its endpoints',
+  'close() waits for a request of the type %s that is delayed while the client checks the cluster ID of its endpoints',
   async (type, call) => {
     const { world, clusters, start } = twoClusters();
     clusters[1].stop('fake://m1');
@@ -208,19 +208,22 @@ test.each(OPERATIONS)(
   },
 );
 
-test.each(OPERATIONS)('a %s request is never sent if the endpoints belong to two clusters', async (type, call) => {
-  const { world, clusters, start } = twoClusters();
-  // The node of the second cluster responds after the session is open.
-  clusters[1].stop('fake://m1');
-  const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
-  await world.advance(100);
-  const client = connecting.value as LockClient;
-  const early = outcome<unknown>(call(client));
-  await world.advance(100);
-  clusters[1].resume('fake://m1');
-  await world.advance(100);
-  const late = outcome<unknown>(call(client));
-  await world.advance(100);
-  expect([early.error, late.error]).toMatchObject([{ code: 'LOCKD_PROTOCOL' }, { code: 'LOCKD_PROTOCOL' }]);
-  expect(clusters.flatMap((cluster) => cluster.sent(type))).toEqual([]);
-});
+test.each(OPERATIONS)(
+  'a client never sends a request of the type %s if its endpoints belong to two clusters',
+  async (type, call) => {
+    const { world, clusters, start } = twoClusters();
+    // The node of the second cluster responds after the session is open.
+    clusters[1].stop('fake://m1');
+    const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
+    await world.advance(100);
+    const client = connecting.value as LockClient;
+    const early = outcome<unknown>(call(client));
+    await world.advance(100);
+    clusters[1].resume('fake://m1');
+    await world.advance(100);
+    const late = outcome<unknown>(call(client));
+    await world.advance(100);
+    expect([early.error, late.error]).toMatchObject([{ code: 'LOCKD_PROTOCOL' }, { code: 'LOCKD_PROTOCOL' }]);
+    expect(clusters.flatMap((cluster) => cluster.sent(type))).toEqual([]);
+  },
+);

@@ -5,7 +5,7 @@ import { fixedRandom } from './support/world.ts';
 
 describe('release({ permits })', () => {
   test.each([4, 7, 0, '6', Number.NaN])(
-    'release({ permits: %j }) rejects and releases nothing if six permits were acquired together',
+    'release() with the option `permits: %j` rejects and releases nothing if six semaphore permits were acquired together',
     async (permits) => {
       const { world, cluster, client } = await connected({ strict: true });
       const permit = await soon(world, client.semaphore('s', { limit: 10 }).acquire({ permits: 6 }));
@@ -73,13 +73,16 @@ describe('a wait that times out', () => {
     ['a chain of waiting clients', ['a', 'b', 'c'], ['b', 'c']],
     ['a deadlock between other clients', ['a', 'b', 'c'], ['b', 'c', 'b']],
     ["the client's own lock", ['a'], ['a']],
-  ])('the wait timeout error reports no deadlock if the wait is blocked by %s', async (_, held, wanted) => {
-    expect((await errorOf(held, wanted)).cycle).toBeUndefined();
-  });
+  ])(
+    'the wait timeout error reports no deadlock if the wait is blocked for another reason (%s)',
+    async (_, held, wanted) => {
+      expect((await errorOf(held, wanted)).cycle).toBeUndefined();
+    },
+  );
 });
 
 test.each(['minHold', 'maxHold'])(
-  'acquire() rejects a `%s` above 7 days with a message that suggests cronJob()',
+  'acquire() rejects more than 7 days for the option `%s`, with a message that suggests cronJob()',
   async (option) => {
     const { client } = await connected();
     await expect(client.acquire('a', { [option]: '30d' })).rejects.toThrow(/at most 7 days.*not "30d".*cronJob/);

@@ -39,7 +39,7 @@ test.each([
   ['2026-12-24T18', '7d'],
   ['2026-12-24 18:05', '7d'],
   ['18:05', '7d'],
-])('cronJob() remembers by default that the job with the key %s has run for %s', (key, keep) => {
+])('cronJob() remembers a completed job with the key %s for a default duration of %s', (key, keep) => {
   expect(rememberedFor(key)).toBe(keep);
 });
 

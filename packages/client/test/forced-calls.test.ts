@@ -14,7 +14,7 @@ describe.each([
   ['count-down', (client: LockClient, options: CallOptions) => client.latch('a', { count: 1 }).countDown('k', options)],
 ] as const)('%s', (type, call) => {
   test.each(['timed out', 'was aborted'])(
-    'an operation such as resetCompletion() or setLimit() is never sent if it %s during an outage',
+    'an operation such as resetCompletion() or setLimit() is never sent if it ends early during an outage (it %s)',
     async (how) => {
       const { world, cluster, client } = await connected();
       for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);

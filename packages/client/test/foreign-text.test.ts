@@ -47,7 +47,7 @@ describe('an error of the SDK', () => {
   });
 
   test.each(['ws://user:SECRET@', 'ws://user:SECRET/SECRET@'])(
-    'the error of connect() shows the address but not the password of an endpoint that begins with %s',
+    'the error of connect() shows the address but not the password of an endpoint that begins with the prefix %s',
     async (login) => {
       const address = await strangerWho('no');
       const { message } = await failureAt(`${login}${address}`);

@@ -29,11 +29,14 @@ describe('an unknown option', () => {
     ['close', 'timeout', 'drain'],
     ['semaphore', 'permits', 'limit'],
     ['once', 'ttl', 'lease'],
-  ] as const)('the error of %s() for the unknown option `%s` suggests `%s`', (call, typed, meant) => {
-    expect(() => checkOptions(call, { [typed]: 1 }, true)).toThrow(
-      `\`${call}\` has no option \`${typed}\`: did you mean \`${meant}\`?`,
-    );
-  });
+  ] as const)(
+    'the SDK method %s() reports the unknown option `%s` with an error that suggests the option `%s`',
+    (call, typed, meant) => {
+      expect(() => checkOptions(call, { [typed]: 1 }, true)).toThrow(
+        `\`${call}\` has no option \`${typed}\`: did you mean \`${meant}\`?`,
+      );
+    },
+  );
 
   test('the error for an unknown option lists the valid options if none has a similar name', () => {
     expect(() => checkOptions('list', { zebra: 1 }, true)).toThrow(

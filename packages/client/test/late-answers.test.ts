@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
-test('the lease of a lock that is granted after a wait counts from when the client sent its confirmation of the grant', async () => {
+test('the client counts the lease of a lock that is granted after a wait from when it sent the request that confirms the grant', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));

@@ -11,7 +11,7 @@ describe('if a member that adds no grace period to leases may become leader', ()
   /** The TTL that the client assumes for 15 s without a grace period. */
   const WITHOUT_GRACE_MS = (15_000 * 6) / 7;
 
-  test('the client gives up sessions and leases a seventh earlier if a possible leader does not extend leases to allow for clock drift', async () => {
+  test('the client treats sessions and leases as expired a seventh earlier if any member that could become leader adds no grace period for clock drift', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.givesLeaseGrace = false;

@@ -30,8 +30,11 @@ test.each<{ readonly count: number; readonly message: ClientMessage }>([
   { count: 10, message: ['redis-delete', 1, 1, 0, names] },
   { count: 600, message: ['keyed-acquire', 1, ['doc'], 'k'.repeat(16), 0, 1000, { metadata }] },
   { count: 600, message: ['reset-latch', 1, 1, 0, 'import', metadata] },
-])('a client splits a burst of large $message.0 messages into frames within the size limit', ({ count, message }) => {
-  const frames = framesOf(Array.from({ length: count }, () => message));
-  expect(Math.max(...frames.map(({ length }) => length))).toBeLessThanOrEqual(LIMITS.maxFrameBytes);
-  expect(frames.flatMap((frame) => msgpackCodec.decode(frame))).toHaveLength(count);
-});
+])(
+  'a client splits a burst of large messages of the type $message.0 into frames within the size limit',
+  ({ count, message }) => {
+    const frames = framesOf(Array.from({ length: count }, () => message));
+    expect(Math.max(...frames.map(({ length }) => length))).toBeLessThanOrEqual(LIMITS.maxFrameBytes);
+    expect(frames.flatMap((frame) => msgpackCodec.decode(frame))).toHaveLength(count);
+  },
+);

@@ -31,7 +31,7 @@ function stealSilently(cluster: ScriptedCluster, name = 'a'): void {
 
 describe('a lock that ended while the body ran is a loss', () => {
   test.each(CALLS)(
-    '%s() rejects with LockLost if only the response to its release reveals that the lock was lost',
+    'the SDK method %s() rejects with LockLost if only the response to its release reveals that the lock was lost',
     async (_name, call) => {
       const { world, cluster, client } = await connected();
       const { body, finish } = work();
@@ -46,7 +46,7 @@ describe('a lock that ended while the body ran is a loss', () => {
   );
 
   test.each(CALLS)(
-    '%s() rejects with LOCKD_LOST if the notification of a steal arrives after its release was sent',
+    'the SDK method %s() rejects with LOCKD_LOST if the notification of a steal arrives after its release was sent',
     async (_name, call) => {
       const { world, cluster, client } = await connected();
       const { body, finish } = work();
@@ -62,7 +62,7 @@ describe('a lock that ended while the body ran is a loss', () => {
   );
 
   test.each(CALLS)(
-    '%s() rejects with LOCKD_LOST if the session expired during a host suspension that neither clock showed',
+    'the SDK method %s() rejects with LOCKD_LOST if the session expired during a host suspension that neither clock showed',
     async (_name, call) => {
       const { world, cluster, client } = await connected();
       const { body, finish } = work();

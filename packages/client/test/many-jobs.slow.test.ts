@@ -82,7 +82,7 @@ async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown)
 
 describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
   test.each(Object.entries(SHUTDOWNS))(
-    'running 10,000 concurrent once() jobs and shutting down with %s costs about ten times as much as for 1,000',
+    'running 10,000 concurrent once() jobs and shutting down (with %s) costs about ten times as much as for 1,000',
     async (_what, shutdown) => {
       const takeCalls = await callCounter();
       const cost = async (count: number): Promise<{ bytes: number; calls: number }> => ({

@@ -8,7 +8,7 @@ test.each([
   ['contains its session', 0, 0],
   ['lacks its session', 1, TTL_MS],
 ])(
-  'a client refuses a cluster restored from an older disk copy that %s, but accepts a properly recovered one',
+  'a client refuses a cluster restored from an older disk copy (one that %s), but accepts a properly recovered one',
   async (_, missing, awayMs) => {
     const { world, cluster, client } = await connected();
     for (let other = 0; other < 50; other++) cluster.occupy(`other ${other}`);

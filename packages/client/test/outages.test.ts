@@ -73,7 +73,7 @@ describe('a client that connects in the background', () => {
     [2, 'fulfilled'],
     [1, 'LOCKD_UNSUPPORTED'],
   ])(
-    'a call that needs cluster feature level 2 waits until the client connects; if the cluster has level %s, the result is %s',
+    'a call that needs cluster feature level 2 waits until the client connects, and then succeeds only at that level (level %s, result: %s)',
     async (level, expected) => {
       const { world, cluster, client } = await startedWhileDown({}, level);
       const calls = callsOf(client).map(outcome);
@@ -142,7 +142,7 @@ describe('a wait that times out', () => {
   });
 
   test.each(Object.entries(outages))(
-    'a wait timeout has a LOCKD_NO_QUORUM `cause`, and the diagnostics channel reports a failure, if the cluster %s',
+    'a wait timeout has a LOCKD_NO_QUORUM `cause`, and the diagnostics channel reports a failure, if the cluster is unavailable (it %s)',
     async (_, begin) => {
       const { world, cluster, client } = await connected();
       const outcomes = recordOutcomes();
@@ -172,7 +172,7 @@ describe('the error of an expired lock', () => {
     ['`lease`', { lease: '2s' }],
     ['`maxHold`', { maxHold: '2s' }],
   ] as const)(
-    'the error of a lock that expired while the event loop was blocked states for how long, and suggests raising %s',
+    'the error of a lock that expired while the event loop was blocked states for how long, and suggests raising the option %s',
     async (option, options) => {
       const { world, client } = await connected({ sessionTtl: option === '`sessionTtl`' ? '3s' : '60s' });
       const { signal } = await soon(world, client.acquire('a', options));

@@ -6,7 +6,7 @@ import { connected, outcome, soon } from './support/setup.ts';
 
 const adapterOf = (client: LockClient) => redisForLocks(client, { onError: () => {} });
 
-test('`maxPending` limits acquires, reads, keyed acquires and Redis commands separately, and does not limit countDown()', async () => {
+test('`maxPending` limits acquires, reads, sessionless acquires and Redis commands separately, and does not limit countDown()', async () => {
   const { world, client } = await connected({ maxPending: 2 });
   const redis = adapterOf(client);
   const thrice = (call: (name: string) => Promise<unknown>) => ['a', 'b', 'c'].map((name) => outcome(call(name)));
@@ -89,7 +89,7 @@ test('a call that waits for a pending write resumes only when that write and all
 });
 
 test.each(['unsent', 'sent'])(
-  'a keyed.acquire() retry that is %s when the first attempt is aborted does not return the lock that the abort releases',
+  'a retry of the sessionless keyed.acquire() does not return the lock that aborting the first attempt releases (the retry is %s)',
   async (when) => {
     const { world, cluster, client } = await connected();
     const options = { lease: '1m', key: 'a key that the caller chose' } as const;

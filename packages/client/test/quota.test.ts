@@ -29,7 +29,7 @@ const ACQUIRES: [string, (client: LockClient, name: string) => Promise<unknown>]
 ];
 
 test.each(ACQUIRES)(
-  "%s fails immediately with LOCKD_OVERLOADED if the credential's lock quota is used up",
+  "a lock call (%s) fails immediately with LOCKD_OVERLOADED if the credential's lock quota is used up",
   async (_name, acquire) => {
     const { world, client } = await withQuota(1);
     const result = outcome(client.acquire('a').then(() => acquire(client, 'b')));
@@ -39,7 +39,7 @@ test.each(ACQUIRES)(
 );
 
 test.each(ACQUIRES)(
-  'with awaitRelease: false, %s can use the lock quota that a pending release frees',
+  'with awaitRelease: false, a lock call (%s) can use the lock quota that a pending release frees',
   async (_name, acquire) => {
     const { world, cluster, client } = await withQuota(1, { awaitRelease: false });
     const result = outcome(client.withLock('a', () => {}).then(() => acquire(client, 'b')));
@@ -49,7 +49,7 @@ test.each(ACQUIRES)(
 );
 
 test.each(ACQUIRES)(
-  'with awaitRelease: false, %s fails with LOCKD_OVERLOADED if the lock quota is still full after the pending release',
+  'with awaitRelease: false, a lock call (%s) fails with LOCKD_OVERLOADED if the lock quota is still full after the pending release',
   async (_name, acquire) => {
     const { world, client } = await withQuota(1, { awaitRelease: false });
     const results = outcome(

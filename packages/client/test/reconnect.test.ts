@@ -173,19 +173,22 @@ describe('finding the leader', () => {
   test.each([
     ['lists no members', []],
     ['has left the cluster', ['fake://n1']],
-  ])('the client keeps discovered members after contacting a node that %s', async (_, members) => {
-    const world = new World();
-    const cluster = new ScriptedCluster(world);
-    cluster.elect('fake://n2');
-    const client = await connecting(world, cluster, { endpoints: ['fake://n1'] });
-    cluster.believe('fake://n1', undefined, members);
-    cluster.kill('fake://n3');
-    cluster.breakConnections();
-    const acquiring = outcome(client.acquire('a'));
-    await world.advance(5000);
-    expect(acquiring.value?.held).toBe(true);
-    expect(cluster.session.connection?.endpoint).toBe('fake://n2');
-  });
+  ])(
+    'the client keeps the member addresses that it has discovered after it contacts another node (one that %s)',
+    async (_, members) => {
+      const world = new World();
+      const cluster = new ScriptedCluster(world);
+      cluster.elect('fake://n2');
+      const client = await connecting(world, cluster, { endpoints: ['fake://n1'] });
+      cluster.believe('fake://n1', undefined, members);
+      cluster.kill('fake://n3');
+      cluster.breakConnections();
+      const acquiring = outcome(client.acquire('a'));
+      await world.advance(5000);
+      expect(acquiring.value?.held).toBe(true);
+      expect(cluster.session.connection?.endpoint).toBe('fake://n2');
+    },
+  );
 
   test('the client skips a node that accepts connections but never responds', async () => {
     const world = new World();
@@ -318,7 +321,7 @@ describe('finding the leader', () => {
     ['before its cluster was bootstrapped', false],
     ['after the bootstrap', true],
   ])(
-    'a client that connected %s refuses a wiped and re-bootstrapped cluster, whose tokens restart',
+    'a client refuses a wiped and re-bootstrapped cluster, whose fencing tokens restart (the client first connected %s)',
     async (_, isFounded) => {
       const world = new World();
       const cluster = new ScriptedCluster(world);
@@ -689,16 +692,19 @@ describe("with onDisconnect: 'release'", () => {
   test.each([
     ['stops responding', (cluster: ScriptedCluster) => cluster.stop('fake://n1')],
     ['is cut off from the others', (cluster: ScriptedCluster) => cluster.believe('fake://n1', undefined)],
-  ])("with onDisconnect: 'release', the client leaves a node that %s before the session expires", async (_, fail) => {
-    const { world, cluster, lock, signal } = await bound();
-    fail(cluster);
-    cluster.elect('fake://n2');
-    await world.advance(4900);
-    expect(lock.held).toBe(true);
-    await world.advance(5500);
-    expect(signal.aborted).toBe(true);
-    expect(cluster.session.connection?.endpoint).toBe('fake://n2');
-  });
+  ])(
+    "with onDisconnect: 'release', the client leaves a failing node (one that %s) before the session expires",
+    async (_, fail) => {
+      const { world, cluster, lock, signal } = await bound();
+      fail(cluster);
+      cluster.elect('fake://n2');
+      await world.advance(4900);
+      expect(lock.held).toBe(true);
+      await world.advance(5500);
+      expect(signal.aborted).toBe(true);
+      expect(cluster.session.connection?.endpoint).toBe('fake://n2');
+    },
+  );
 
   test("with onDisconnect: 'release', the client stays on a follower until it holds no locks, even if the leader becomes reachable", async () => {
     const world = new World();
@@ -724,7 +730,7 @@ describe("with onDisconnect: 'release'", () => {
   });
 
   test.each(['lost', 'disconnected'] as const)(
-    'no connection stays open if a `%s` listener calls close() while the client switches to a new leader',
+    'no connection stays open if a listener of the event `%s` calls close() while the client switches to a new leader',
     async (event) => {
       const { world, cluster, client } = await connected({ onDisconnect: 'release' });
       client.on(event, () => void client.close());

@@ -94,7 +94,7 @@ describe('release', () => {
     ['DEL of several keys', keysOf('free', 'job'), null],
     ['a release by value', JOB, VALUE],
   ])(
-    "in the Redis adapter, %s that arrives after its own lock has expired does not release the next holder's lock",
+    'in the Redis adapter, a release (%s) that arrives after the caller’s lock has expired does not release the next holder’s lock',
     async (_name, keys, value) => {
       const { world, store, rival, now, delay } = await open();
       await now(store.acquire(JOB, VALUE, 1000));
@@ -278,7 +278,7 @@ describe('after another process has released the own lock and taken the name', (
 
   describe.each([false, true])('with `also`: %s', (hasRedis) => {
     test.each(COMMANDS)(
-      'if another process has released and retaken a Redis adapter lock, %s by the first holder applies only if the lock value is unchanged',
+      'if another process has released and retaken a Redis adapter lock, the first holder’s command (%s) applies only if the lock value is unchanged',
       async (_name, command) => {
         for (const value of [VALUE, 'other']) {
           const { world, client, storeOf, rival, now } = await open();
@@ -329,7 +329,7 @@ describe('with `also`', () => {
     ['DEL', null],
     ['a release', VALUE],
   ])(
-    "with the Redis adapter's `also` option, %s reaches the real Redis after 50 ms if lockd does not respond",
+    "with the Redis adapter's `also` option, a command (%s) reaches the real Redis after 50 ms if lockd does not respond",
     async (_name, value) => {
       const { world, cluster, client, storeOf, now } = await open();
       const redis = recordedRedis(client);
@@ -397,17 +397,20 @@ describe('extend', () => {
     ['a plain session', {}, false],
     ['a session that ends with its connection', { onDisconnect: 'release' }, false],
     ['a session that is left to expire because of a lockDelay', {}, true],
-  ])("the Redis adapter's extend succeeds after an outage ends %s", async (_name, options, hasDelay) => {
-    const { world, client, store, errors, now, outage } = await open(options);
-    if (hasDelay) await now(client.acquire('other', { lockDelay: '5s' }));
-    await now(store.acquire(keysOf('a', 'b'), VALUE, 120_000));
-    const { session } = client;
-    const extended = outcome(store.extend(keysOf('b', 'a'), VALUE, 600_000));
-    await outage(20_000);
-    await world.advance(110_000);
-    expect([extended.value, errors, await now(store.get('a'))]).toEqual([true, [], VALUE]);
-    expect(client.session).not.toBe(session);
-  });
+  ])(
+    'the Redis adapter’s extend succeeds after an outage has ended the client’s session (kind: %s)',
+    async (_name, options, hasDelay) => {
+      const { world, client, store, errors, now, outage } = await open(options);
+      if (hasDelay) await now(client.acquire('other', { lockDelay: '5s' }));
+      await now(store.acquire(keysOf('a', 'b'), VALUE, 120_000));
+      const { session } = client;
+      const extended = outcome(store.extend(keysOf('b', 'a'), VALUE, 600_000));
+      await outage(20_000);
+      await world.advance(110_000);
+      expect([extended.value, errors, await now(store.get('a'))]).toEqual([true, [], VALUE]);
+      expect(client.session).not.toBe(session);
+    },
+  );
 
   test("during an outage, the Redis adapter's extend keeps trying across sessions, and fails only shortly before the lease ends", async () => {
     const { world, cluster, store, now } = await open();
@@ -546,7 +549,7 @@ describe('EXPIRE and TTL', () => {
   });
 
   test.each([1000, 0])(
-    "the Redis adapter's EXPIRE %i does not affect the next holder if the request is delayed",
+    "the Redis adapter's EXPIRE with a duration of %i ms does not affect the next holder if the request is delayed",
     async (durationMs) => {
       const { world, store, rival, now, delay } = await open();
       await now(rival.acquire(JOB, VALUE, 1000));
@@ -618,7 +621,7 @@ describe('EXPIRE and TTL', () => {
 
 describe('polling', () => {
   test.each([[JOB], [keysOf('free', 'job')]])(
-    'repeated Redis adapter acquires of the busy lock %j write to the log only on the first attempt and once it is free',
+    'repeated Redis adapter acquires of the busy lock %j write to the Raft log only on the first attempt and once it is free',
     async (keys) => {
       const { world, cluster, store, rival, now, writeCount } = await open();
       await now(rival.acquire(JOB, 'theirs', 60_000));
@@ -704,7 +707,7 @@ describe('bounds', () => {
   test.each([
     ['have ended', 1000, 1001],
     ['have no expiry', Number.POSITIVE_INFINITY, 125_001],
-  ])('the Redis adapter bounds its memory by forgetting its oldest locks that %s', (_name, lengthMs, count) => {
+  ])('the Redis adapter bounds its memory by forgetting its oldest locks (locks that %s)', (_name, lengthMs, count) => {
     const grants = new Grants(10_000);
     const ageMs = () => 70_000;
     for (let each = 1; each <= count; each++) {

@@ -34,7 +34,7 @@ describe('patterns', () => {
     ['0 3 29 2 *', '02-29T03:00', '02-29T03:00'],
     [' @Daily', '03-27T00:00', '03-28T00:00'],
     ['@monthly', '04-01T00:00', '05-01T00:00'],
-  ])('the cron pattern %j is next due at %s and then at %s', (pattern, ...ticks) => {
+  ])('the cron pattern %j is next due at the time %s, and after that at the time %s', (pattern, ...ticks) => {
     expect(ticksAfter('03-26T12:00', 2, pattern)).toEqual(ticks);
   });
 
@@ -84,7 +84,7 @@ describe('time zones', () => {
     ['BST', 'an abbreviation'],
     ['Europe/Berlim', 'not a known time zone'],
     ['', 'not a known time zone'],
-  ])('the `timeZone` %j is rejected as %s', (zone, cause) => {
+  ])('schedule() rejects the invalid `timeZone` %j, and explains that it is %s', (zone, cause) => {
     expect(() => new CronTimes('@daily', zone, NOW)).toThrow(new RegExp(`${cause}.*'Europe/Berlin'`));
   });
 
@@ -94,9 +94,12 @@ describe('time zones', () => {
     ['30 2,14 * * *', '03-27T14:00', ['03-28T01:00', '03-28T12:30']],
     ['30 2,14 * * *', '10-30T14:00', ['10-31T00:30', '10-31T13:30']],
     ['30 * * * *', '10-31T00:00', ['10-31T00:30', '10-31T01:30']],
-  ])('across a daylight saving change in Berlin, the cron pattern %j after %s is due at %j', (pattern, from, ticks) => {
-    expect(ticksAfter(from, 2, pattern, 'Europe/Berlin')).toEqual(ticks);
-  });
+  ])(
+    'across a daylight saving change in Berlin, the cron pattern %j, evaluated from the time %s, is due at the times %j',
+    (pattern, from, ticks) => {
+      expect(ticksAfter(from, 2, pattern, 'Europe/Berlin')).toEqual(ticks);
+    },
+  );
 
   test.each([
     ['Europe/Berlin', '03-27T12:00'],
@@ -106,7 +109,7 @@ describe('time zones', () => {
     ['Australia/Lord_Howe', '04-03T06:00'],
     ['Australia/Lord_Howe', '10-02T06:00'],
   ])(
-    'the previous and next cron run times are consistent across the daylight saving change in %s after %s',
+    'the previous and next cron run times are consistent across the daylight saving change in the time zone %s after the date %s',
     (zone, from) => {
       for (const pattern of ['30 2 * * *', '0,30 0-2,23 * * *', '45 1 * * *', '20 * * * *', '10 */2 * * *']) {
         // Use a new object for each query, so that no cached times are involved.
@@ -140,11 +143,11 @@ describe('records', () => {
       { type: 'started', attempt: 1, next: NOW, pid: 7, host: 'a' },
       `${TICK} started attempt=1 next=${TICK} pid=7 host=a`,
     ],
-  ])('the schedule record %j is stored under the job key %s', (record, key) => {
+  ])('schedule() encodes the event %j of a scheduled run as the stored job key %s', (record, key) => {
     expect(tickKey(NOW, record)).toBe(key);
   });
 
-  test('the records of a schedule show each attempt of a run, and a host name cannot inject other fields', () => {
+  test('the stored history of a schedule shows each attempt of a run, and a host name cannot inject other fields', () => {
     const host = 'web 1\n pid=9 failed';
     const records: TickRecord[] = [
       { type: 'started', attempt: 1 },
@@ -165,7 +168,7 @@ describe('records', () => {
     ]);
   });
 
-  test("a schedule's history omits its oldest run if the record list is truncated, because that run's failure record may be missing", () => {
+  test("a schedule's history omits its oldest run if the stored list is truncated, because the entry for that run's failure may be missing", () => {
     expect(ticksOf(infoOf([TICK], 2))).toEqual([]);
   });
 });
@@ -214,7 +217,7 @@ describe('the holder of the lock of a job that runs at noon', () => {
     ],
     ['does not restart a crashed run of an earlier pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
   ])(
-    'a daily schedule decides from its recorded runs what is due: it %s',
+    'a daily schedule() decides from its stored history of runs which run is due (case: it %s)',
     (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
       const keys = records.map((record) =>
         record.replace(/^(\d+)(?:T(\d+))?/, (_, day: string, hour = '12') => `2027-03-${day}T${hour}:00:00.000Z`),

@@ -37,7 +37,7 @@ test('after a reconnect, the client checks the state of 200,000 lost locks with 
   expect(asked).toHaveLength(LIMITS.maxRequestsPerSession);
 });
 
-test('the client counts a lease from when it first sent the acquire if it remembers no later time that precedes the grant', () => {
+test('the client counts a lock’s lease from when it first sent the acquire, unless it knows that the grant came after a later message', () => {
   const session = new Session('nonce', 15_000);
   session.attached();
   for (let seq = 1; seq <= LIMITS.window + 1; seq++) {
@@ -54,7 +54,7 @@ test('the client counts a lease from when it first sent the acquire if it rememb
 });
 
 test.each([1, 2000])(
-  '%i operations that were cancelled before being sent do not keep the process alive, but a later one does',
+  '%i SDK operations that were cancelled before being sent do not keep the process alive, but a later one does',
   (count) => {
     const session = new Session('nonce', 15_000);
     const submit = (): PlainOperation => {

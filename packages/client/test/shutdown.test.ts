@@ -30,24 +30,27 @@ const CALLS: readonly [string, string, (client: LockClient, body: (lock: HeldLoc
   ];
 
 describe('close()', () => {
-  test.each(CALLS)('close() keeps the lock of a running %s() callback until that returns', async (kind, name, call) => {
-    const { world, cluster, client } = await connected();
-    const job = work();
-    const running = outcome(call(client, job.body));
-    await world.settle();
-    const closing = outcome(client.close());
-    await world.advance(1000);
-    expect([job.lock?.signal.aborted, cluster.holder(name) !== undefined, closing.state]).toEqual([
-      true,
-      true,
-      'pending',
-    ]);
-    job.finish();
-    await world.advance(100);
-    expect(running.state).toBe(kind === 'once' ? 'rejected' : 'fulfilled');
-    expect([cluster.holder(name), closing.state]).toEqual([undefined, 'fulfilled']);
-    expect(cluster.sessions.size).toBe(0);
-  });
+  test.each(CALLS)(
+    'close() keeps the lock of a running callback of the method %s() until that callback returns',
+    async (kind, name, call) => {
+      const { world, cluster, client } = await connected();
+      const job = work();
+      const running = outcome(call(client, job.body));
+      await world.settle();
+      const closing = outcome(client.close());
+      await world.advance(1000);
+      expect([job.lock?.signal.aborted, cluster.holder(name) !== undefined, closing.state]).toEqual([
+        true,
+        true,
+        'pending',
+      ]);
+      job.finish();
+      await world.advance(100);
+      expect(running.state).toBe(kind === 'once' ? 'rejected' : 'fulfilled');
+      expect([cluster.holder(name), closing.state]).toEqual([undefined, 'fulfilled']);
+      expect(cluster.sessions.size).toBe(0);
+    },
+  );
 
   test('during close(), a running once() callback can still make calls and is recorded as done, but other calls are rejected', async () => {
     const { world, cluster, client } = await connected();
@@ -262,7 +265,7 @@ describe('close({ drain })', () => {
 
 describe('close({ force: true })', () => {
   test.each(CALLS)(
-    'close({ force: true }) marks the lock of a running %s() callback as lost immediately, and releases it',
+    'close({ force: true }) marks the lock of a running callback of the method %s() as lost immediately, and releases it',
     async (_kind, name, call) => {
       const reported: unknown[] = [];
       const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
@@ -387,7 +390,7 @@ describe('a job that runs at close()', () => {
 
   describe.each([true, false])('trackHolding: %s', (trackHolding) => {
     test.each(Object.entries(INTERRUPTED))(
-      'close() interrupts a running once() job, which is then not recorded as done, if the job uses %s',
+      'close() interrupts a running once() job, which is then not recorded as done, if the job uses an abort signal (%s)',
       async (_what, shape) => {
         expect(await closeDuring(shape, trackHolding)).toMatchObject({
           error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
@@ -397,7 +400,7 @@ describe('a job that runs at close()', () => {
     );
 
     test.each(Object.entries(UNDISTURBED))(
-      'a once() job that finishes during close() is still recorded as done if the job uses %s',
+      'a once() job that finishes during close() is still recorded as done (the job uses %s)',
       async (_what, shape) => {
         expect(await closeDuring(shape, trackHolding)).toEqual({ error: undefined, completions: 1 });
       },

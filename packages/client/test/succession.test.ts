@@ -58,7 +58,7 @@ test.each([
   ['switches to a replacement cluster whose family ID its own cluster has announced', 'pods', true],
   ['refuses a replacement cluster whose family ID only that cluster announces', undefined, false],
 ])(
-  'after a disaster recovery, a client accepts only a known successor of its cluster: it %s',
+  'after a disaster recovery, a client switches only to a known successor of its cluster (case: it %s)',
   async (_, nextFamily, isFollowing) => {
     const world = new World();
     const cluster = Object.assign(new ScriptedCluster(world), { nextFamily });
@@ -80,16 +80,19 @@ test.each([
     { family: 'fake', firstIndex: 1 },
     /recover it with --above \d+$/,
   ],
-])('after a disaster recovery, a client refuses a new cluster that %s', async (_, succession, ending) => {
-  const { world, cluster, client } = await connected();
-  cluster.recover('second', FIRST, succession);
-  await world.advance(2 * TTL_MS);
-  const acquiring = outcome(client.acquire('a', { wait: '2s' }));
-  await world.advance(2000);
-  expect(acquiring.error).toMatchObject({ message: expect.stringContaining('another cluster (second, not fake)') });
-  expect(acquiring.error).toMatchObject({ message: expect.stringMatching(ending) });
-  expect(cluster.grants).toEqual([]);
-});
+])(
+  'after a disaster recovery, a client refuses a new cluster that is not a valid successor (one that %s)',
+  async (_, succession, ending) => {
+    const { world, cluster, client } = await connected();
+    cluster.recover('second', FIRST, succession);
+    await world.advance(2 * TTL_MS);
+    const acquiring = outcome(client.acquire('a', { wait: '2s' }));
+    await world.advance(2000);
+    expect(acquiring.error).toMatchObject({ message: expect.stringContaining('another cluster (second, not fake)') });
+    expect(acquiring.error).toMatchObject({ message: expect.stringMatching(ending) });
+    expect(cluster.grants).toEqual([]);
+  },
+);
 
 test('a client sends no level 3 request to a recovered replacement cluster at feature level 2, and rejects those calls', async () => {
   const { world, cluster, client } = await connected();

@@ -57,12 +57,15 @@ describe('the target of `connect`', () => {
     ['LOCKD_CONFIG', '{"client-token": "SECRET"}'],
     ['LOCKD_TLS_KEY', '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----\n'],
     ['LOCKD_CREDENTIALS_FILE', 'SECRET0123456789abcdef'],
-  ])('connect() fails if %s contains a secret instead of a path, and the error omits the secret', (variable, text) => {
-    vi.stubEnv('LOCKD_ENDPOINTS', 'a');
-    vi.stubEnv(variable, text);
-    expect(() => targetOf({})).toThrow(/there is no such file.*give the path/);
-    expect(() => targetOf({})).not.toThrow(/SECRET/);
-  });
+  ])(
+    'connect() fails if the setting %s contains a secret instead of a path, and the error omits the secret',
+    (variable, text) => {
+      vi.stubEnv('LOCKD_ENDPOINTS', 'a');
+      vi.stubEnv(variable, text);
+      expect(() => targetOf({})).toThrow(/there is no such file.*give the path/);
+      expect(() => targetOf({})).not.toThrow(/SECRET/);
+    },
+  );
 
   test('connect() uses the password in an endpoint as credentials, unless `credentials` is set', () => {
     expect(targetOf({ endpoints: 'ws://:secret@a' }).credentials()).toBe('secret');

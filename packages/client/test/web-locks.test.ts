@@ -47,7 +47,7 @@ describe('a request', () => {
     ],
     ['rejects', () => Promise.reject(new Error('mine'))],
   ])(
-    'if the callback of locks.request() %s, the request rejects with that error and the lock is released',
+    'if the callback of locks.request() fails (it %s), the request rejects with that error and the lock is released',
     async (_, callback) => {
       const { world, cluster, client } = await connected();
       const running = outcome(client.locks.request('a', callback));
@@ -155,7 +155,7 @@ describe('options', () => {
     ['steal of a shared lock', 'a', { steal: true, mode: 'shared' }],
     ['steal with a signal', 'a', { steal: true, signal }],
     ['ifAvailable with a signal', 'a', { ifAvailable: true, signal }],
-  ])('locks.request() rejects %s with a NotSupportedError', async (_, name, options) => {
+  ])('locks.request() rejects unsupported arguments (%s) with a NotSupportedError', async (_, name, options) => {
     const { world, cluster, client } = await connected();
     const callback = vi.fn<() => void>();
     const running = outcome(client.locks.request(name, options, callback));
@@ -193,14 +193,17 @@ describe('options', () => {
     ['an unknown mode', ['a', { mode: 'open' }, () => {}], /'exclusive' or 'shared'/],
     ['a signal that is not an AbortSignal', ['a', { signal: 'stop' }, () => {}], /an AbortSignal/],
     ['a name that is too long for the service', ['a'.repeat(503), () => {}], /at most 512 bytes/],
-  ])('locks.request() rejects %s with a TypeError that describes the valid input', async (_, args, message) => {
-    const { world, cluster, client } = await connected();
-    const running = outcome(client.locks.request(...(args as [string, () => void])));
-    await world.settle();
-    expect(running.error).toBeInstanceOf(TypeError);
-    expect(running.error).toMatchObject({ message: expect.stringMatching(message) });
-    expect(cluster.sent('acquire')).toEqual([]);
-  });
+  ])(
+    'locks.request() rejects invalid arguments (%s) with a TypeError that describes the valid input',
+    async (_, args, message) => {
+      const { world, cluster, client } = await connected();
+      const running = outcome(client.locks.request(...(args as [string, () => void])));
+      await world.settle();
+      expect(running.error).toBeInstanceOf(TypeError);
+      expect(running.error).toMatchObject({ message: expect.stringMatching(message) });
+      expect(cluster.sent('acquire')).toEqual([]);
+    },
+  );
 });
 
 describe('a signal', () => {

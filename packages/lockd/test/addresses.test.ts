@@ -55,7 +55,7 @@ describe('an address', () => {
   });
 
   test.each(['', 'db', 'db:', ':1', 'db:65536', 'ws://db:1', 'db:1:2', 'db:1\n', ' db:1'])(
-    'the malformed address %j is rejected as HOST:PORT',
+    'the address parser rejects the malformed HOST:PORT address %j',
     (text) => {
       expect(hostPortProblem(text)).toBeDefined();
     },
@@ -77,7 +77,7 @@ describe('an address', () => {
     'ws://db/\nFORGED',
     'ws://db/#a',
     'ws://[db',
-  ])('the malformed address %j is rejected as a client URL', (text) => {
+  ])('the address parser rejects the malformed client URL %j', (text) => {
     expect(clientUrlProblem(text)).toMatch(/ws:\/\/|not an IPv6/);
   });
 

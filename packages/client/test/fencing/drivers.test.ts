@@ -24,7 +24,7 @@ describe('the guard accepts the result format of each driver', () => {
   });
 
   test.each([[undefined], [[]], [[['7']]], [{ rowCount: 1 }], [[{ token: null }]], [[{ token: '6' }]]])(
-    'fence.guard() throws if the query returns %j instead of the expected row',
+    'fence.guard() throws if the query returns the result %j instead of the expected row',
     (result) => {
       expect(() => sqlFence('sqlite').guard(lock, () => result)).toThrow('must return the rows');
     },
@@ -86,7 +86,7 @@ describe('invalid arguments are rejected before any query', () => {
     ['no token', { name: 'a' }],
     ['a token as text', { name: 'a', token: '7' }],
     ['an empty name', { name: '', token: 7 }],
-  ])('fence.guard() throws LOCKD_INVALID before any query if it is given %s', (_, mistaken) => {
+  ])('fence.guard() throws LOCKD_INVALID before any query if an argument is invalid (%s)', (_, mistaken) => {
     const guard = () => sqlFence('sqlite').guard(mistaken as never, failing(new Error('was asked')));
     expect(guard).toThrow(expect.objectContaining({ code: 'LOCKD_INVALID' }));
   });
@@ -104,7 +104,7 @@ describe('invalid arguments are rejected before any query', () => {
 });
 
 test.each<SqlDialect>(['postgresql', 'mysql', 'sqlite'])(
-  'docs/fencing.md shows the exact CREATE TABLE statement of the fence for %s',
+  'docs/fencing.md shows the exact CREATE TABLE statement of the fencing token table for the SQL dialect %s',
   (dialect) => {
     const page = readFileSync(new URL('../../../../docs/fencing.md', import.meta.url), 'utf8');
     expect(page).toContain(sqlFence(dialect).createTable);

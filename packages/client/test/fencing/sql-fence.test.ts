@@ -156,7 +156,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
     ['for the first time', false],
     ['again', true],
   ])(
-    'fence.guard() makes the next lock holder wait for the open transaction of a paused holder, if the lock is fenced %s',
+    'fence.guard() makes the next lock holder wait for the open transaction of a paused holder, if that holder has called fence.guard() %s',
     async (_, isKnown) => {
       const { one, two } = shop;
       if (isKnown) await shop.guard(one, { name: 'seat', token: 1 });

@@ -28,7 +28,7 @@ describe('parsing endpoints', () => {
     // These are valid URLs, and earlier versions accepted them.
     [['ws://user:p,w@a:1'], ['ws://user:p,w@a:1']],
     [['wss://proxy/?to=a,b'], ['wss://proxy/?to=a,b']],
-  ])('readEndpoints() accepts and normalizes %j', (given, urls) => {
+  ])('readEndpoints() accepts and normalizes the endpoint input %j', (given, urls) => {
     expect(readEndpoints(given)).toEqual({ urls, problem: undefined, isUsable: true });
   });
 
@@ -73,7 +73,7 @@ test.each([
   [['ws://secret@b'], 'secret'],
   [['ws://:100%@b'], '100%'],
   [['ws://u:p@['], undefined],
-])('the password found in the endpoint URLs %j is %s', (urls, password) => {
+])('the password that the SDK extracts from the endpoint URLs %j is the value %s', (urls, password) => {
   expect(passwordIn(urls)).toBe(password);
 });
 

@@ -198,9 +198,12 @@ describe('JSON that would be slow to parse', () => {
     ['array nesting', `${'['.repeat(100_000)}${']'.repeat(100_000)}`, /deeper/],
     ['object nesting', `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`, /deeper/],
     ['values', `[["a"${',[]'.repeat(600_000)}]]`, /values/],
-  ])('the JSON codec rejects a frame that exceeds the limit on %s before parsing it', (_, text, expected) => {
-    expect(() => jsonCodec.decode(text)).toThrow(expected);
-  });
+  ])(
+    'the JSON codec rejects a frame that exceeds a structural limit (on %s) before parsing it',
+    (_, text, expected) => {
+      expect(() => jsonCodec.decode(text)).toThrow(expected);
+    },
+  );
 
   test('the JSON codec does not count brackets and quotes inside strings towards its nesting limit', () => {
     const text = '[{"\\'.repeat(5000);

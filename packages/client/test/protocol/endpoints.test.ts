@@ -35,7 +35,7 @@ test.each([
   ['proxy.example/?token=SECRET', 'proxy.example/?…'],
   ['ws://proxy.example/#SECRET', 'ws://proxy.example/#…'],
   ['wss://proxy.example/?token=SECRET', 'wss://proxy.example/?…'],
-])('withoutSecrets() shows the endpoint %j as %s', (endpoint, shown) => {
+])('withoutSecrets() removes credentials from the endpoint %j, and returns the text %s', (endpoint, shown) => {
   expect(withoutSecrets(endpoint)).toBe(shown);
 });
 

@@ -89,7 +89,7 @@ describe('durations', () => {
     ['10 sec', 10_000],
     ['2 minutes', 120_000],
     ['1m30s', 90_000],
-  ] as const)('durationMs() parses %s as %d ms', (duration, expected) => {
+  ] as const)('durationMs() parses the duration %s as %d ms', (duration, expected) => {
     expect(durationMs(duration)).toBe(expected);
   });
 

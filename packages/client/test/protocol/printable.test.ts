@@ -25,7 +25,7 @@ describe('displaying untrusted text', () => {
     ['a decomposed letter', 'cafe\u0301', 'cafe\\u0301'],
     ['a letter that looks like another', '1\u212b', '1\\u212b'],
     ['five combining marks in a row', `a${'\u0316'.repeat(5)}`, `a${'\\u0316'.repeat(5)}`],
-  ])('printable() escapes %s', (_, text, shown) => {
+  ])('printable() escapes dangerous characters in text for the terminal (case: %s)', (_, text, shown) => {
     expect(printable(text)).toBe(shown);
   });
 

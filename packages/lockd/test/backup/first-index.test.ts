@@ -23,9 +23,12 @@ test.each([
   ['in 2100', { wallMs: 4_102_444_800_001 }, 'in the year 2100'],
   ['earlier than the backup', { writtenMs: TODAY_MS + 3_600_000 }, 'newer than the current time'],
   ['behind the fencing tokens in the backup', { sourceIndex: TODAY_MS * 1000 }, 'Pass --above N'],
-] as const)('recovery refuses to choose a first log index if the clock is %s', (_, wrong, problem) => {
-  expect(firstIndex({ ...known, ...wrong })).toEqual({ problem: expect.stringContaining(problem) });
-});
+] as const)(
+  'recovery from a backup refuses to derive the first log index from a wrong clock (one that is %s)',
+  (_, wrong, problem) => {
+    expect(firstIndex({ ...known, ...wrong })).toEqual({ problem: expect.stringContaining(problem) });
+  },
+);
 
 test('`lockd recover --above` chooses the first log index if the clock, in microseconds, is below the backup’s last index', () => {
   const sourceIndex = TODAY_MS * 1000 + 10;

@@ -22,7 +22,7 @@ test.each([
   [2, 6 * MINUTE, 'closed', MINUTE],
   [2, 60 * MINUTE, 'open', 70 * MINUTE],
 ] as const)(
-  'at cluster level %i, a session with a TTL of %i ms that is %s makes a recovered cluster pause for %i ms',
+  'the pause before a recovered cluster grants locks depends on the old sessions’ TTL (feature level %i, TTL %i ms, session %s, pause %i ms)',
   (level, ttlMs, session, pauseMs) => {
     expect(pauseAfter(tableWith(level, ttlMs, session))).toBe(pauseMs);
   },
@@ -33,7 +33,7 @@ test.each([
   [2, 3, 'closed'],
   [3, 3, 'closed'],
 ] as const)(
-  'a recovered cluster waits out the longest TTL of sessions that were opened at cluster level %i and, at level %i, are %s',
+  'a recovered cluster pauses for the longest TTL of old sessions, also across an upgrade (opened at feature level %i; at level %i they are %s)',
   (first, level, state) => {
     const fixture = new TableFixture(undefined, first);
     const sessions = [15_000, 6 * MINUTE, 30_000].map((ttlMs) => {

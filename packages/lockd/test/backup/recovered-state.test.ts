@@ -26,7 +26,7 @@ function reservedMs(table: LockTable): Record<string, number> {
 }
 
 test.each([1, 2, LATEST_LEVEL])(
-  'at cluster level %i, a recovery drops sessions, holders and waiters, but keeps lock reservations and once() records',
+  'at cluster feature level %i, recovery from a backup drops sessions, holders and waiters, but keeps lock reservations and completed once() jobs',
   (level) => {
     const fixture = new TableFixture(undefined, level);
     const [holder, other] = [fixture.open('holder'), fixture.open('other')];

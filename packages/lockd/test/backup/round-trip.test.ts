@@ -121,7 +121,7 @@ const history: fc.Arbitrary<Step[]> = fc
   .map((parts) => parts.flat());
 
 test.each(LEVELS)(
-  'at cluster level %i, any generated lock table can be backed up without its secrets, and recovered from the file',
+  'at cluster feature level %i, any generated lock table can be backed up without its secrets, and recovered from the file',
   async (level) => {
     await fc.assert(
       fc.asyncProperty(
@@ -152,7 +152,7 @@ test.each(LEVELS)(
 );
 
 test.each(LEVELS)(
-  'at cluster level %i, a recovery leaves the same minHold and lockDelay reservations as the expiry of all sessions',
+  'at cluster feature level %i, recovery from a backup leaves the same minHold and lockDelay reservations as the expiry of all sessions',
   (level) => {
     fc.assert(
       fc.property(history, (steps) => {

@@ -37,17 +37,20 @@ test.each([
     (socket: WebSocket) => socket.send(JSON.stringify([['result', 1, { ok: false, reason: 'no-leader' }]])),
     {},
   ],
-])('an admin command is retried on the other members if its only endpoint %s', async (_what, onRequest, more) => {
-  const [removed, left] = (await freePorts(2)) as [number, number];
-  const other = `ws://127.0.0.1:${left}`;
-  await fakeNode(removed, other, onRequest);
-  await fakeNode(left, other, (socket, args) => socket.send(JSON.stringify([['result', 1, { ok: true, args }]])));
-  const settings = new Settings({ endpoints: `ws://127.0.0.1:${removed}`, reason: 'broken' }, {});
-  expect(await askCluster(settings, 'member-remove', { name: 'n1' })).toEqual({
-    ok: true,
-    args: { name: 'n1', by: expect.stringMatching(/.@./) as string, reason: 'broken', ...more },
-  });
-});
+])(
+  'an admin command is retried on the other members if its only endpoint fails (it %s)',
+  async (_what, onRequest, more) => {
+    const [removed, left] = (await freePorts(2)) as [number, number];
+    const other = `ws://127.0.0.1:${left}`;
+    await fakeNode(removed, other, onRequest);
+    await fakeNode(left, other, (socket, args) => socket.send(JSON.stringify([['result', 1, { ok: true, args }]])));
+    const settings = new Settings({ endpoints: `ws://127.0.0.1:${removed}`, reason: 'broken' }, {});
+    expect(await askCluster(settings, 'member-remove', { name: 'n1' })).toEqual({
+      ok: true,
+      args: { name: 'n1', by: expect.stringMatching(/.@./) as string, reason: 'broken', ...more },
+    });
+  },
+);
 
 test('an admin command advises an upgrade if the node does not support the operation', async () => {
   const [port] = (await freePorts(1)) as [number];

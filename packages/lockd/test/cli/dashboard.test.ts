@@ -51,7 +51,7 @@ describe('the server of lockd dashboard', () => {
   ];
 
   test.each(READS)(
-    "lockd dashboard forwards a %s request to the cluster, and returns the result under the page's request ID",
+    "lockd dashboard forwards a read request of the type %s to the cluster, and returns the result under the page's request ID",
     async (type, id, ...rest) => {
       const { port } = await serve();
       const { first } = await openSocket(port, [hello(` ${KEY}\n`), [type, id, ...rest]]);

@@ -63,10 +63,13 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
 test.each([
   ['release', 'x', '—force'],
   ['run', 'x', '–', 'true'],
-])('the CLI points out a typographic dash that was typed instead of a hyphen: lockd %s %s %s', async (...words) => {
-  const { code, stderr } = await lockd(...words);
-  expect([code, stderr]).toEqual([
-    64,
-    expect.stringContaining(`"${words[2]}" starts with a typographic dash, not a hyphen`),
-  ]);
-});
+])(
+  'the CLI points out a typographic dash that was typed instead of a hyphen (command line: lockd %s %s %s)',
+  async (...words) => {
+    const { code, stderr } = await lockd(...words);
+    expect([code, stderr]).toEqual([
+      64,
+      expect.stringContaining(`"${words[2]}" starts with a typographic dash, not a hyphen`),
+    ]);
+  },
+);

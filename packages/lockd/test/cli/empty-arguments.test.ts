@@ -15,7 +15,7 @@ const commands: readonly (readonly [name: string, message: string, Command, flag
 ];
 
 test.each(commands)(
-  'lockd %s reports a missing argument if it gets an empty string, as from an unset shell variable',
+  'the command lockd %s reports a missing argument if it gets an empty string, as from an unset shell variable',
   async (_name, message, command, flags) => {
     await expect(command('', new Settings(flags, {}))).rejects.toMatchObject({
       exitCode: 64,

@@ -138,7 +138,7 @@ describe('a server that is not a node', () => {
   });
 
   test.each([null, 7, {}, { members: 7 }, { name: 'x', members: [null] }])(
-    'the CLI reports that a server is not a lockd node if it responds with %j',
+    'the CLI reports that a server is not a lockd node if it responds with the message %j',
     async (odd) => {
       const endpoints = await stranger(['welcome', odd], ['result', 1, odd]);
       const settings = new Settings({ endpoints }, {});

@@ -9,7 +9,7 @@ let server: WebSocketServer | undefined;
 afterEach(() => server?.close());
 
 test.each([{ peer: 'host3' }, { peer: 'host2:7201' }, { client: 'ws://[host3' }])(
-  'lockd member replace removes no member if the new address is invalid or in use: %j',
+  'lockd member replace removes no member if the new address is invalid or in use (arguments %j)',
   async (given) => {
     const [port] = (await freePorts(1)) as [number];
     const asked: unknown[] = [];

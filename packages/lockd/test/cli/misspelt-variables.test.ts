@@ -11,7 +11,7 @@ test.each([
   ['LOCKD_CLIENT_TOKENS', 'LOCKD_CLIENT_TOKEN'],
   ['LOCKD_CLIENT_TOKEN_FILES', 'LOCKD_CLIENT_TOKEN_FILE'],
   ['LOCKD_TLS_CA_FILE', 'LOCKD_TLS_CA'],
-])('the CLI reports the environment variable %s as a misspelling of %s', (variable, meant) => {
+])('the CLI reports the environment variable %s as a misspelling of the variable %s', (variable, meant) => {
   expect(misspeltVariables({ [variable]: 'x' }, SETTINGS)).toEqual([{ variable, meant }]);
   expect(misspeltVariables({ [variable]: 'x', [meant]: 'y' }, SETTINGS)).toEqual([]);
 });

@@ -58,14 +58,14 @@ async function instanceWithoutNode(more: Partial<NodeStatus> = {}): Promise<stri
 }
 
 test.each(COMMANDS)(
-  'lockd %s works if its only endpoint is an embedded instance that is not a cluster member',
+  'the command lockd %s works if its only endpoint is an embedded instance that is not a cluster member',
   async (...command) => {
     expect(await lockd(...command, '--endpoints', await instanceWithoutNode())).toEqual([0, expect.any(String)]);
   },
 );
 
 test.each(COMMANDS)(
-  "lockd %s fails instead of using another cluster that runs at a member's advertised address",
+  "the command lockd %s fails instead of using another cluster that runs at a member's advertised address",
   async (...command) => {
     const endpoint = await instanceWithoutNode({ clusterId: 'production' });
     const [code] = await lockd(...command, '--endpoints', endpoint);
@@ -73,13 +73,13 @@ test.each(COMMANDS)(
   },
 );
 
-test('lockd history includes the records of nodes that run with an older --cluster-level', async () => {
+test('lockd history includes the lock history of nodes that run with an older --cluster-level', async () => {
   const [, output] = await lockd('history', 'job', '-o', 'json', '--endpoints', (await cluster.leader()).clientUrl);
   expect(JSON.parse(output) as LockHistory).toMatchObject({ nodes: ['n1', 'n2', 'n3'], missingNodes: [] });
 });
 
 test.each([['status'], ['finish-upgrade'], ['backup', join(directory, 'file')]])(
-  'if lockd %s --peers reaches no embedded instance, the error gives no advice that applies only to standalone nodes',
+  'if the command lockd %s --peers reaches no embedded instance, the error gives no advice that applies only to standalone nodes',
   async (...command) => {
     const [port] = await freePorts(1);
     const [code, output] = await lockd(...command, '--peers', `127.0.0.1:${port}`, '--secret', 's'.repeat(32));

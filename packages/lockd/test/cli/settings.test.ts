@@ -142,11 +142,14 @@ describe('settings', () => {
     ['LOCKD_CONFIG', '{"client-token": "SECRET"}'],
     ['LOCKD_TLS_KEY', '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----\n'],
     ['LOCKD_CREDENTIALS_FILE', 'SECRET0123456789abcdef'],
-  ])("if %s contains a file's content instead of its path, the error does not print that content", (variable, text) => {
-    const access = (): unknown => accessOf(new Settings({}, { [variable]: text }));
-    expect(access).toThrow(/^--[a-z-]+:? there is no such file.*give the path/);
-    expect(access).not.toThrow(/SECRET/);
-  });
+  ])(
+    "if the setting %s contains a file's content instead of its path, the error does not print that content",
+    (variable, text) => {
+      const access = (): unknown => accessOf(new Settings({}, { [variable]: text }));
+      expect(access).toThrow(/^--[a-z-]+:? there is no such file.*give the path/);
+      expect(access).not.toThrow(/SECRET/);
+    },
+  );
 
   test('the CLI rejects an empty LOCKD_CLIENT_TOKEN instead of disabling authentication', () => {
     const settings = new Settings({}, { LOCKD_CLIENT_TOKEN: '' });
@@ -245,7 +248,7 @@ describe('node configuration', () => {
       { initialCluster: new Map([...good.initialCluster, ['n2', '10.0.0.2']]) },
       /--initial-cluster n2 "10.0.0.2": expected HOST:PORT/,
     ],
-  ])("a node's configuration is rejected if it has %s", (_what, wrong, message) => {
+  ])("a node's configuration is rejected if it is invalid (it has %s)", (_what, wrong, message) => {
     expect(() => checkConfiguration(good)).not.toThrow();
     expect(() => checkConfiguration({ ...good, ...wrong })).toThrow(message);
   });

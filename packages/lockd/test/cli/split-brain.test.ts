@@ -82,7 +82,7 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
     ['refuses to run if a port accepts TLS', () => createTlsServer(), 1],
     ['ignores a proxy without a node behind it', () => createServer((socket) => socket.destroy()), 0],
   ])(
-    'when lockd recover checks whether nodes of the old cluster are still running, it %s',
+    'lockd recover checks whether nodes of the old cluster are still running, to prevent a split brain (case: it %s)',
     async (_, serverOf, code) => {
       const server = serverOf();
       await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));

@@ -33,7 +33,7 @@ test.each<[string, Given[], RegExp]>([
     /^One node may stop/,
   ],
   ['followers that reach only the leader', [{}, { peers: ['n1'] }, { peers: ['n1'] }], /^Do not stop.*without n1/],
-])('lockd status --check decides whether it is safe to stop a node, given %s', (_what, nodes, expected) => {
+])('lockd status --check reports whether it is safe to stop a node (cluster state: %s)', (_what, nodes, expected) => {
   const rows = rowsOf(nodes);
   const { ok, message } = judge(rows, rows as unknown as StatusRow[]);
   expect(message).toMatch(expected);

@@ -153,7 +153,7 @@ test.each<[string, boolean, { holds?: Take; third?: Take; waits?: Take; options?
   ['a keyed wait', false, { waits: (client) => client.keyed.acquire('a', { lease: '1m', wait: '1m' }) }],
   ['trackHolding: false', false, { options: { trackHolding: false } }],
 ])(
-  'lockd why determines whether a wait cycle that involves %s is a deadlock (deadlock: %s)',
+  'lockd why tells a real deadlock from a wait cycle that can resolve by itself (the cycle involves %s; deadlock: %s)',
   async (_case, isDeadlock, { holds = lock('a'), third, waits = lock('a'), options }) => {
     const { cluster, one, two, operator, start, whyOf } = await setUp(options);
     await start(

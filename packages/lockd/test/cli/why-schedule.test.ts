@@ -61,7 +61,7 @@ function told(info: NameInfo, minute: number): string {
 }
 
 describe('the report of a schedule', () => {
-  test('for a scheduled job, lockd why shows the latest run, its host and the next due time, instead of raw completion keys', () => {
+  test('for a scheduled job, lockd why shows the latest run, its host and the next due time, instead of the raw stored job keys', () => {
     const { free } = new Minutely().run(3);
     expect(told(free, 2.5)).toBe(
       'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Records last 100 intervals, at most 366 days.',
@@ -90,14 +90,14 @@ describe('the report of a schedule', () => {
     expect(restored(chunksOf(table.beginSnapshot())).inspectJobs('job', 0)).toEqual(table.inspectJobs('job', 0));
   });
 
-  test('lockd why stops reporting a failed scheduled run once its record is removed', () => {
+  test('lockd why stops reporting a failed scheduled run once the stored failure is removed', () => {
     const job = new Minutely().run(50, [1, 2]);
     job.remove(2, { type: 'failed' });
     expect(told(job.free, 49.5)).toMatch(/1 recorded tick has failed\. .* The latest failure, due at 00:01/);
   });
 
   test.each([0, 1, 2])(
-    'lockd why never shows a failed scheduled run with another outcome, wherever the record list is truncated (%i extra records)',
+    'lockd why never misreports a failed scheduled run, wherever the job’s stored history is truncated (%i extra history entries)',
     (extra) => {
       const all = Array.from({ length: 20 }, (_, minute) => minute);
       const job = new Minutely().run(20, all);
@@ -107,7 +107,7 @@ describe('the report of a schedule', () => {
     },
   );
 
-  test('with a 0.3 node that returns only recent records, lockd why states that earlier failures of a schedule are unknown', () => {
+  test('with a 0.3 node that returns only recent runs, lockd why states that earlier failures of a schedule are unknown', () => {
     const old = (info: NameInfo): NameInfo =>
       JSON.parse(JSON.stringify({ ...info, failureCount: undefined, failureRecords: undefined }));
     const text = told(old(new Minutely().run(50, [1, 45]).free), 49.5);

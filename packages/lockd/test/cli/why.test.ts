@@ -88,7 +88,7 @@ describe('lockd why', () => {
       [held('a', 1, 'b', false), held('b', 2, 'b')],
       /^This is a deadlock/,
     ],
-  ])('lockd why reports a deadlock only if it is certain, in the case that %s', async (_case, infos, last) => {
+  ])('lockd why reports a deadlock only if it is certain (case: %s)', async (_case, infos, last) => {
     const { names, isDeadlock } = await chainFrom(
       'a',
       async (name) => infos.find((info) => info.name === name) ?? nothing,

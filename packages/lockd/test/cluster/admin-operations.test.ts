@@ -152,7 +152,7 @@ describe('admin operations on the leader', () => {
     ['transfer-leader', { name: 'n9' }, 'unknown-member'],
     ['member-dance', { name: 'n2' }, 'unknown-operation'],
   ])(
-    'the leader rejects the admin request %s with %j at once with the reason %s, and changes no voter',
+    'the leader immediately rejects the invalid admin operation %s with the arguments %j, gives the reason %s, and changes no voter',
     (op, args, reason) => {
       const { value } = ask(op, args);
       expect(value).toMatchObject({ ok: false, reason });
@@ -248,7 +248,7 @@ describe('admin operations on the leader', () => {
     expect(ask('member-remove', { name: 'n1' }).value).toMatchObject({ reason: 'last-voter' });
   });
 
-  test('the leader answers a member removal only when the new configuration is confirmed, not when it is merely applied', () => {
+  test('the leader answers a member removal only when the new configuration is known to a quorum, not when it is merely applied', () => {
     cluster.isConfirmed = false;
     const answer = ask('member-remove', { name: 'n3' });
     clock.advance(1000);

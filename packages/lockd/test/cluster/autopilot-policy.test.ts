@@ -105,7 +105,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@2 C@3 d@1 e@1 f@2 g@2', 'x@4', 'nothing'],
     ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
   ])(
-    'the autopilot chooses the next membership change from the members\' health and join requests (members %s, voters in capitals; joining: "%s"; change: %s)',
+    'automatic membership management chooses the next change from the members\' health and join requests (members %s, voters in capitals; joining: "%s"; change: %s)',
     (text, applicants, expected) => {
       const view = {
         mode: 'embedded',
@@ -127,7 +127,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C:silent d e f', 'voters A B d'],
     ['A B C d e f g h', 'remove h'],
   ])(
-    'the autopilot promotes the oldest learner and removes the newest, whatever their order in the configuration (members %s)',
+    'automatic membership management promotes the oldest learner and removes the newest, whatever their order in the configuration (members %s)',
     (text, expected) => {
       const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
       expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
@@ -210,8 +210,11 @@ test('instances that wait to join count toward the limit of 32 members', () => {
 test.each([
   ['B A C:overdue', 'voters A'],
   ['d e f g h A B C', 'remove h'],
-])('the autopilot prefers the leader, and then other voters, to older members (members %s: %s)', (text, expected) => {
-  const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
-  for (const order of [members(text), members(text).toReversed()])
-    expect(shown(nextChange({ ...view, members: order }))).toBe(expected);
-});
+])(
+  'automatic membership management keeps the leader, and then other voters, in preference to older members (members %s; expected change: %s)',
+  (text, expected) => {
+    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+    for (const order of [members(text), members(text).toReversed()])
+      expect(shown(nextChange({ ...view, members: order }))).toBe(expected);
+  },
+);

@@ -104,7 +104,7 @@ describe("the leader's view of the members", () => {
   });
 
   test.each([{ isDiskFull: true }, { isDiskStalled: true }, { condition: () => 'quarantined' }])(
-    'the autopilot counts the leader itself as unhealthy if its own node reports %o',
+    'the autopilot counts the leader itself as unhealthy if its own node reports the problem %o',
     (trouble) => {
       const { driver, view } = leaderOf('A b');
       expect(view('A')?.isHealthy).toBe(true);
@@ -139,7 +139,7 @@ describe("the leader's view of the members", () => {
     expect(autopilot.warnings()).toEqual([]);
   });
 
-  test.each(['A', 'C'])('the autopilot replaces voter %s once its disk has been full for 5 s', (full) => {
+  test.each(['A', 'C'])('the autopilot replaces the voter named %s once its disk has been full for 5 s', (full) => {
     const { tick, driver, view } = leaderOf('A B C d', { C: { isDiskFull: full === 'C' } });
     driver.isDiskFull = full === 'A';
     expect([tick(), tick(50), tick(4900)]).toEqual([[], [], []]);
@@ -160,7 +160,7 @@ describe("the leader's view of the members", () => {
     ['leadership is being transferred', ({ status }) => (status.transferringTo = 'B')],
     ['a joint change is in progress', ({ status }) => status.configuration.outgoing.push('B')],
     ['the last change is not confirmed', ({ driver }) => (driver.isConfigurationConfirmed = () => false)],
-  ])('the autopilot proposes no change while %s', (_, arrange) => {
+  ])('the autopilot proposes no membership change while a change would be unsafe (case: %s)', (_, arrange) => {
     const leader = leaderOf('A B C d', { d: { silentMs: 30_000 } });
     expect(leader.tick(50)).toEqual(['remove d']);
     arrange(leader);
@@ -219,7 +219,7 @@ describe('join and leave requests', () => {
     expect(addresses.onDiscovered.mock.calls).toEqual([[new Map([['x', 'again:7100']])]]);
   });
 
-  test('when the cluster has room for one more member, the leader reserves it for the first instance that asks to join, until that instance stops asking', () => {
+  test('when the cluster has room for one more member, the leader reserves it for the first instance that asks to join, until that instance stops sending join requests', () => {
     const { roster, clock } = leaderOf('A B C d e f');
     const join = (...names: string[]) => names.map((name) => roster.join(request(name)));
     expect(join('x', 'y', 'x')).toEqual(['waiting', 'full', 'waiting']);
@@ -250,7 +250,7 @@ describe('join and leave requests', () => {
   });
 
   test.each(['repeats its join request after the port was reached', 'stops reporting the problem'])(
-    'the leader does not promote a learner that reports its own peer port as unreachable until that learner %s',
+    'the leader does not promote a learner that reports its own peer port as unreachable until the problem ends (the learner %s)',
     (how) => {
       const { roster, tick } = leaderOf('A b c');
       roster.join(request('c', { isUnreached: true }));
@@ -291,9 +291,12 @@ describe('the members of a standalone cluster', () => {
     ['has a log', { ...EMPTY, standing: {} }],
     ['has the registered data directory', { ...EMPTY, identity: { instanceId: 'directory-C' } }],
     ['was never registered', EMPTY, { isRegistered: false }],
-  ])('--autopilot does not replace a member if the node at its address %s', (_, hello, peer = {}) => {
-    expect(setUp(hello, undefined, peer).empty()).toEqual([]);
-  });
+  ])(
+    '--autopilot does not replace a member unless the node at its address has provably lost its data (case: that node %s)',
+    (_, hello, peer = {}) => {
+      expect(setUp(hello, undefined, peer).empty()).toEqual([]);
+    },
+  );
 
   test('with --autopilot, the leader asks a disconnected member once a second whether its disk is empty, and trusts the answer for 1.5 s', () => {
     const { clock, inquire, empty } = setUp(EMPTY);
@@ -315,7 +318,7 @@ describe('the members of a standalone cluster', () => {
     ['that it dialed, if none is advertised', {}, undefined, { peer: 'proxy:7100', client: 'ws://c' }],
     ['that an operator gave', { peer: 'c:7100' }, { peer: 'given:7100', isGiven: true }, { peer: 'given:7100' }],
   ])(
-    'with --autopilot, the leader re-adds a node that has lost its data with the address %s',
+    'with --autopilot, the leader re-adds a node that has lost its data under the right address (the address %s)',
     (_, more, recorded, address) => {
       const { roster, empty } = setUp({ ...EMPTY, ...more }, recorded);
       empty();

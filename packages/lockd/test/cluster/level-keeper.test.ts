@@ -92,35 +92,38 @@ test("the cluster's feature level is not raised automatically while any member i
 test.each([
   ['until its last member connects', 10, true],
   ['for two seconds if a member is missing', 2000, false],
-])('while a new cluster raises its feature level, client commands are delayed %s', (_, ms, connects) => {
-  const clock = new FakeClock();
-  const own = { software: '0.3.0', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
-  const configuration = { voters: ['n1', 'n2'], outgoing: [], learners: [], learnersNext: [] };
-  const status = { role: 'leader', isReady: true, appliedIndex: FIRST_INDEX_MIN, lastIndex: FIRST_INDEX_MIN };
-  let [format, isConnected] = [1, false];
-  const keeper = new LevelKeeper({
-    self: 'n1' as NodeId,
-    own,
-    clock,
-    log: silentLogger,
-    table: new LockTable(),
-    firstIndexMin: FIRST_INDEX_MIN,
-    driver: {
-      status: () => ({ ...status, configuration }) as unknown as RaftStatus,
-      propose: () => {
-        format = LATEST_LEVEL;
-        return { type: 'accepted' } as ProposeResult;
+])(
+  'while a new cluster raises its feature level, client commands are delayed for a limited time (%s)',
+  (_, ms, connects) => {
+    const clock = new FakeClock();
+    const own = { software: '0.3.0', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
+    const configuration = { voters: ['n1', 'n2'], outgoing: [], learners: [], learnersNext: [] };
+    const status = { role: 'leader', isReady: true, appliedIndex: FIRST_INDEX_MIN, lastIndex: FIRST_INDEX_MIN };
+    let [format, isConnected] = [1, false];
+    const keeper = new LevelKeeper({
+      self: 'n1' as NodeId,
+      own,
+      clock,
+      log: silentLogger,
+      table: new LockTable(),
+      firstIndexMin: FIRST_INDEX_MIN,
+      driver: {
+        status: () => ({ ...status, configuration }) as unknown as RaftStatus,
+        propose: () => {
+          format = LATEST_LEVEL;
+          return { type: 'accepted' } as ProposeResult;
+        },
+        isConfigurationConfirmed: () => true,
+        formatInUse: () => format,
       },
-      isConfigurationConfirmed: () => true,
-      formatInUse: () => format,
-    },
-    transport: { versionOf: () => (isConnected ? own : undefined) },
-  });
-  keeper.tick();
-  clock.advance(ms - 1);
-  expect(keeper.isAboutToRaise()).toBe(true);
-  clock.advance(1);
-  isConnected = connects;
-  keeper.tick();
-  expect([keeper.isAboutToRaise(), format]).toEqual([false, connects ? LATEST_LEVEL : 1]);
-});
+      transport: { versionOf: () => (isConnected ? own : undefined) },
+    });
+    keeper.tick();
+    clock.advance(ms - 1);
+    expect(keeper.isAboutToRaise()).toBe(true);
+    clock.advance(1);
+    isConnected = connects;
+    keeper.tick();
+    expect([keeper.isAboutToRaise(), format]).toEqual([false, connects ? LATEST_LEVEL : 1]);
+  },
+);

@@ -55,10 +55,13 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     'No reachable node is serving',
     'n1: no cluster.',
   ],
-])('the dashboard’s health summary is correct for this cluster state: %s', (_, change, headline, text) => {
-  const verdict = verdictOf({ ...HEALTHY, ...change } as NodeStatus);
-  expect([verdict.headline, verdict.sentences.join(' ')]).toEqual([headline, expect.stringContaining(text)]);
-});
+])(
+  'the dashboard’s health summary shows the expected status and message (cluster state: %s)',
+  (_, change, headline, text) => {
+    const verdict = verdictOf({ ...HEALTHY, ...change } as NodeStatus);
+    expect([verdict.headline, verdict.sentences.join(' ')]).toEqual([headline, expect.stringContaining(text)]);
+  },
+);
 
 test('the dashboard’s chart sums the newly refused requests of all members, and ignores counter resets after a restart', () => {
   const sample = (pid: number, lostCount: number, ...counts: (number | undefined)[]) => ({

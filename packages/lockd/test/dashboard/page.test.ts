@@ -105,7 +105,7 @@ describe('the page at the client port', () => {
   });
 
   test.each(['/', '/livez', '/metrics', '/nothing'])(
-    'a node responds to GET %s with headers that keep other sites from loading or framing the response',
+    'a node responds to a GET of the path %s with headers that keep other sites from loading or framing the response',
     async (path) => {
       cluster = await TestNodes.start(1);
       const { headers } = await get(`${(await cluster.leader()).clientUrl}${path}`, '*/*');

@@ -103,7 +103,7 @@ test('the lock history records a lock that was held for long, and a briefly held
   expect(await history('a', 1)).toMatchObject({ holds: [{ waiters: 1 }], isMore: true, gaps: [] });
 });
 
-test('if the rate limit drops history records of one lock, only that lock’s history reports a gap', async () => {
+test('if the rate limit drops history entries of one lock, only that lock’s history reports a gap', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   const handles = Array.from({ length: 2500 }, () => acquire('hot'));
   await pass(2000);
@@ -114,7 +114,7 @@ test('if the rate limit drops history records of one lock, only that lock’s hi
   expect((await history('hot'))?.gaps).toEqual([{ since: START_MS + 2000, until: START_MS + 4000 }]);
 });
 
-test('if the rate limit drops history records of many locks, only locks with the same prefix report a gap', async () => {
+test('if the rate limit drops history entries of many locks, only locks with the same prefix report a gap', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   // The rate limit allows a burst of 2,000 records, so the last 100 are dropped.
   const handles = Array.from({ length: 2100 }, (_, at) => acquire(`${at}`));
@@ -157,7 +157,7 @@ test('the lock history reports a gap after a failed write, and for locks release
   expect((await history('b'))?.holds).toMatchObject([{ handle: late, isApproximate: true }]);
 });
 
-test('lock history files stay within their size limit and survive a torn line, and deleted records are reported as a gap', async () => {
+test('lock history files stay within their size limit and survive a torn line, and deleted entries are reported as a gap', async () => {
   const path = directory();
   const limits = { fileBytes: 1000, totalBytes: 5000 };
   const before = setUp(new HistoryFiles(path, limits));

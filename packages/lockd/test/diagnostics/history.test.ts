@@ -28,7 +28,7 @@ function node(level?: number, store = new HistoryFiles(directory())) {
 }
 
 describe('a change of mode', () => {
-  test('the lock history records an upgrade as the end of the shared hold, followed by an exclusive hold that overlaps no other', async () => {
+  test('the lock history shows a shared-to-exclusive upgrade as the end of the shared lock, followed by an exclusive lock that overlaps no other holder', async () => {
     const { open, pass, periods, history } = node();
     const [one, other] = [open(), open()];
     const [upgraded, read] = [one.acquire('a', SHARED), other.acquire('a', SHARED)];
@@ -47,7 +47,7 @@ describe('a change of mode', () => {
   });
 
   test.each(['downgrade', 're-entry'])(
-    'the lock history has two records for an exclusive lock that becomes shared through a %s',
+    'the lock history has two entries for an exclusive lock that becomes shared (cause: a %s)',
     async (way) => {
       const { open, pass, periods } = node();
       const client = open();
@@ -64,7 +64,7 @@ describe('a change of mode', () => {
     },
   );
 
-  test('at cluster level 1, the lock history gives each shared holder the start time of its own grant, not that of the first holder', async () => {
+  test('at cluster feature level 1, the lock history gives each shared holder the start time of its own grant, not that of the first holder', async () => {
     const { open, pass, periods } = node(1);
     const late = open();
     open().acquire('a', SHARED);
@@ -230,7 +230,7 @@ describe('a busy credential', () => {
   const gapsOf = async ({ history }: ReturnType<typeof node>, name: string) =>
     (await history(name))?.gaps.filter(({ until }) => until > START_MS);
 
-  test('a credential that exceeds the lock history’s rate limit causes no dropped records for another credential', async () => {
+  test('a credential that exceeds the lock history’s rate limit causes no dropped history entries for another credential', async () => {
     const path = directory();
     const fixture = node(undefined, new HistoryFiles(path));
     const [search, billing] = [fixture.open('search'), fixture.open('billing')];
@@ -248,7 +248,7 @@ describe('a busy credential', () => {
     expect(readFileSync(join(path, 'history', '0000000001.jsonl'), 'utf8')).not.toMatch(/^{"span".*exceptPrefixes/m);
   });
 
-  test('a credential that fills the lock history files evicts only its own records, also after a restart', async () => {
+  test('a credential that fills the lock history files evicts only its own history entries, also after a restart', async () => {
     const path = directory();
     const open = () => new HistoryFiles(path, { fileBytes: 4000, totalBytes: 24_000 });
     let store = open();
@@ -297,7 +297,7 @@ test('a lock history file written by version 0.3 can be queried by name and by p
   });
 });
 
-test('compacted lock history files written by version 0.4 can be queried, and report a gap only for the removed records', async () => {
+test('compacted lock history files written by version 0.4 can be queried, and report a gap only for the removed entries', async () => {
   const path = directory();
   cpSync(new URL('fixtures/history-0.4', import.meta.url), join(path, 'history'), { recursive: true });
   const { history } = node(undefined, new HistoryFiles(path));

@@ -92,7 +92,7 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect((await returned.inspect('name')).holders).toHaveLength(1);
   });
 
-  test("with onDisconnect: 'release', close() hands the instance's vote over only after the held locks are released", async () => {
+  test("with onDisconnect: 'release', close() passes the instance's voter role on only after the held locks are released", async () => {
     const first = await embed(0, { onDisconnect: 'release', sessionTtl: '10m', releaseTimeout: '1m' });
     await first.cluster.init({ force: true });
     const second = await embed(1);
@@ -210,7 +210,7 @@ describe('local faults', () => {
   });
 
   test.each(['this-machine', '127.0.0.1'])(
-    'embed() with peers %s rejects if the data directory is read-only',
+    'embed() with the `peers` value %s rejects if the data directory is read-only',
     async (peers) => {
       await builtPackage();
       chmodSync(directory, 0o555);
@@ -224,7 +224,7 @@ describe('local faults', () => {
   );
 
   test.each(['dns:shop.test', 'shop.test'])(
-    'if peers %s does not resolve, status() and errors report ENOTFOUND',
+    'if the `peers` address %s of embed() does not resolve, status() and errors report ENOTFOUND',
     async (peers) => {
       const dns = await startDnsServer();
       cleanups.push(() => dns.close());

@@ -100,7 +100,7 @@ describe("the directory of a port of 'this-machine'", () => {
     ["the second process's deleted directory", 'cron'],
     ["the first process's deleted directory", 'shell'],
   ])(
-    "with peers: 'this-machine', two racing processes choose the same data directory in every interleaving, starting from %s",
+    "with peers: 'this-machine', two racing processes choose the same data directory in every interleaving (initial state: %s)",
     (_, deleted) => {
       for (let step = 0, isRaced = true; isRaced; step++) {
         for (const name of readdirSync(root)) rmSync(at(name), { recursive: true });
@@ -229,7 +229,7 @@ describe('the default directory of an instance whose host has changed', () => {
     ],
     ['starts empty if `host` is unset and it was renamed to DIR-old', ['80-old'], {}, undefined],
   ])(
-    "after a change of the `host` option, an embedded instance's default data directory %s",
+    'after a change of the `host` option, an embedded instance decides whether to reuse its old default data directory (case: it %s)',
     async (_, left, options, expected) => {
       leave(...left);
       expect(await start(options)).toBe(expected);

@@ -19,7 +19,7 @@ function setUp(...phases: MachinePhase[]) {
 }
 
 describe('the wait for a handover', () => {
-  test('close() does not wait for the handover again after leave() has timed out', async () => {
+  test('close() does not wait again for another instance to take over the voter role after leave() has timed out', async () => {
     const { handover, time } = setUp('leaving');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -27,7 +27,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(5000);
   });
 
-  test('if an instance stayed in the cluster because another process needed it, and that process has exited, the next leave waits for the vote handover', async () => {
+  test('an embedded instance that stayed a voter for another local process waits for a replacement voter when it leaves after that process has exited', async () => {
     const { handover, time, phases } = setUp('staying');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -37,7 +37,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(63_000);
   });
 
-  test('once an embedded instance has left the cluster, waiting again for it to hand over its vote sends no further request', async () => {
+  test('once an embedded instance has left the cluster, a second wait for the handover of its voter role sends no request', async () => {
     const { handover, register } = setUp('left');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -46,7 +46,7 @@ describe('the wait for a handover', () => {
     expect(register).not.toHaveBeenCalled();
   });
 
-  test('leave() times out while a held lock delays the handover, and the handover starts after the lock is released', async () => {
+  test('leave() times out while a held lock delays handing over the voter role, and the handover starts after the lock is released', async () => {
     const { handover } = setUp('staying');
     let isBusy = true;
     handover.request(() => !isBusy);

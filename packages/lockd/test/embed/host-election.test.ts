@@ -46,7 +46,7 @@ test('the file that marks a process as starting the node is removed even if rmSy
 });
 
 test.each(['allowed', 'refused'])(
-  'only one of several competing processes starts the embedded node if symbolic links are %s',
+  'only one of several competing processes starts the embedded node, with or without symbolic links (they are %s)',
   async (links) => {
     if (links === 'refused') refuseSymbolicLinks();
     let isRunning = false;
@@ -75,7 +75,7 @@ test.each<[string, () => void, number]>([
   ['a file of a running process', () => writeFileSync(marker, String(process.ppid)), 10_000],
   ['an empty file', () => writeFileSync(marker, ''), 500],
 ])(
-  'a leftover `starting` file that is %s keeps other processes from starting the embedded node until a timeout',
+  'a leftover startup lock file (%s) keeps other processes from starting the embedded node until a timeout',
   async (_, create, timeoutMs) => {
     create();
     const probe = absent();

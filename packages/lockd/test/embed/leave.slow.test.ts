@@ -61,7 +61,7 @@ async function workersOfVoter(count: number, lockd?: string): Promise<[EmbeddedC
 const isHost = async (worker: Worker): Promise<boolean> => (await worker.call<InstanceStatus>('status')).isHost;
 
 describe('leave()', { timeout: 240_000 }, () => {
-  test('leave() hands the vote over, and all clients of the process keep working across later leader changes', async () => {
+  test('leave() hands the voter role to another instance, and all clients of the process keep working across later leader changes', async () => {
     const [first, sibling] = await Promise.all([embed(0), embed(0)]);
     await first.cluster.init({ force: true });
     const second = await joined(1);
@@ -83,7 +83,7 @@ describe('leave()', { timeout: 240_000 }, () => {
     await until('the return', async () => (await roles(third)).join() === 'learner 0,voter 2');
   });
 
-  test("leave() delays the handover until a client with onDisconnect: 'release' holds no lock", async () => {
+  test("leave() delays handing over the voter role until a client with onDisconnect: 'release' holds no lock", async () => {
     const first = await embed(0, { onDisconnect: 'release' });
     await first.cluster.init({ force: true });
     const second = await joined(1);

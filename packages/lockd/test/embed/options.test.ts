@@ -54,7 +54,7 @@ describe('the options of embed', () => {
     ['fd00::1', { host: 'fd00::1', port: 8000 }],
     ['[fd00::1]:9000', { host: 'fd00::1', port: 9000 }],
   ])(
-    'the embed() option advertise: %j sets the advertised address, and the default port for `peers`',
+    'the value %j of embed()’s `advertise` option sets the advertised address, and the default port for `peers`',
     (advertise, address) => {
       expect(settingsOf({ peers: 'a', port: 8000, advertise })).toMatchObject({
         port: 8000,

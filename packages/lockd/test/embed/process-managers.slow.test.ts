@@ -192,7 +192,7 @@ test('node:cluster workers keep their locks when the worker that runs the node e
 
 // Later versions of Node.js also report the imports of worker threads to the watcher.
 test.each([process.execPath, process.env['LOCKD_OTHER_NODE'] || []].flat())(
-  'a held lock survives when %s --watch restarts the process that runs the embedded node',
+  'a held lock survives when the Node.js binary %s, run with --watch, restarts the process that runs the embedded node',
   { timeout: 300_000 },
   async (node) => {
     const program = join(directory, 'program.mjs');

@@ -33,7 +33,7 @@ function pendingBecause(status: () => Promise<InstanceStatus>, reason: RegExp): 
 describe("status() of 'this-machine'", () => {
   // With only 16 MiB free, the node also refuses to open sessions.
   test.each([100, 16])(
-    'with %i MiB of free disk space, cluster.status() reports the required minimum, and settled() waits for more space',
+    'with only %i MiB of free disk space, an embedded instance’s status() reports the required minimum, and settled() waits for more space',
     async (mib) => {
       const file = join(options.dataDir, 'free');
       writeFileSync(file, `${mib}`);
@@ -66,7 +66,7 @@ describe("status() of 'this-machine'", () => {
     expect(await client.cluster.settled()).toBe('ready');
   });
 
-  test('when completed-job records reach their memory limit, cluster.status() stays ready and warns that new jobs are refused', async () => {
+  test('when the stored keys of completed jobs reach their memory limit, cluster.status() stays ready and warns that new jobs are refused', async () => {
     await startWorker(options, '--max-old-space-size=44');
     const client = await embed();
     await client.cluster.settled();

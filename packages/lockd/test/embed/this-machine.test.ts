@@ -263,7 +263,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     ['CONTAINER_APP_REPLICA_NAME', 'Azure Container Apps'],
     ['CLOUD_RUN_JOB', 'Cloud Run'],
   ])(
-    "with %s set, peers: 'this-machine' warns once that replicas on %s do not share locks, and does not throw",
+    "with the environment variable %s set, peers: 'this-machine' warns once that replicas on the hosting platform %s do not share locks, and does not throw",
     (variable, platform) => {
       vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
       vi.stubEnv(variable, 'set');

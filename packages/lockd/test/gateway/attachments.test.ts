@@ -341,7 +341,7 @@ test('a session is marked as disconnected if its connection closes while it atta
 });
 
 test.each(['before', 'after'])(
-  'a session is marked as disconnected although the leader changes %s the client disconnects in the middle of attaching the session',
+  'a session is marked as disconnected if its client disconnects while resuming it, and the leader changes %s that disconnect',
   (when) => {
     const fixture = new GatewayFixture();
     const [first, second] = [fixture.connect('n1'), fixture.connect('n2')];

@@ -49,7 +49,7 @@ test('the audit log records a latch reset once, and adds a second line if the no
 });
 
 test.each(['the end of the minute', 'shutdown'])(
-  'the number of audit lines that the rate limit has dropped is logged once, at %s',
+  'the number of audit lines that the rate limit has dropped is logged once (when: at %s)',
   (event) => {
     const fixture = new GatewayFixture();
     const { lines, gateway, clock } = fixture.node('n1');

@@ -55,15 +55,18 @@ describe('a refusal at a limit for connections or their requests', () => {
         expect(new FixtureConnection(fixture.node('n1')).isCut).toBe(true);
       },
     ],
-  ])('a node reports a health problem after it has hit its limit for %s', async (_what, code, stage) => {
-    const setting = connected();
-    const { refusals } = setting.fixture.node('n1').gateway;
-    expect(refusals.conditions()).toEqual([]);
-    stage(setting);
-    setting.fixture.turn();
-    await Promise.resolve();
-    expect(refusals.conditions()).toMatchObject([{ code }]);
-  });
+  ])(
+    'a node reports a health problem after it has hit a resource limit (the limit for %s)',
+    async (_what, code, stage) => {
+      const setting = connected();
+      const { refusals } = setting.fixture.node('n1').gateway;
+      expect(refusals.conditions()).toEqual([]);
+      stage(setting);
+      setting.fixture.turn();
+      await Promise.resolve();
+      expect(refusals.conditions()).toMatchObject([{ code }]);
+    },
+  );
 });
 
 test('if many connections close at once, a node detaches their sessions over several event loop iterations', () => {
@@ -179,7 +182,7 @@ test.each([
   ['a full disk', { condition: 'disk-full' }, /^n1 has too little space on its disk/],
   ['too many requests', { uncommitted: GATEWAY_LIMITS.maxUncommittedEntries + 1 }, /^n1 has too many requests/],
 ] as const)(
-  'a node with %s refuses every kind of acquire with an error that names this cause',
+  'a node that lacks resources (%s) refuses every kind of acquire with an error that names this cause',
   (_what, state, message) => {
     const { fixture, client, session } = connected();
     Object.assign(fixture, state);

@@ -29,7 +29,7 @@ describe('the origin check of a node without auth tokens', () => {
     ['the page of a node whose name ends in a dot', 'http://n3.internal:7101'],
     ['a page of this machine', 'http://localhost:3000'],
     ['a page that the operator allows', 'https://admin.example'],
-  ])('a node without auth tokens accepts a browser connection from %s', (_, origin) => {
+  ])('a node without auth tokens accepts a browser connection from a trusted origin (%s)', (_, origin) => {
     expect(mayUse(origin)).toBe(true);
   });
 
@@ -42,7 +42,7 @@ describe('the origin check of a node without auth tokens', () => {
     ['an origin with an invalid host', 'http://node.1:7101'],
     ['an origin that is not a URL', 'no url at all'],
     ['a file', 'file://'],
-  ])('a node without auth tokens refuses a browser connection from %s', (_, origin) => {
+  ])('a node without auth tokens refuses a browser connection from an untrusted origin (%s)', (_, origin) => {
     expect(mayUse(origin)).toBe(false);
   });
 

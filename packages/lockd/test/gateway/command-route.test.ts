@@ -97,7 +97,7 @@ function forwardOf(value: number): Extract<AppPayload, { type: 'forward' }> {
 
 describe('CommandRoute', () => {
   test.each(['leader', 'follower'] as const)(
-    'a %s splits a large batch of client commands into parts of at most 2 MiB, and keeps their order',
+    'a node in the role of %s splits a large batch of client commands into parts of at most 2 MiB, and keeps their order',
     (role) => {
       const fixture = new RouteFixture();
       fixture.status(role, role === 'leader' ? SELF : OTHER);

@@ -72,15 +72,18 @@ describe('invalid messages of a client', () => {
     ['a message that is not an array', '[1]'],
     ['invalid JSON', '}{'],
     ['a binary frame in the JSON subprotocol', Uint8Array.of(0xc1, 0xff, 0x00)],
-  ])('a node responds with LOCKD_PROTOCOL and closes the connection if a client sends %s', async (_what, frame) => {
-    const client = await RawClient.dial(url);
-    client.sendFrame(typeof frame === 'string' || frame instanceof Uint8Array ? frame : JSON.stringify(frame));
-    const error = await client.next('error');
-    expect(error.slice(1, 4)).toEqual([0, 0, 'LOCKD_PROTOCOL']);
-    expect(error[4]).not.toBe('');
-    expect(await client.closed()).toBe(1008);
-    await expectServing();
-  });
+  ])(
+    'a node responds with LOCKD_PROTOCOL and closes the connection if a client violates the protocol (it sends %s)',
+    async (_what, frame) => {
+      const client = await RawClient.dial(url);
+      client.sendFrame(typeof frame === 'string' || frame instanceof Uint8Array ? frame : JSON.stringify(frame));
+      const error = await client.next('error');
+      expect(error.slice(1, 4)).toEqual([0, 0, 'LOCKD_PROTOCOL']);
+      expect(error[4]).not.toBe('');
+      expect(await client.closed()).toBe(1008);
+      await expectServing();
+    },
+  );
 
   test('an acquire with a lock name of 10 MiB gets a LOCKD_PROTOCOL error that states the frame size limit', async () => {
     const client = await RawClient.connect(url);

@@ -188,21 +188,24 @@ describe('the auth tokens of a node', () => {
     ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /binary data/],
     ['holds an overlong line', 'x'.repeat(8193), /8192 characters/],
     ['holds too many tokens', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],
-  ])('a token file that %s is refused at startup, and ignored at a reload', (_what, content, problem) => {
-    const file = join(directory, 'token');
-    const spoil = (): void => (content === undefined ? rmSync(file, { force: true }) : writeFileSync(file, content));
-    spoil();
-    expect(() => tokensOf({ clientTokenFiles: [file] })).toThrow(problem);
-    expect(() => tokensOf({ clientTokenFiles: [file] })).toThrow(`--client-token-file`);
+  ])(
+    'an unusable auth token file (one that %s) is refused at startup, and ignored at a reload',
+    (_what, content, problem) => {
+      const file = join(directory, 'token');
+      const spoil = (): void => (content === undefined ? rmSync(file, { force: true }) : writeFileSync(file, content));
+      spoil();
+      expect(() => tokensOf({ clientTokenFiles: [file] })).toThrow(problem);
+      expect(() => tokensOf({ clientTokenFiles: [file] })).toThrow(`--client-token-file`);
 
-    writeFileSync(file, 'good');
-    const { tokens, clock, lines } = tokensOf({ clientTokenFiles: [file] });
-    tokens.keepFresh();
-    spoil();
-    clock.advance(180_000);
-    expect([accepts(tokens, 'good'), accepts(tokens, '')]).toEqual([true, false]);
-    expect(lines).toEqual([expect.stringMatching(problem)]);
-  });
+      writeFileSync(file, 'good');
+      const { tokens, clock, lines } = tokensOf({ clientTokenFiles: [file] });
+      tokens.keepFresh();
+      spoil();
+      clock.advance(180_000);
+      expect([accepts(tokens, 'good'), accepts(tokens, '')]).toEqual([true, false]);
+      expect(lines).toEqual([expect.stringMatching(problem)]);
+    },
+  );
 });
 
 describe('the auth token of a cluster', () => {

@@ -58,7 +58,7 @@ function setUp(fixture = new GatewayFixture()) {
 }
 
 describe('keyed requests', () => {
-  test('a sessionless (keyed) lock can be acquired, extended and released at any node, with one log entry for each request', () => {
+  test('a sessionless (HTTP API) lock can be acquired, extended and released at any node, with one log entry for each request', () => {
     const { fixture, leader, follower, info } = setUp();
     const grant = follower.acquire('k', 0, 6000, { metadata: { job: '7' } })();
     expect(grant).toEqual({ token: 1, validMs: 5780 });
@@ -76,7 +76,7 @@ describe('keyed requests', () => {
     expect(leader.acquire('other')()).toMatchObject({ token: 7 });
   });
 
-  test('a sessionless (keyed) lock outlives its connection, and expires after its lease plus the grace period', () => {
+  test('a sessionless (HTTP API) lock outlives its connection, and expires after its lease plus the grace period', () => {
     const { leader, pass, info } = setUp();
     leader.acquire('k');
     leader.connection.break();
@@ -87,7 +87,7 @@ describe('keyed requests', () => {
   });
 
   test.each(['early', 'expired'])(
-    'the key of a sessionless lock cannot acquire or extend again after the lock has ended (%s)',
+    'the secret key of a sessionless (HTTP API) lock cannot acquire or extend again after the lock has ended (end: %s)',
     (key) => {
       const { leader, pass } = setUp();
       leader.release('early');
@@ -98,7 +98,7 @@ describe('keyed requests', () => {
     },
   );
 
-  test('extending a sessionless (keyed) lock by a short time neither shortens nor prolongs its longer lease', () => {
+  test('extending a sessionless (HTTP API) lock by a short time neither shortens nor prolongs its longer lease', () => {
     const { leader, pass, info } = setUp();
     leader.acquire('k', 0, 60_000);
     for (let second = 0; second < 68; second++) {
@@ -111,7 +111,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('a new leader keeps a sessionless (keyed) lock for the rest of its long lease, despite later short extends', () => {
+  test('a new leader keeps a sessionless (HTTP API) lock for the rest of its long lease, despite later short extends', () => {
     const { fixture, leader, pass, info } = setUp();
     leader.acquire('k', 0, 60_000);
     for (let second = 0; second < 30; second++) {
@@ -126,7 +126,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('after a sessionless (keyed) acquire has waited, its validMs counts from the time of the request, and the lock lasts that long', () => {
+  test('after a sessionless (HTTP API) acquire has waited, the validity period in its response counts from the request, and the lock lasts that long', () => {
     const { leader, follower, pass, info } = setUp();
     leader.acquire('first', 0, 600_000);
     const waiter = follower.acquire('second', 100_000, 5000);
@@ -140,7 +140,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('a sessionless (keyed) acquire that times out reports the holder, and can be retried with the same key', () => {
+  test('a sessionless (HTTP API) acquire that times out reports the holder, and can be retried with the same secret key', () => {
     const { leader, follower, pass } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('second', 1000);
@@ -150,7 +150,7 @@ describe('keyed requests', () => {
     expect(follower.acquire('second')()).toHaveProperty('token');
   });
 
-  test('a sessionless (keyed) release cancels the waiting acquire that has the same key', () => {
+  test('a sessionless (HTTP API) release cancels the waiting acquire that has the same secret key', () => {
     const { leader, follower, info } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('second', 1000);
@@ -159,7 +159,7 @@ describe('keyed requests', () => {
     expect(info()?.waiterCount).toBe(0);
   });
 
-  test('a sessionless (keyed) waiter is skipped while it is disconnected, and keeps its position in the queue', () => {
+  test('a sessionless (HTTP API) waiter is skipped while it is disconnected, and keeps its position in the queue', () => {
     const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     follower.acquire('away', 5000);
@@ -177,7 +177,7 @@ describe('keyed requests', () => {
   });
 
   test.each(['older', 'newer'])(
-    'if an acquire is waiting on two connections and the %s one closes, the other still gets the lock',
+    'if the same sessionless (HTTP API) acquire is waiting on two connections and the %s connection closes, the other still gets the lock',
     (which) => {
       const { fixture, leader, follower } = setUp();
       leader.acquire('first');
@@ -191,7 +191,7 @@ describe('keyed requests', () => {
     },
   );
 
-  test('waiting acquires with the same key each keep their own timeout, and get the same fencing token', () => {
+  test('waiting sessionless (HTTP API) acquires with the same secret key each keep their own timeout, and get the same fencing token', () => {
     const { leader, follower, pass } = setUp();
     leader.acquire('first', 0, 60_000);
     const short = follower.acquire('k', 1000);
@@ -205,7 +205,7 @@ describe('keyed requests', () => {
     expect(last()?.['token']).toBe(long()?.['token']);
   });
 
-  test('sessionless (keyed) requests survive a failover, and a waiting acquire keeps its deadline', () => {
+  test('sessionless (HTTP API) requests survive a failover, and a waiting acquire keeps its deadline', () => {
     const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first', 0, 60_000);
     const waiter = follower.acquire('k', 4000);
@@ -221,7 +221,7 @@ describe('keyed requests', () => {
     expect(fixture.node('n2').gateway.keyed.underWay).toBe(0);
   });
 
-  test('without a leader, new and waiting sessionless (keyed) acquires fail with a retryable LOCKD_NO_QUORUM', () => {
+  test('without a leader, new and waiting sessionless (HTTP API) acquires fail with a retryable LOCKD_NO_QUORUM', () => {
     const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('k', 300_000);
@@ -232,7 +232,7 @@ describe('keyed requests', () => {
     expect(fresh()).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
   });
 
-  test('sessionless (keyed) requests support shared mode, semaphore permits and acquiring several names at once', () => {
+  test('sessionless (HTTP API) requests support shared mode, semaphore permits and acquiring several names at once', () => {
     const { leader } = setUp();
     const shared = ['1', '2'].map((key) => leader.acquire(key, 0, 6000, { mode: 'shared' }, ['s'])());
     expect(shared).toMatchObject([{ token: 1 }, { token: 1 }]);
@@ -255,16 +255,19 @@ describe('keyed requests', () => {
     ['distinct', [['a', 'a'], keyOf('k'), 0, 1000]],
     ['minHoldMs', [['a'], keyOf('k'), 0, 1000, { minHoldMs: 5 }]],
     ['exclusive', [['a', 'b'], keyOf('k'), 0, 1000, { mode: 'shared' }]],
-  ])('an invalid sessionless (keyed) acquire gets LOCKD_INVALID with a message that contains "%s"', (word, fields) => {
-    const { fixture, leader } = setUp();
-    expect(leader.send('keyed-acquire', ...fields)()).toMatchObject({
-      code: 'LOCKD_INVALID',
-      message: expect.stringContaining(word),
-    });
-    expect(fixture.log).toEqual([]);
-  });
+  ])(
+    'an invalid sessionless (HTTP API) acquire gets LOCKD_INVALID with a message that contains "%s"',
+    (word, fields) => {
+      const { fixture, leader } = setUp();
+      expect(leader.send('keyed-acquire', ...fields)()).toMatchObject({
+        code: 'LOCKD_INVALID',
+        message: expect.stringContaining(word),
+      });
+      expect(fixture.log).toEqual([]);
+    },
+  );
 
-  test('a node at its memory limit refuses new sessionless (keyed) locks, but serves a repeated acquire, an extend and a release', () => {
+  test('a node at its memory limit refuses new sessionless (HTTP API) locks, but serves a repeated acquire, an extend and a release', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k');
     fixture.budgets.set('n1', 1);
@@ -274,7 +277,7 @@ describe('keyed requests', () => {
     expect(leader.release('k')()).toEqual({ released: true });
   });
 
-  test('a connection at its limit of waiting sessionless (keyed) acquires is refused another, but can still release', () => {
+  test('a connection at its limit of waiting sessionless (HTTP API) acquires is refused another, but can still release', () => {
     const { fixture, leader } = setUp();
     leader.acquire('first');
     const limit = vi.spyOn(GATEWAY_LIMITS, 'maxKeyedPerConnection', 'get').mockReturnValue(2 as never);
@@ -287,7 +290,7 @@ describe('keyed requests', () => {
 });
 
 describe('repeated keyed requests', () => {
-  test('a keyed wait continues if a repeat with a shorter wait times out, or one with another mode is refused', () => {
+  test('a waiting sessionless (HTTP API) acquire keeps waiting if a duplicate with a shorter wait times out, or a duplicate with another mode is refused', () => {
     const { leader, follower, pass } = setUp();
     leader.acquire('first', 0, 60_000);
     const long = follower.acquire('k', 4000);
@@ -298,7 +301,7 @@ describe('repeated keyed requests', () => {
     expect(long()).toHaveProperty('token');
   });
 
-  test('two keyed waits with the same key and different leases each get the validMs of their own request', () => {
+  test('two waiting sessionless (HTTP API) acquires with the same secret key and different leases each get a `validMs` based on their own lease', () => {
     const { leader, follower, pass, info } = setUp();
     leader.acquire('first', 0, 60_000);
     pass(100);
@@ -315,7 +318,7 @@ describe('repeated keyed requests', () => {
     expect(info()).toBeDefined();
   });
 
-  test('a keyed acquire that reuses a key with other names is a separate lock, not a repeat', () => {
+  test('a sessionless (HTTP API) acquire that reuses a secret key for other lock names takes a separate lock, and is not treated as a retry', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k', 0, 6000, null, ['a', 'b']);
     const isRepeat = (...names: string[]): boolean =>
@@ -329,7 +332,7 @@ describe('repeated keyed requests', () => {
     expect(leader.acquire('k', 0, 6000, null, ['a', 'c'])()).toMatchObject({ code: 'LOCKD_BUSY' });
   });
 
-  test('a keyed release that its node proposes twice still reports that it released the lock', () => {
+  test('a sessionless (HTTP API) release that is proposed to Raft twice still reports that it released the lock', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k');
     const { gateway } = fixture.node('n1');
@@ -341,7 +344,7 @@ describe('repeated keyed requests', () => {
     expect(leader.connection.all('result').slice(1)).toEqual([['result', 9, { released: true }]]);
   });
 
-  test('a keyed acquire that its node proposes again gets the answer of the later log entry', () => {
+  test('a sessionless (HTTP API) acquire that is proposed to Raft twice is answered with the result of the later log entry', () => {
     const { fixture, leader } = setUp();
     const { gateway, table } = fixture.node('n1');
     leader.connection.send(['keyed-acquire', 9, ['a'], keyOf('k'), 0, 6000]);
@@ -354,7 +357,7 @@ describe('repeated keyed requests', () => {
     expect(table.inspect('a')).toBeUndefined();
   });
 
-  test('a keyed wait gets its lock if its node has missed the grant because it installed a snapshot', () => {
+  test('a waiting sessionless (HTTP API) acquire gets its lock even if its node skipped the granting log entry by installing a snapshot', () => {
     const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('k', 4000);
@@ -369,7 +372,7 @@ describe('repeated keyed requests', () => {
 });
 
 describe('keyed requests of a client that disconnects', () => {
-  test('a node without a leader drops the keyed acquire of a disconnected client, but still sends its release', () => {
+  test('a node without a leader drops a disconnected client’s sessionless (HTTP API) acquire, but still forwards that client’s release', () => {
     const { fixture, leader, follower, pass, info } = setUp();
     leader.acquire('k');
     fixture.elect(undefined);
@@ -386,26 +389,29 @@ describe('keyed requests of a client that disconnects', () => {
     ['a held lock', 'is proposed', { code: 'LOCKD_CONFLICT', outcome: 'unknown' }],
     ['a held lock', 'waits', { code: 'LOCKD_CONFLICT', outcome: 'unknown' }],
     ['a free lock', 'has no leader', { code: 'LOCKD_CONFLICT' }],
-  ])('if a client half-closes while its keyed acquire of %s %s, it gets an answer at once', (lock, state, answer) => {
-    const { fixture, leader, follower, info } = setUp();
-    const { keyed } = fixture.node('n2').gateway;
-    if (lock === 'a held lock') leader.acquire('first');
-    if (state === 'has no leader') fixture.elect(undefined);
-    if (state === 'is proposed') fixture.node('n2').stop();
-    const handle = vi.spyOn(keyed, 'handle');
-    const [acquired, released] = [follower.acquire('k', 4000), follower.release('k', ['b'])];
-    keyed.inputEnded(handle.mock.calls[0]?.[0] as Responder);
-    fixture.node('n2').resume();
-    fixture.turn();
-    expect(acquired()).toMatchObject(answer);
-    expect(released()).toEqual(state === 'has no leader' ? undefined : { released: false });
-    leader.release('first');
-    expect(info()?.holders ?? []).toHaveLength('token' in answer ? 1 : 0);
-  });
+  ])(
+    'a sessionless (HTTP API) acquire is answered at once if its client half-closes the connection (acquire of %s; the request %s)',
+    (lock, state, answer) => {
+      const { fixture, leader, follower, info } = setUp();
+      const { keyed } = fixture.node('n2').gateway;
+      if (lock === 'a held lock') leader.acquire('first');
+      if (state === 'has no leader') fixture.elect(undefined);
+      if (state === 'is proposed') fixture.node('n2').stop();
+      const handle = vi.spyOn(keyed, 'handle');
+      const [acquired, released] = [follower.acquire('k', 4000), follower.release('k', ['b'])];
+      keyed.inputEnded(handle.mock.calls[0]?.[0] as Responder);
+      fixture.node('n2').resume();
+      fixture.turn();
+      expect(acquired()).toMatchObject(answer);
+      expect(released()).toEqual(state === 'has no leader' ? undefined : { released: false });
+      leader.release('first');
+      expect(info()?.holders ?? []).toHaveLength('token' in answer ? 1 : 0);
+    },
+  );
 });
 
 describe('keyed requests that a node cannot serve', () => {
-  test('a keyed wait fails as retryable, not as busy, if the leader does not end it in time', () => {
+  test('a waiting sessionless (HTTP API) acquire fails with LOCKD_NO_QUORUM, not as busy, if the leader has stopped and never times the wait out', () => {
     const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first');
     pass(100);
@@ -417,7 +423,7 @@ describe('keyed requests that a node cannot serve', () => {
     expect(waiter()).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'unknown' });
   });
 
-  test('a keyed acquire that was never sent to a leader fails with the outcome not-applied', () => {
+  test('a sessionless (HTTP API) acquire that was never sent to a leader fails with the outcome not-applied', () => {
     const { fixture, follower, pass } = setUp();
     fixture.elect(undefined);
     const answer = follower.acquire('k');
@@ -425,7 +431,7 @@ describe('keyed requests that a node cannot serve', () => {
     expect(answer()).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'not-applied' });
   });
 
-  test('a node limits the keyed waits of all connections together, and still accepts releases', () => {
+  test('a node limits the total number of waiting sessionless (HTTP API) acquires across all connections, and still accepts releases', () => {
     const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     vi.spyOn(GATEWAY_LIMITS, 'maxKeyedPerNode', 'get').mockReturnValue(2 as never);
@@ -434,7 +440,7 @@ describe('keyed requests that a node cannot serve', () => {
     expect(follower.release('first')()).toEqual({ released: true });
   });
 
-  test('the memory that a node counts for a keyed acquire is freed with its answer', () => {
+  test('a node stops counting a sessionless (HTTP API) acquire toward its memory budget once it has answered the request', () => {
     const { fixture, leader } = setUp();
     const noted = vi.spyOn(fixture.node('n1').gateway.memory, 'noteKeyed');
     leader.acquire('k');
@@ -444,11 +450,14 @@ describe('keyed requests that a node cannot serve', () => {
   test.each([
     [1, 0],
     [2, FIRST_INDEX_MIN],
-  ])('a keyed acquire fails at once in an old cluster at level %i, and recommends an upgrade', (level, index) => {
-    const { leader } = setUp(Object.assign(new GatewayFixture(undefined, { level }), { beforeFirst: index }));
-    const message = expect.stringContaining('upgrade all nodes');
-    expect(leader.acquire('k')()).toMatchObject({ code: 'LOCKD_UNSUPPORTED', retryable: false, message });
-  });
+  ])(
+    'a sessionless (HTTP API) acquire fails at once in an existing cluster at the old feature level %i, and recommends an upgrade',
+    (level, index) => {
+      const { leader } = setUp(Object.assign(new GatewayFixture(undefined, { level }), { beforeFirst: index }));
+      const message = expect.stringContaining('upgrade all nodes');
+      expect(leader.acquire('k')()).toMatchObject({ code: 'LOCKD_UNSUPPORTED', retryable: false, message });
+    },
+  );
 
   test.each<[string, (fixture: GatewayFixture) => unknown, object]>([
     [
@@ -457,20 +466,23 @@ describe('keyed requests that a node cannot serve', () => {
       { validMs: 5780 },
     ],
     ['stays at level 1', () => {}, { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('start all nodes') }],
-  ])('a keyed acquire in a new cluster waits up to 3 s, and is answered if the cluster %s', (_, happen, answer) => {
-    const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
-    const { fixture, leader, pass } = setUp(cluster);
-    const acquired = leader.acquire('k');
-    const { keyed } = fixture.node('n1').gateway;
-    pass(2950);
-    expect([acquired(), keyed.underWay]).toEqual([undefined, 1]);
-    happen(fixture);
-    pass(50);
-    expect([acquired(), keyed.underWay]).toMatchObject([answer, 0]);
-  });
+  ])(
+    'a sessionless (HTTP API) acquire waits up to 3 s for a new cluster to reach the required feature level, and is then answered (the cluster %s)',
+    (_, happen, answer) => {
+      const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
+      const { fixture, leader, pass } = setUp(cluster);
+      const acquired = leader.acquire('k');
+      const { keyed } = fixture.node('n1').gateway;
+      pass(2950);
+      expect([acquired(), keyed.underWay]).toEqual([undefined, 1]);
+      happen(fixture);
+      pass(50);
+      expect([acquired(), keyed.underWay]).toMatchObject([answer, 0]);
+    },
+  );
 });
 
-test('a keyed acquire that waits for the level of a new cluster is dropped if its client disconnects', () => {
+test('a sessionless (HTTP API) acquire that waits for a new cluster to reach feature level 3 is dropped if its client disconnects', () => {
   const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
   const { fixture, leader, pass, info } = setUp(cluster);
   leader.acquire('k');
@@ -480,7 +492,7 @@ test('a keyed acquire that waits for the level of a new cluster is dropped if it
   expect(info()).toBeUndefined();
 });
 
-test('a keyed acquire fails as retryable if its node is below level 3 and has no leader to confirm that level', () => {
+test('a sessionless (HTTP API) acquire fails with a retryable LOCKD_NO_QUORUM if its node is below feature level 3 and has no leader', () => {
   const { fixture, follower, pass } = setUp(new GatewayFixture(undefined, { level: 2 }));
   fixture.elect(undefined);
   const answer = follower.acquire('k');
@@ -488,7 +500,7 @@ test('a keyed acquire fails as retryable if its node is below level 3 and has no
   expect(answer()).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
 });
 
-test('a keyed acquire that was proposed twice is skipped after a disconnect, even if only its first entry commits', () => {
+test('a waiting sessionless (HTTP API) acquire gets no lock after its client disconnects, even if it was proposed twice and only the first entry commits', () => {
   const { fixture, leader, info } = setUp();
   leader.acquire('first');
   const other = new Caller(fixture, 'n1');
@@ -503,7 +515,7 @@ test('a keyed acquire that was proposed twice is skipped after a disconnect, eve
   expect(info()?.holders).toEqual([]);
 });
 
-test('two keyed acquires with the same key that wait at one node both get the grant', () => {
+test('two sessionless (HTTP API) acquires with the same secret key that wait at one node both get the lock, with the same fencing token', () => {
   const { leader, follower } = setUp();
   leader.acquire('first');
   const answers = [follower.acquire('k', 4000), follower.acquire('k', 2000, 9000)];

@@ -102,7 +102,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     ['extend', 1, 1000],
     ['set-limit', 'x'.repeat(500), 1],
   ])(
-    'the lock table stays near its memory budget if clients never acknowledge the responses to %s',
+    'the lock table stays near its memory budget if clients never acknowledge the responses to the operation %s',
     (type, ...args) => {
       const { fixture, bystander, others, table } = full();
       table.raiseLevel(2, fixture.lastIndex, fixture.term);
@@ -177,7 +177,7 @@ describe('requests in flight', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
-  test('a burst of sessionless (keyed) acquires stays within the memory budget', () => {
+  test('a burst of sessionless (HTTP API) acquires stays within the memory budget', () => {
     const fixture = fixtureWith({ n1: BUDGET });
     const acquire = (id: number) => ['keyed-acquire', id, [`${id}`], 'k'.repeat(16), 0, 60_000, OPTIONS];
     fixture.connect('n1').send(...Array.from({ length: 250 }, (_, id) => acquire(id + 1)));
@@ -237,7 +237,7 @@ test.each([
   ['the heap limit of a worker thread', 4144, '', 128, 32],
   ['a tiny heap', 80, '--max-old-space-size=32', undefined, 4],
 ])(
-  'the lock table’s memory budget is derived from the heap size, given %s',
+  'the lock table’s memory budget is derived from the heap size (settings: %s)',
   (_, totalMib, flags, workerOldMib, budgetMib) => {
     expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
   },

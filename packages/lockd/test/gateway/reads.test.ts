@@ -122,7 +122,7 @@ describe('reads', () => {
     expect(gone.all('result')).toEqual([]);
   });
 
-  test('a long list request advances one step per event loop iteration, also if another listing client disconnects meanwhile', () => {
+  test('a long lock listing processes one batch per event loop iteration, also if another listing client disconnects meanwhile', () => {
     const fixture = new GatewayFixture();
     const [client, gone] = [fixture.connect('n1'), fixture.connect('n1')];
     const { clock, gateway, table } = fixture.node('n1');

@@ -41,7 +41,7 @@ describe('when completions have filled the memory budget', () => {
     return { fixture, early, webhooks, node: fixture.node('n1') };
   }
 
-  test('job completion records leave a tenth of the memory budget free for sessions and locks', () => {
+  test('the stored keys of completed jobs leave a tenth of the memory budget free for sessions and locks', () => {
     const { fixture, node } = full();
     expect(node.table.estimatedBytes).toBeGreaterThan(0.88 * BUDGET);
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.9 * BUDGET);
@@ -49,7 +49,7 @@ describe('when completions have filled the memory budget', () => {
     for (let lock = 0; lock < 50; lock++) expect(other.call('acquire', `order ${lock}`, 0)).toBe('granted');
   });
 
-  test('when job completion records fill the memory, the error and the status name them as the cause, and suggest two remedies', () => {
+  test('when the stored keys of completed jobs fill the memory, the error and the status name them as the cause, and suggest two remedies', () => {
     const { webhooks, node } = full();
     const cause = expect.stringMatching(/last tenth .* Completions .* take 0.2 MiB .* shorter `keep`.* of n2$/);
     expect(lastError(webhooks)).toEqual(['LOCKD_OVERLOADED', cause, 'not-applied', true]);
@@ -61,7 +61,7 @@ describe('when completions have filled the memory budget', () => {
     expect(node.lines.filter((line) => line.includes('refusing new jobs'))).toHaveLength(1);
   });
 
-  test('when job completion records fill the memory, a new countdown latch is refused, but an existing one still counts down', () => {
+  test('when the stored keys of completed jobs fill the memory, a new countdown latch is refused, but an existing one still counts down', () => {
     const { fixture, early } = full();
     new Caller(fixture, 'other').call('acquire', 'order', 0);
     expect(early.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_OVERLOADED');
@@ -92,7 +92,7 @@ describe('when completions have filled the memory budget', () => {
     expect(webhooks.connection.all('ok').at(-1)?.[3]).toEqual({ done: true });
   });
 
-  test('a running scheduled job can store its four reserved progress records although the memory budget is used up, but not a fifth record', () => {
+  test('a running scheduled job can store four progress entries, for which room is reserved, although the memory budget is used up, but not a fifth', () => {
     const { fixture, early } = full();
     fixture.budgets.set('n2', BUDGET / 10);
     fixture.node('n1').follow();
@@ -100,7 +100,7 @@ describe('when completions have filled the memory budget', () => {
     expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
   });
 
-  test('a node admits new jobs again after completion records have been deleted to free memory', () => {
+  test('a node admits new jobs again after the stored keys of completed jobs have been deleted to free memory', () => {
     const { webhooks, node } = full();
     for (let job = 0; job < 40; job++) webhooks.call('reset-completion', `job ${job}`, 'key', null);
     expect(node.gateway.records.conditions()).toEqual([]);
@@ -108,7 +108,7 @@ describe('when completions have filled the memory budget', () => {
   });
 });
 
-test('when locks have filled the memory, the error for a refused job advises releasing locks, and does not blame completion records', () => {
+test('when locks have filled the memory, the error for a refused job advises releasing locks, and does not blame the stored keys of completed jobs', () => {
   const fixture = new GatewayFixture();
   fixture.budgets.set('n1', BUDGET);
   fixture.elect('n1');
@@ -140,7 +140,7 @@ describe('near the limit of completions', () => {
   }
 
   test.each([0, 1, 2, 3, 10])(
-    'with room for %i completion records, exactly that many jobs of a burst at all nodes run and are recorded',
+    'if the cluster can store only %i more completed once() jobs, exactly that many jobs of a burst at all nodes run and are stored',
     (room) => {
       const { fixture, callers } = withRoomFor(room);
       for (const caller of callers) burst(caller, 50);
@@ -150,7 +150,7 @@ describe('near the limit of completions', () => {
     },
   );
 
-  test('a job that a lagging follower admits can still record its completion, although the cluster is near its limit of completion records', () => {
+  test('a job that a lagging follower admits can still be marked as done, although the cluster is near its limit of stored completed jobs', () => {
     const { fixture, callers } = withRoomFor(11, 400);
     fixture.node('n2').stop();
     for (let job = 0; job < 20; job++) start(callers[0], `leader ${job}`);
@@ -160,7 +160,7 @@ describe('near the limit of completions', () => {
     expect(completeAll(callers)).toEqual(Array(11).fill('ok'));
   });
 
-  test('room for a job’s completion record stays reserved while the job runs or waits, also after a restart and a leader change', () => {
+  test('the memory for marking a once() job as done stays reserved while the job runs or waits, also after a restart and a leader change', () => {
     const { fixture, callers } = withRoomFor(2);
     start(callers[0], 'shared');
     expect(callers[0].call('acquire', 'shared', 60_000, null, { onceKey: 'other' })).toBe('waiting');
@@ -173,7 +173,7 @@ describe('near the limit of completions', () => {
     expect(start(next, 'third')).toBe('granted');
   });
 
-  test('a job that re-enters a lock of its session reserves room for its completion record', () => {
+  test('a once() job that re-enters a lock of its session reserves the memory for being marked as done', () => {
     const [caller] = withRoomFor(1).callers;
     caller.call('acquire', 'outer', 0);
     expect(caller.call('acquire', 'outer', 0, null, { onceKey: 'key', reenter: [1] })).toBe('granted');
@@ -181,14 +181,14 @@ describe('near the limit of completions', () => {
     expect(caller.call('complete', 2, 'key', KEEP_MS)).toBe('ok');
   });
 
-  test('a new countdown latch cannot take the room that a running job has reserved for its completion record', () => {
+  test('a new countdown latch cannot take the memory that a running once() job has reserved for being marked as done', () => {
     const [caller] = withRoomFor(1).callers;
     start(caller, 'last');
     expect(caller.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_LIMIT');
     expect(caller.call('complete', 1, 'key', KEEP_MS)).toBe('ok');
   });
 
-  test('a scheduled run starts only if all its progress records fit within the limit of completion records', () => {
+  test('a scheduled run starts only if the cluster has room to store all the entries that track its progress', () => {
     expect(withRoomFor(3).callers[0].call('acquire', 'nightly', 0, null, RUN)).toBe('LOCKD_OVERLOADED');
     const [caller] = withRoomFor(12).callers;
     expect(caller.call('acquire', 'nightly', 0, null, RUN)).toBe('granted');

@@ -92,7 +92,7 @@ describe('downtime between scripts on one machine', () => {
     ['a session', {}, 17_500],
     ['a lease', { lease: 3000 }, 3500],
   ])(
-    'if %s expires while a single-node cluster is down, lockDelay counts from that expiry, even if an unrelated wait timed out later',
+    'if a lock’s time limit (%s) expires while a single-node cluster is down, lockDelay counts from that expiry, even if an unrelated wait timed out later',
     async (_, options, heldMs) => {
       const machine = new SimulatedMachine(1);
       await run(machine, async (locks) => {
@@ -143,7 +143,7 @@ describe('downtime between scripts on one machine', () => {
     expect(old.result.held).toBe(true);
   });
 
-  test('a restarted single node appends no elapsed-time entries if every lease expired while it was down', async () => {
+  test('a restarted single node writes no log entries to account for its downtime if every lease expired while it was down', async () => {
     const machine = new SimulatedMachine(1);
     const lock = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '10h' }));
     await machine.pass(24 * HOUR_MS);
@@ -151,7 +151,7 @@ describe('downtime between scripts on one machine', () => {
     expect(next.token - lock.token).toBeLessThan(30);
   });
 
-  test('a restarted single node appends no elapsed-time entries if every once() record expired while it was down', async () => {
+  test('a restarted single node writes no log entries to account for its downtime if every stored once() key expired while it was down', async () => {
     const machine = new SimulatedMachine(1);
     const job = async (locks: LockClient): Promise<number> => {
       let token = 0;
@@ -170,7 +170,7 @@ describe('downtime between scripts on one machine', () => {
     ['one long gap', 1],
     ['many short gaps', 10],
   ])(
-    'a restarted single node takes a snapshot after it has logged %s of downtime, so that later starts need not replay those entries',
+    'a restarted single node takes a snapshot after it has written log entries for a long downtime (%s), so that later starts need not replay them',
     async (_, gaps) => {
       const machine = new SimulatedMachine(1);
       await run(machine, (locks) => locks.once('job', { key: 'key', keep: '30d' }, () => {}));
@@ -276,7 +276,7 @@ describe('downtime between scripts on one machine', () => {
     ],
     ['another host has the same name', (machine) => Object.assign(machine, { boots: 7, bootMs: -9 * HOUR_MS })],
   ])(
-    'a restarted single node does not deduct its downtime from sessions if %s, but deducts later downtime',
+    'a restarted single node does not deduct unmeasurable downtime from session TTLs (case: %s), but deducts later downtime',
     async (_, disturb) => {
       const machine = await afterKill();
       await disturb(machine);
@@ -356,7 +356,7 @@ describe('machine time', () => {
     ['the full uptime if the uptime has decreased', { wallMs: 9e6, uptimeMs: 20_000 }, 20_000],
     ['the full uptime if the boot ID has changed', { bootId: 'b', wallMs: 9e6, uptimeMs: 55_000 }, 55_000],
   ])(
-    'the clock that measures a node’s downtime trusts the smaller of wall-clock time and system uptime: it advances by %s',
+    'the clock that measures a node’s downtime trusts the smaller of wall-clock time and system uptime (case: it advances by %s)',
     (_, reading, creditMs) => {
       expect(momentAfter(earlier, { ...earlier, ...reading }).timeMs).toBe(creditMs);
     },

@@ -73,7 +73,7 @@ test('a leader that pauses right after its expiry timer fires expires no session
   driver.stop();
 });
 
-test('a once() record that is kept for longer than the maximum setTimeout delay expires on time', () => {
+test('a completed once() job’s key that is kept for longer than the maximum setTimeout delay expires on time', () => {
   const delays: number[] = [];
   const clock = new FakeClock();
   const after = clock.after.bind(clock);

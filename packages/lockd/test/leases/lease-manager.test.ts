@@ -159,7 +159,7 @@ describe('races between renewal, expiry and leader change', () => {
     ['a retried open request', (session: number): Command => [OP.open, 'n', TTL_MS, session - 1, 0, []]],
     ['a client operation', (session: number): Command => [OP.acquire, session, 1, 1, 0, 'a', 0]],
   ])(
-    'a disconnected session does not expire, and its TTL restarts, if %s reaches the log before the expiry',
+    'a disconnected session does not expire, and its TTL restarts, if a new command of that session (%s) reaches the log before the expiry',
     (_what, sign) => {
       const { fixture, leader, session } = led();
       fixture.commit(1, [OP.detach, session, 1]);
@@ -358,7 +358,7 @@ describe('deadlines of grants and names', () => {
     expect(leader.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0 });
   });
 
-  test('at cluster level 1, a new leader restarts minHold, waits and leases at their full length', () => {
+  test('at cluster feature level 1, a new leader restarts minHold, waits and leases at their full length', () => {
     const { fixture, leader } = holding();
     run(fixture, leader, 1, 250);
     const next = fixture.node();
@@ -407,7 +407,7 @@ describe('deadlines of grants and names', () => {
     ]);
   });
 
-  test('a once() record expires on time although each leader’s term is shorter than its `keep`', () => {
+  test('a completed once() job’s key expires on time although each leader’s term is shorter than its `keep`', () => {
     const { fixture, leader, session } = led();
     fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0]);
     fixture.commit(1, [OP.complete, session, 1, 2, 0, 1, 'key', 10 * MINUTE_MS]);
@@ -424,7 +424,7 @@ describe('deadlines of grants and names', () => {
     expect(term).toBe(4);
   });
 
-  test('from cluster level 2 on, a minHold reservation keeps its age across leader changes, to within a few seconds', () => {
+  test('from cluster feature level 2 on, a minHold reservation keeps its age across leader changes, to within a few seconds', () => {
     const fixture = new LeaseFixture(2);
     const minHoldMs = 100 * STEP_MS;
     let node = fixture.node();
@@ -527,7 +527,7 @@ describe('large numbers of deadlines', () => {
     expect(ends).toEqual([endOf(20_000, 2)]);
   });
 
-  test('a new leader starts the deadlines of 20,000 waits, leases and once() records in bounded batches', () => {
+  test('a new leader starts the deadlines of 20,000 waits, leases and stored once() keys in bounded batches', () => {
     const { fixture, leader, session } = led();
     const lease = [0, 0, 0, 0, 0, [], [], [], 0, ''] as const;
     let seq = 0;
@@ -575,7 +575,7 @@ describe('large numbers of deadlines', () => {
         void fixture.commit(1, [OP.complete, 1, 1, place + 1, place, 1, `k${place}`, 600_000]),
     ],
   ])(
-    'the leader frees the deadlines of cancelled waits although the deadlines of 20,000 %s are running',
+    'the leader frees the timers of cancelled waits from memory although 20,000 other timers (for %s) are running',
     (_what, add) => {
       const fixture = new LeaseFixture();
       const session = fixture.open(1);

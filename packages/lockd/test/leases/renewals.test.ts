@@ -24,7 +24,7 @@ test.each([
   ['recent', 3000, 1],
   ['stale', 4000, 0],
 ])(
-  'after a partition, a follower resends only recent session renewals (a %s renewal, %i ms old, is sent %i times)',
+  'after a partition, a follower resends only recent session renewals (renewal: %s, age: %i ms, times sent: %i)',
   (_of, cutMs, times) => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');

@@ -9,7 +9,7 @@ describe('the details of a grant with a deadline', () => {
     ['its own lease', 5000, 0],
     ['maxHold', 0, 5000],
   ] as const) {
-    test(`the grant of a lock with ${what} names the session’s latest operation, so that a client that has waited knows when the time limit began`, () => {
+    test(`the grant of a lock with a time limit (${what}) names the client’s latest operation, from which a client that has waited counts that limit`, () => {
       const { apply, open } = table();
       const [holder, waiter] = [open('h'), open('w')];
       apply([OP.acquire, holder, 1, 1, 0, 'x', 0]);
@@ -21,7 +21,7 @@ describe('the details of a grant with a deadline', () => {
     });
   }
 
-  test('a status query for a held lock with maxHold names the operation from which maxHold counts, not the session’s latest operation', () => {
+  test('a status query for a lock with maxHold returns the sequence number of the operation from which maxHold counts, not of the latest operation', () => {
     const { table: locks, apply, open } = table();
     const session = open('s');
     apply([OP.acquire, session, 1, 1, 0, 'x', 0, 0, options(5000)]);

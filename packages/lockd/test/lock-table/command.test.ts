@@ -219,7 +219,7 @@ describe('requests from the wire', () => {
       'LOCKD_INVALID: cannot acquire 4 permits of a semaphore with a limit of 3',
     ],
     ['an operation of a later cluster level', ['confirm', 1, 2, 0, 1], 'LOCKD_PROTOCOL: there is no operation'],
-  ])('request validation rejects a request with %s, and names the problem', (_, message, expected) => {
+  ])('request validation rejects an invalid request (one with %s), and names the problem', (_, message, expected) => {
     expect(problem(message)).toContain(expected);
   });
 

@@ -62,7 +62,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
   });
 
   test.each(['detach', 'close'] as const)(
-    'a session with 1,000 waiting acquireAll requests is disconnected or closed in linear time (%s)',
+    'a session with 1,000 waiting acquireAll requests is disconnected or closed in linear time (case: %s)',
     (action) => {
       const { fixture, a, b, c } = start();
       const names = namesOf('n', 50);
@@ -79,7 +79,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     },
   );
 
-  test('a deadlock search over 400 re-entrant holds and 400 waits yields to the event loop between 10 and 100 times', () => {
+  test('a deadlock search over 400 re-entrant locks and 400 waits yields to the event loop between 10 and 100 times', () => {
     const { fixture, a, b } = start();
     b.acquire('busy');
     const holding = [a.acquire('tree').handle];

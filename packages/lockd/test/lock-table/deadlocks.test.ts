@@ -171,7 +171,7 @@ describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) 
   });
 
   test.each(['a waiter in the cycle', 'another client'])(
-    'no deadlock is reported if %s is about to steal one of the locks in a wait cycle',
+    'no deadlock is reported if a client (%s) is about to steal one of the locks in a wait cycle',
     (who) => {
       const fixture = new TableFixture(undefined, level);
       const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];

@@ -13,7 +13,7 @@ test.each([
   [2, 10],
   [3, 4],
 ])(
-  'at cluster level %i, lowering a semaphore’s limit rejects %i of 10 oversized waiters at once, and the rest in later log entries',
+  'at cluster feature level %i, lowering a semaphore’s limit rejects %i of 10 oversized waiters at once, and the rest in later log entries',
   (level, count) => {
     const fixture = new TableFixture(LIMITS, level);
     const client = fixture.open('client');
@@ -29,7 +29,7 @@ test.each([
   [2, 0],
   [3, 3],
 ])(
-  'the work of reconnecting a session with three waiting acquireAll requests is spread over log entries only from cluster level 3 on (level %i, %i extra entries)',
+  'reconnecting a session with three waiting acquireAll requests takes extra log entries only from feature level 3 on (level %i, %i extra entries)',
   (level, entries) => {
     const fixture = new TableFixture(LIMITS, level);
     const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];
@@ -45,7 +45,7 @@ test.each([
   },
 );
 
-test('hashing a lock table with large metadata is split into several steps', () => {
+test('hashing a lock table with large metadata is split into several slices of bounded work', () => {
   const fixture = new TableFixture(undefined, 2);
   fixture.checkedCount = 0;
   const client = fixture.open('client');
@@ -58,7 +58,7 @@ test('hashing a lock table with large metadata is split into several steps', () 
 test.each([
   ['names with a common start and end', (place: number) => `user:${place}:profile-lock`],
   ['log indexes at a fixed distance', (place: number) => 1_800_000_000_000_000 + 256 * place],
-])('ShardedMap spreads %s evenly over its shards', (_, keyAt) => {
+])('the lock table’s sharded hash map spreads similar keys (%s) evenly over its shards', (_, keyAt) => {
   const map = new ShardedMap<string | number, number>();
   for (let place = 0; place < 25_600; place++) map.set(keyAt(place), place);
   expect([map.size, map.get(keyAt(7))]).toEqual([25_600, 7]);

@@ -12,7 +12,7 @@ import { type Client, chunksOf, restored, TableFixture, tableAt } from './table-
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
 
 test.each(LEVELS)(
-  'at cluster level %i, the lock table’s running memory estimate equals that of a restored snapshot after each log entry',
+  'at cluster feature level %i, the lock table’s running memory estimate equals that of a restored snapshot after each log entry',
   (level) => {
     fc.assert(
       fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
@@ -52,7 +52,7 @@ const GROWTH: readonly (readonly [what: string, leastBytes: number, act: (client
 ];
 
 test.each(GROWTH)(
-  'the memory that admission control predicts for a command is at least what the lock table then counts (%s)',
+  'the memory that admission control predicts for a command is at least what the lock table then counts (command: %s)',
   (_, leastBytes, act) => {
     const fixture = new TableFixture(undefined, LATEST_LEVEL);
     const client = fixture.open('client');

@@ -29,7 +29,7 @@ function operate(client: Client, op: number, ...fields: unknown[]) {
   return client.fixture.outcomeOf(client.id, seq);
 }
 
-test('extending a keyed lock invalidates a lease expiry that was already proposed', () => {
+test('extending a sessionless (HTTP API) lock invalidates a lease expiry that the leader has already proposed', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'k');
   const id = fixture.index;
@@ -40,7 +40,7 @@ test('extending a keyed lock invalidates a lease expiry that was already propose
   expect(fixture.holders('a')).toEqual([]);
 });
 
-test('retrying a waiting keyed acquire invalidates the timeout of the earlier wait', () => {
+test('retrying a waiting sessionless (HTTP API) acquire invalidates the timeout of the earlier wait', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'first');
   acquire(fixture, 'k', ['a'], 6000, 1000);
@@ -50,7 +50,7 @@ test('retrying a waiting keyed acquire invalidates the timeout of the earlier wa
   expect(answerTo(fixture, [OP.endKeyedWait, id, fixture.term, 1])).toMatchObject({ type: 'timeout' });
 });
 
-test('the lock table remembers only the most recently released keys of keyed locks, and lets older keys acquire again', () => {
+test('the lock table remembers only the secret keys of the most recently released sessionless (HTTP API) locks, and lets older keys acquire again', () => {
   const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 2 });
   for (const key of ['1', '2', '3']) fixture.apply([OP.keyedRelease, key, 0]);
   expect(['3', '2', '1'].map((key) => acquire(fixture, key))).toMatchObject([
@@ -60,7 +60,7 @@ test('the lock table remembers only the most recently released keys of keyed loc
   ]);
 });
 
-test('the ID of a keyed lock cannot be attached or closed as a session', () => {
+test('a client cannot resume or close a sessionless (HTTP API) lock by using its internal ID as a session ID', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'k');
   const id = fixture.index;
@@ -72,7 +72,7 @@ test('the ID of a keyed lock cannot be attached or closed as a session', () => {
 });
 
 test.each(['key', 'value'])(
-  'after one name of a multi-name keyed lock is stolen, the other names stay reserved until released with the %s',
+  'after one name of a sessionless (HTTP or Redis) multi-name lock is stolen, the other names stay reserved until released with the lock’s secret %s',
   (secret) => {
     const fixture = new TableFixture();
     const client = fixture.open('client');
@@ -92,7 +92,7 @@ test.each(['key', 'value'])(
   },
 );
 
-test('the Redis adapter cannot change only some names of a lock, or a lock with another fencing token', () => {
+test('the Redis adapter cannot release or extend only part of a multi-key lock, or release a lock with the wrong fencing token', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   operate(client, OP.redisAcquire, ['a', 'b'], 'v', 6000);
@@ -103,7 +103,7 @@ test('the Redis adapter cannot change only some names of a lock, or a lock with 
   expect(operate(client, OP.redisRelease, ['b', 'a', 'c'], 'v', token)).toEqual({ ok: { count: 2 } });
 });
 
-test('recovery from a backup reserves each keyed lock for its full lease, and a lock without expiry indefinitely', () => {
+test('recovery from a backup reserves each sessionless (HTTP or Redis) lock for its full lease, and a lock without expiry indefinitely', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'k', ['a'], 60_000);
   acquire(fixture, 'waiter', ['a'], 60_000, 1000);
@@ -124,7 +124,7 @@ test.each([
   [360_000, 420_000, []],
   [3_600_000, 600_000, [expect.stringContaining('--pause 4200s')]],
 ])(
-  'if a keyed lock once had a lease of %i ms, recovery from a backup pauses for %i ms',
+  'if a sessionless (HTTP or Redis) lock once had a lease of %i ms, a cluster recovered from a backup grants no locks for %i ms',
   (leaseMs, pauseMs, warnings) => {
     const fixture = new TableFixture();
     acquire(fixture, 'k');
@@ -158,7 +158,7 @@ test.each<[string, Partial<Wanted>]>([
   ['k', { mode: MODE.permit + 1 }],
   ['k', { mode: MODE.permit }],
   ['k', { limit: 2 }],
-])('the lock table refuses a keyed acquire with the key "%s" and %j as invalid', (key, wanted) => {
+])('the lock table refuses an invalid sessionless (HTTP API) acquire (secret key "%s", options %j)', (key, wanted) => {
   const fixture = new TableFixture();
   expect([acquireWith(fixture, key, wanted), fixture.list('', 10)]).toMatchObject([{ code: 'LOCKD_INVALID' }, []]);
 });
@@ -167,14 +167,17 @@ test.each<[string, Partial<Wanted>]>([
   ['maxWaitersPerName', { waitMs: 1000 }],
   ['maxKeyedLocks', { names: ['b'] }],
   ['maxNames', { names: ['a', 'b', 'c'], waitMs: 1000 }],
-])('the lock table accepts keyed acquires up to its limit %s, and refuses the next one', (limit, wanted) => {
-  const fixture = new TableFixture({ ...TABLE_LIMITS, [limit]: limit === 'maxWaitersPerName' ? 1 : 2 });
-  const second = { names: limit === 'maxNames' ? ['a', 'b'] : ['a'], waitMs: 1000 };
-  const answers = [{}, second, wanted].map((each, at) => acquireWith(fixture, `${at}`, each));
-  expect(answers).toMatchObject([HELD, WAITING, { code: 'LOCKD_LIMIT' }]);
-});
+])(
+  'the lock table accepts sessionless (HTTP API) acquires up to the configured limit %s, and refuses the next one',
+  (limit, wanted) => {
+    const fixture = new TableFixture({ ...TABLE_LIMITS, [limit]: limit === 'maxWaitersPerName' ? 1 : 2 });
+    const second = { names: limit === 'maxNames' ? ['a', 'b'] : ['a'], waitMs: 1000 };
+    const answers = [{}, second, wanted].map((each, at) => acquireWith(fixture, `${at}`, each));
+    expect(answers).toMatchObject([HELD, WAITING, { code: 'LOCKD_LIMIT' }]);
+  },
+);
 
-test('a shared keyed acquire does not overtake a waiting exclusive one', () => {
+test('a sessionless (HTTP API) acquire in shared mode does not overtake a waiting exclusive one', () => {
   const fixture = new TableFixture();
   const answers = [{ mode: MODE.shared }, { waitMs: 1000 }, { mode: MODE.shared }].map((each, at) =>
     acquireWith(fixture, `${at}`, each),
@@ -187,16 +190,19 @@ test.each<[Partial<Wanted>, Partial<Wanted>]>([
   [{ mode: MODE.shared }, {}],
   [permitOf(1), permitOf(2)],
   [permitOf(2), permitOf(1)],
-])('a key that holds or waits with %j cannot repeat its acquire with %j, and keeps its state', (first, repeat) => {
-  for (const isWaiting of [false, true]) {
-    const fixture = new TableFixture();
-    if (isWaiting) acquireWith(fixture, 'holder');
-    acquireWith(fixture, 'k', { ...first, waitMs: 1000 });
-    const before = fixture.table.inspect('a');
-    expect(acquireWith(fixture, 'k', { ...repeat, leaseMs: 60_000 })).toMatchObject({ code: 'LOCKD_INVALID' });
-    expect(fixture.table.inspect('a')).toEqual({ ...before, index: fixture.index });
-  }
-});
+])(
+  'a sessionless (HTTP API) acquire with the options %j is unaffected by a retry with the conflicting options %j, which is refused',
+  (first, repeat) => {
+    for (const isWaiting of [false, true]) {
+      const fixture = new TableFixture();
+      if (isWaiting) acquireWith(fixture, 'holder');
+      acquireWith(fixture, 'k', { ...first, waitMs: 1000 });
+      const before = fixture.table.inspect('a');
+      expect(acquireWith(fixture, 'k', { ...repeat, leaseMs: 60_000 })).toMatchObject({ code: 'LOCKD_INVALID' });
+      expect(fixture.table.inspect('a')).toEqual({ ...before, index: fixture.index });
+    }
+  },
+);
 
 test.each([
   ['holds', 6000, 60_000],
@@ -204,7 +210,7 @@ test.each([
   ['waits', 6000, 60_000],
   ['waits', 60_000, 6000],
 ])(
-  'a key that %s with a lease of %i ms and repeats its acquire with %i ms gets the longer lease',
+  'a sessionless (HTTP API) client that %s with a lease of %i ms, and retries its acquire with a lease of %i ms, gets the longer lease',
   (state, first, repeat) => {
     const fixture = new TableFixture();
     if (state === 'waits') acquireWith(fixture, 'holder');
@@ -216,7 +222,7 @@ test.each([
   },
 );
 
-test('a repeated acquire of a held keyed lock restarts its lease, and voids an expiry that was already proposed', () => {
+test('repeating the acquire of a held sessionless (HTTP API) lock restarts its lease, and invalidates an expiry that was already proposed', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'k', { leaseMs: 60_000 });
   for (let step = 0; step < 10; step++) fixture.apply([OP.countStep]);
@@ -226,7 +232,7 @@ test('a repeated acquire of a held keyed lock restarts its lease, and voids an e
   expect(timersOf(fixture)).toEqual([46_286]);
 });
 
-test('a waiting key that repeats its acquire with another waitMs waits that long, also after a failover', () => {
+test('a waiting sessionless (HTTP API) acquire that is retried with another `waitMs` uses the new timeout, also after a failover', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'holder');
   acquireWith(fixture, 'k', { waitMs: 9000 });
@@ -236,7 +242,7 @@ test('a waiting key that repeats its acquire with another waitMs waits that long
   expect(timersOf(fixture).sort((one, other) => one - other)).toEqual([1000, 6000]);
 });
 
-test('the disconnect of a keyed acquire has no effect after a repeat, a grant or a release', () => {
+test('a late disconnect of a sessionless (HTTP API) waiter has no effect once its acquire was retried, granted or released', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'holder');
   for (let count = 0; count < 2; count++) acquireWith(fixture, 'k', { waitMs: 1000 });
@@ -246,7 +252,7 @@ test('the disconnect of a keyed acquire has no effect after a repeat, a grant or
   expect(fixture.holders('a')).toEqual(['2/0']);
 });
 
-test('a disconnected keyed waiter that was skipped gets the free lock when it repeats its acquire', () => {
+test('a sessionless (HTTP API) waiter that was skipped while disconnected gets the free lock when it retries its acquire', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'holder');
   acquireWith(fixture, 'k', { waitMs: 1000 });
@@ -255,7 +261,7 @@ test('a disconnected keyed waiter that was skipped gets the free lock when it re
   expect([fixture.holders('a'), acquireWith(fixture, 'k')]).toMatchObject([[], HELD]);
 });
 
-test('the timeout of a keyed wait has no effect after the grant or the release', () => {
+test('the wait timeout of a sessionless (HTTP API) acquire has no effect once the lock was granted or released', () => {
   const fixture = new TableFixture();
   for (const key of ['holder', 'granted', 'released']) acquireWith(fixture, key, { waitMs: 1000 });
   for (const key of ['released', 'holder']) fixture.apply([OP.keyedRelease, key, 0]);
@@ -263,20 +269,20 @@ test('the timeout of a keyed wait has no effect after the grant or the release',
   expect(fixture.holders('a')).toEqual(['2/0']);
 });
 
-test('the timeout of a keyed wait for several names reports the name that is held', () => {
+test('when a sessionless (HTTP API) acquire of several lock names times out, it reports the name that is held', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'holder', { names: ['b'] });
   acquireWith(fixture, 'k', { names: ['a', 'b', 'c'], waitMs: 1000 });
   expect(answerTo(fixture, [OP.endKeyedWait, 2, fixture.term, 0])).toMatchObject({ message: '"b" is taken' });
 });
 
-test('a keyed acquire of several names is refused as a whole if only the last name is held', () => {
+test('a sessionless (HTTP API) acquire of several lock names is refused as a whole if only the last name is held', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'holder', { names: ['c'] });
   expect([acquireWith(fixture, 'k', { names: ['a', 'b', 'c'] }), fixture.holders('a')]).toMatchObject([BUSY, []]);
 });
 
-test('a key whose lock was stolen cannot acquire again while its other names are reserved', () => {
+test('after one name of a sessionless (HTTP API) lock is stolen, its secret key cannot acquire again while the other names are reserved', () => {
   const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 1 });
   acquireWith(fixture, 'k', { names: ['a', 'b'] });
   fixture.open('client').acquire('a', 0, { steal: true });
@@ -284,7 +290,7 @@ test('a key whose lock was stolen cannot acquire again while its other names are
   expect(acquireWith(fixture, 'k', { names: ['a', 'b'] })).toMatchObject({ code: 'LOCKD_NOT_HELD' });
 });
 
-test('a repeated Redis acquire with the same value and another lease fails, and leaves the lease unchanged', () => {
+test('a repeated Redis adapter acquire with the same value and another lease fails, and leaves the lease unchanged', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   operate(client, OP.redisAcquire, ['a'], 'v', 6000);
@@ -294,7 +300,7 @@ test('a repeated Redis acquire with the same value and another lease fails, and 
   expect(timersOf(fixture)).toEqual([6000]);
 });
 
-test('a Redis operation that is sent again with the same sequence number and other arguments gets its first answer', () => {
+test('a Redis adapter operation that is resent with the same sequence number but other arguments gets the original response', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   const first = operate(client, OP.redisAcquire, ['a'], 'v', 6000);
@@ -302,7 +308,7 @@ test('a Redis operation that is sent again with the same sequence number and oth
   expect([operate(client, OP.redisAcquire, ['b'], 'w', 6000), fixture.holders('b')]).toEqual([first, []]);
 });
 
-test('a Redis extend or release of several separate locks checks the value of each', () => {
+test('a Redis adapter extend or release of several separate locks checks the value of each', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   for (const name of ['b', 'a', 'c']) operate(client, OP.redisAcquire, [name], name === 'c' ? 'other' : 'v', 6000);
@@ -313,7 +319,7 @@ test('a Redis extend or release of several separate locks checks the value of ea
   expect(fixture.list('', 10)).toMatchObject([{ name: 'c' }]);
 });
 
-test('the Redis adapter cannot release, extend, delete or read the value of a lock that was acquired with a key', () => {
+test('the Redis adapter cannot release, extend, delete or read the value of a sessionless lock of the HTTP API', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   acquireWith(fixture, 'k');
@@ -325,7 +331,7 @@ test('the Redis adapter cannot release, extend, delete or read the value of a lo
   ]).toMatchObject([{ ok: { count: 0 } }, { ok: { count: 0 } }, { refused: 'LOCKD_CONFLICT' }, { value: null }]);
 });
 
-test('after a steal, a Redis release must give all reserved names, and counts none of them as held', () => {
+test('after one key of a multi-key Redis adapter lock is stolen, a release must list all remaining keys, and reports 0 keys released', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   operate(client, OP.redisAcquire, ['a', 'b', 'c'], 'v', 6000);
@@ -339,7 +345,7 @@ test.each([
   ['delete', 'owner', undefined],
   ['release', 'another', undefined],
 ])(
-  'a Redis %s by the client "%s" of a lock of the client "owner" is recorded with the force %j',
+  'a Redis adapter %s counts as a forced release only if it deletes another credential’s lock (sender "%s", holder "owner", forced: %j)',
   (how, credential, force) => {
     const { table } = new TableFixture();
     const forces: unknown[] = [];
@@ -355,14 +361,14 @@ test.each([
   },
 );
 
-test('the timeout of a keyed wait has no effect if a leader of an earlier term has proposed it', () => {
+test('the wait timeout of a sessionless (HTTP API) acquire has no effect if a leader of an earlier term proposed it', () => {
   const fixture = new TableFixture();
   for (const key of ['holder', 'k']) acquireWith(fixture, key, { waitMs: 1000 });
   fixture.term = 2;
   expect([fixture.apply([OP.endKeyedWait, 2, 1, 0]), fixture.waiters('a')]).toEqual([[], ['2/0']]);
 });
 
-test('a disconnected keyed waiter for several names gets all of them when it repeats its acquire', () => {
+test('a disconnected sessionless (HTTP API) waiter for several lock names gets all of them when it retries its acquire', () => {
   const fixture = new TableFixture();
   const wanted = { names: ['b', 'a'], waitMs: 1000 };
   acquireWith(fixture, 'holder');
@@ -374,7 +380,7 @@ test('a disconnected keyed waiter for several names gets all of them when it rep
   expect([fixture.holders('a'), fixture.holders('b')]).toEqual([['2/0'], ['2/0']]);
 });
 
-test('a keyed waiter for several names that disconnects no longer blocks any of the free ones', () => {
+test('a sessionless (HTTP API) waiter for several lock names stops blocking the free ones when it disconnects', () => {
   const fixture = new TableFixture();
   acquireWith(fixture, 'holder');
   acquireWith(fixture, 'k', { names: ['a', 'b'], waitMs: 1000 });
@@ -387,7 +393,7 @@ test.each([
   [['a', 'b'], 'a lock with further names', { refused: 'LOCKD_CONFLICT' }],
   [['a', 'keyed'], 'a lock that was acquired with a key', { refused: 'LOCKD_CONFLICT' }],
   [['free', 'a'], 'a lock of the adapter', { ok: { count: 1 } }],
-])('a Redis delete of %j checks every name, also if only the last one is %s', (names, _, outcome) => {
+])('a Redis adapter DEL of the keys %j checks every key, including the last one (which is %s)', (names, _, outcome) => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   for (const held of [['a'], ['b', 'c']]) operate(client, OP.redisAcquire, held, 'v', 6000);
@@ -395,7 +401,7 @@ test.each([
   expect(operate(client, OP.redisDelete, names)).toMatchObject(outcome);
 });
 
-test('the lock table applies every keyed command with a sink that has none of the optional callbacks', () => {
+test('the lock table applies every sessionless (HTTP API) lock command even if its event listener lacks the optional callbacks', () => {
   const { table } = new TableFixture();
   const keyed = (key: string, waitMs: number): Command => [OP.keyedAcquire, key, 1, ['a'], waitMs, 6000, 0, 0, []];
   const commands: Command[] = [
@@ -413,7 +419,7 @@ test('the lock table applies every keyed command with a sink that has none of th
   expect(table.inspect('a')).toBeUndefined();
 });
 
-test('a disconnected keyed waiter is still skipped after it has repeated its acquire without a wait', () => {
+test('a disconnected sessionless (HTTP API) waiter still gets no lock after it has retried its acquire without waiting', () => {
   const fixture = new TableFixture();
   for (const key of ['holder', 'k']) acquireWith(fixture, key, { waitMs: 1000 });
   fixture.apply([OP.keyedDetach, 'k', 2]);
@@ -422,7 +428,7 @@ test('a disconnected keyed waiter is still skipped after it has repeated its acq
   expect(fixture.holders('a')).toEqual([]);
 });
 
-test('a Redis extend with a shorter lease also shortens the lease that a new leader would start', () => {
+test('a Redis adapter extend that shortens a lease also shortens the lease timer that a new leader starts after a failover', () => {
   const fixture = new TableFixture();
   const client = fixture.open('client');
   operate(client, OP.redisAcquire, ['a'], 'v', 60_000);

@@ -6,7 +6,7 @@ function two() {
   return { fixture, a: fixture.open('a'), b: fixture.open('b') };
 }
 
-test('a latch opens for all waiters when its count of distinct keys is reached, and stays open', () => {
+test('a countdown latch opens for all waiters when its count of distinct keys is reached, and stays open', () => {
   const { fixture, a, b } = two();
   expect(a.acquire('parts', 1000, { latch: 2 })).toMatchObject({ waiting: 1 });
   expect(b.acquire('parts', 1000, { latch: 2 })).toMatchObject({ waiting: 2 });
@@ -19,7 +19,7 @@ test('a latch opens for all waiters when its count of distinct keys is reached, 
   expect(fixture.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0, completions: 1 });
 });
 
-test('a latch wait is independent of waits for another count, and of a lock with the same name', () => {
+test('a wait on a countdown latch is independent of waits for another count, and of a lock with the same name', () => {
   const { fixture, a, b } = two();
   a.acquire('parts', 1000, { latch: 3 });
   a.acquire('parts', 1000, { latch: 1 });
@@ -30,7 +30,7 @@ test('a latch wait is independent of waits for another count, and of a lock with
   expect(a.acquire('parts', 0, { latch: 3 })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
 
-test('a key stays counted in a latch after the session that counted it has expired', () => {
+test('a key stays counted in a countdown latch after the session that counted it has expired', () => {
   const { a, b } = two();
   a.countDown('parts', 'one');
   a.expire();
@@ -46,7 +46,7 @@ test('a lock named like the internal wait queue of a latch does not interfere wi
   expect(fixture.outcomeOf(a.id, 1)).toEqual({ ok: { done: true } });
 });
 
-test('a latch wait that began at cluster level 2 completes after the upgrade to level 3', () => {
+test('a wait on a countdown latch that began at cluster feature level 2 completes after the upgrade to level 3', () => {
   const fixture = new TableFixture(undefined, 2);
   const a = fixture.open('a');
   a.acquire('a:b', 1000, { latch: 1 });

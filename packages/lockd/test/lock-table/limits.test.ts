@@ -60,7 +60,7 @@ test('setLimit() on a semaphore applies to current holders and waiters, but not 
   expect(c.acquire('jobs', 0, of(3))).toHaveProperty('granted');
 });
 
-test('existing semaphore permits keep their limit when the cluster level is raised to 2', () => {
+test('existing semaphore permits keep their limit when the cluster feature level is raised to 2', () => {
   const fixture = new TableFixture();
   const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('jobs', 0, of(2));

@@ -269,7 +269,7 @@ describe('semaphores', () => {
     expect(fixture.outcomeOf(c.id, 1)).toMatchObject({ granted: fixture.index, detail: { slot: 1 } });
   });
 
-  test('at cluster level 1, a semaphore request with a different limit is refused with LOCKD_CONFLICT', () => {
+  test('at cluster feature level 1, a semaphore request with a different limit is refused with LOCKD_CONFLICT', () => {
     const { a, b } = three(1);
     a.acquire('s', 0, two);
     expect(b.acquire('s', 0, { permits: 3 })).toMatchObject({ refused: 'LOCKD_CONFLICT', refusal: { limit: 2 } });
@@ -291,7 +291,7 @@ describe('semaphores', () => {
     expect(fixture.outcomeOf(c.id, c.seq)).toMatchObject({ detail: { slot: 1 } });
   });
 
-  test('at cluster level 1, a name in use cannot be both a lock and a semaphore', () => {
+  test('at cluster feature level 1, a name in use cannot be both a lock and a semaphore', () => {
     const { a, b } = three(1);
     a.acquire('x');
     expect(b.acquire('x', 0, two)).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
@@ -366,7 +366,7 @@ describe('re-entry', () => {
     expect(a.acquireAll(['w', 'x'], 1000, { holding: [1] })).toMatchObject({ refused: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('below cluster level 3, a shared holder’s second shared request fails with LOCKD_SELF_DEADLOCK if a writer waits', () => {
+  test('below cluster feature level 3, a shared holder’s second shared request fails with LOCKD_SELF_DEADLOCK if a writer waits', () => {
     const { a, b } = three(2);
     a.acquire('x', 0, { mode: 'shared' });
     expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ granted: expect.any(Number) });
@@ -477,7 +477,7 @@ describe('leases, hold times and completions', () => {
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toMatchObject({ refusal: { because: 'delay' } });
   });
 
-  test('below cluster level 3, a waiter for a completed once() job gets `done` at the release, and a later request gets it immediately', () => {
+  test('below cluster feature level 3, a waiter for a completed once() job gets `done` at the release, and a later request gets it immediately', () => {
     const { fixture, a, b, c } = three(2);
     const once = { onceKey: '2026-11-23' };
     a.acquire('nightly', 0, once);

@@ -52,7 +52,7 @@ describe('sequence numbers near 2^53', () => {
     ['close', 1, MOST - 1024, 0],
     ['attach', 1, 1, 'n', MOST],
   ])(
-    'the request `%s` with a sequence number or epoch near 2^53 is refused before it reaches the log',
+    'a request of the type `%s` with a sequence number or epoch near 2^53 is refused before it reaches the log',
     (...message) => {
       expect(isProblem(toCommand(message, 1, 1))).toBe(true);
     },
@@ -97,7 +97,7 @@ describe('snapshot records with a valid checksum', () => {
     ['with a response that is not JSON', [session, [RECORD.answer, 1, 1, 'done', '{']]],
     ['with a permit in no slot', [session, [RECORD.limit, 's', 3], permit(0)]],
     ['with deferred work of an unknown kind', [session, [RECORD.work, 1, 'constructor', 1]]],
-  ])('restoring a snapshot fails with a reason if its records are invalid (records %s)', (_what, records) => {
+  ])('restoring a snapshot fails with a reason if its content is invalid (snapshot content: %s)', (_what, records) => {
     expect(() => restored(...records)).toThrow(/^the snapshot has an invalid record of kind .*: /);
   });
 });

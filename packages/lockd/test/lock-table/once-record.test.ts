@@ -4,7 +4,7 @@ import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { chunksOf, restored, TableFixture } from './table-fixture.ts';
 
-test('a new leader keeps a once() job’s completion record for the full `keep`, even if the old leader logged an elapsed minute just after the job completed', () => {
+test('a new leader remembers a completed once() job for the full `keep` duration, even if the old leader’s once-a-minute timer fired just after the job completed', () => {
   const fixture = new TableFixture();
   const a = fixture.open('a');
   const lock = a.acquire('job', 0, { onceKey: 'today' });
@@ -38,7 +38,7 @@ test('completing a once() job answers all waiters with the same key, at any posi
   expect(fixture.outcomeOf(away.id, 1)).toEqual({ ok: { done: true } });
 });
 
-test('a lock table that is restored from a snapshot reports the same latest job completion records', () => {
+test('a lock table that is restored from a snapshot reports the same latest completed jobs', () => {
   const fixture = new TableFixture();
   const a = fixture.open('a');
   const { handle } = a.acquire('job', 0);

@@ -70,7 +70,7 @@ describe('a recorded log replays to the same state', () => {
     expect(files).toContain('log-v1.txt');
   });
 
-  test.each(files)('replaying the recorded log %s gives the recorded state hashes', (file) => {
+  test.each(files)('replaying the Raft log fixture %s gives the state hashes that are stored with it', (file) => {
     const table = new LockTable();
     let index = 0;
     let hashes = 0;

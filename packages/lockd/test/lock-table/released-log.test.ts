@@ -28,7 +28,7 @@ test.each([
   [2, '2201029'],
   [3, '8708b40'],
 ])(
-  'a log of cluster level %i gives the same responses and the same lock table as in the release at commit %s',
+  'a log of cluster feature level %i gives the same responses and the same lock table as in the release at commit %s',
   async (level, commit) => {
     const { LockTable } = await releasedService(commit);
     fc.assert(

@@ -80,7 +80,7 @@ describe('grant confirmation', () => {
   });
 });
 
-test('a new leader deducts the elapsed time that the log records, less a safety margin, from leases and reservations', () => {
+test('a new leader shortens its lease and minHold timers by the time that earlier leaders logged as elapsed, less a safety margin', () => {
   const { fixture, a } = two();
   a.acquire('x', 0, { maxHoldMs: 60_000 }, 30_000);
   a.acquire('y', 0, { minHoldMs: HOUR_MS });
@@ -96,7 +96,7 @@ test('a new leader deducts the elapsed time that the log records, less a safety 
   expect(deadlines(fixture)[0]).toEqual(['lease', 30_000]);
 });
 
-test('the lock table asks the leader to record elapsed time until a re-entry’s minHold has passed, also after a restore', () => {
+test('the lock table asks the leader to log the passing time until a re-entry’s minHold has passed, also after a restore', () => {
   const { fixture, a } = two();
   a.acquire('x', 0);
   a.acquire('x', 0, { reenter: [1], minHoldMs: 3 * STEP_MS });

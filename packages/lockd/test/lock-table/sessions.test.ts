@@ -9,7 +9,7 @@ function two() {
 }
 
 describe('sessions', () => {
-  test('a session’s ID is the log index of its open, and a second open with the same nonce returns the same session', () => {
+  test('a session’s ID is the log index of its open request, and a second such request with the same nonce returns the same session', () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     expect(a.id).toBe(1);

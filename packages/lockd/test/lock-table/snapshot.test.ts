@@ -100,7 +100,7 @@ describe('snapshots', () => {
     ['the default limits', TABLE_LIMITS, 3],
     ['very small limits', SMALL, 3],
   ] as const) {
-    test(`restoring a snapshot and replaying the rest equals replaying the whole log, with ${what} at cluster level ${level}`, () => {
+    test(`restoring a snapshot and replaying the rest equals replaying the whole log, for a lock table with ${what} at cluster feature level ${level}`, () => {
       fc.assert(
         fc.property(
           level < 3 ? script(120) : fc.oneof(script(120), keyedScript(120)),
@@ -187,15 +187,18 @@ describe('snapshots', () => {
       [openedBy('a'), openedBy('b'), takes(1, 1, 0, 0, 500), [OP.release, 1, 1, 2, 1, 1]],
       takes(2, 1, 0, 0, 0, 1),
     ],
-  ])('a snapshot keeps the earlier state if %s while the snapshot is being read', (_what, commands, then) => {
-    const log = [...commands, then].map((command) => ({ command, term: 1 }));
-    const before = new LockTable();
-    applyTo(before, log, 1, commands.length);
-    const table = new LockTable();
-    const chunks = snapshotDuring(table, log, commands.length, 1, 1);
-    expect(restored(chunks, TABLE_LIMITS).describe()).toEqual(before.describe());
-    expect(table.describe()).not.toEqual(before.describe());
-  });
+  ])(
+    'a snapshot keeps the earlier state if the lock table changes while the snapshot is being read (change: %s)',
+    (_what, commands, then) => {
+      const log = [...commands, then].map((command) => ({ command, term: 1 }));
+      const before = new LockTable();
+      applyTo(before, log, 1, commands.length);
+      const table = new LockTable();
+      const chunks = snapshotDuring(table, log, commands.length, 1, 1);
+      expect(restored(chunks, TABLE_LIMITS).describe()).toEqual(before.describe());
+      expect(table.describe()).not.toEqual(before.describe());
+    },
+  );
 
   const opened: Command[] = [
     [OP.open, 'a', 15_000, 0, 0, []],
@@ -220,7 +223,7 @@ describe('snapshots', () => {
     expect(replayed.counters().held).toBe(5000);
   });
 
-  test('restoring a snapshot gives the same lock table whether its records are linked incrementally or all at once', () => {
+  test('restoring a snapshot gives the same lock table whether the table is rebuilt incrementally or all at once', () => {
     const seqs = Array.from({ length: 1000 }, (_, place) => place + 1);
     const commands = [...opened, ...seqs.flatMap((seq) => [acquires(1, seq), acquires(2, seq)])];
     const log = commands.map((command) => ({ command, term: 1 }));
@@ -271,7 +274,7 @@ describe('snapshots', () => {
       ],
     ],
   ] as [string, Command[]][])(
-    'a snapshot that is taken while cleanup work is still queued gives the same lock table as the full log (work for %s)',
+    'a snapshot that is taken while cleanup work is still queued gives the same lock table as the full log (cleanup of %s)',
     (_what, then) => {
       const limits = { ...TABLE_LIMITS, maxWorkPerEntry: 2 };
       const ending: Command[] = [[OP.close, 1, 1, 4, 0], [OP.continueWork], [OP.continueWork]];

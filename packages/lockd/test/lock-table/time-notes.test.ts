@@ -35,7 +35,7 @@ test('inspect reports since when each holder has held and each waiter has waited
   expect(info?.waiters.map(({ since }) => since)).toEqual([3000]);
 });
 
-test('inspect reports no start time for a lock that was acquired before the upgrade to cluster level 2', () => {
+test('inspect reports no start time for a lock that was acquired before the upgrade to cluster feature level 2', () => {
   const fixture = new TableFixture();
   const client = fixture.open('a');
   client.acquire('x');

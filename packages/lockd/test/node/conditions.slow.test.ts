@@ -268,7 +268,7 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     ['access.json', '{ "billing": ', 'the access file is invalid'],
     ['tokens', '# only a comment\n', '--client-token-file are missing or invalid'],
   ])(
-    'lockd status --check fails if an invalid file %s would keep the nodes from restarting',
+    'lockd status --check fails if an invalid configuration file (%s) would keep the nodes from restarting',
     async (file, content, text) => {
       const { leader, write, status, expectAlert } = await setUp();
       write(file, content);

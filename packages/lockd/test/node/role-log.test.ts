@@ -42,7 +42,7 @@ test.each([
     'this node is transferring leadership to n2',
   ],
 ] as const)(
-  'a node logs its role or leader change, with the reason if known, when %s',
+  'a node logs its role or leader change, with the reason if known (event: %s)',
   (_what, before, change, reason) => {
     const reasons: unknown[] = [];
     const log = new RoleLog({ ...silentLogger, info: (_message, fields) => reasons.push(fields?.['reason']) });

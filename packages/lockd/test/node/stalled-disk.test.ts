@@ -16,7 +16,7 @@ async function stalled(role: 'leader' | 'follower') {
 }
 
 test.each(['leader', 'follower'] as const)(
-  'a %s with a hung disk reports that in its status, metrics and log until the disk works again',
+  'a node with a hung disk (role: %s) reports that in its status, metrics and log until the disk works again',
   async (role) => {
     const { nodes, service, disk, lines, lock, stalledMs } = await stalled(role);
     await nodes.pass(1500);

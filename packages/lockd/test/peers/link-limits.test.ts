@@ -123,7 +123,7 @@ test('a peer connection can send more bytes in total than its queue limit if the
 });
 
 test.each([1, 2000, 5000, 500_000])(
-  'entries queued behind an append of %i bytes are sent as the socket drains, without waiting for other messages',
+  'Raft entries queued behind an append of %i bytes are sent as the socket drains, without waiting for other messages',
   (firstBytes) => {
     const { clock, wire, transport } = linked();
     const callbacks: (() => void)[] = [];

@@ -359,7 +359,7 @@ describe('the log of unreachable peers', () => {
   const complaints = ({ logged }: End): string[] => logged.filter((line) => line.startsWith('cannot reach a peer'));
 
   test.each(['a', 'c'])(
-    'node %s logs a peer whose port is closed only once, with the connection error',
+    'the node named %s logs a peer whose port is closed only once, with the connection error',
     async (name) => {
       const [own, nobody] = (await freePorts(2)) as [number, number];
       const end = new End(name, { b: nobody });
@@ -451,11 +451,14 @@ describe('refused peers', () => {
     ['a name other than the one dialed', (ports) => new End('c', ports), 'wrong-address'],
     ['the node’s own name', (ports) => new End('a', { b: ports['a'] as number }), 'same-name'],
   ];
-  test.each(cases)('a node refuses a peer that presents %s', async (_what, makeB, code) => {
-    const { a } = await pair({ b: makeB });
-    await until('the refusal', () => a.logged.some((line) => line.endsWith(`: ${code}`)));
-    expect(a.isUp('b')).toBe(false);
-  });
+  test.each(cases)(
+    'a node refuses a peer with an unacceptable handshake (the peer presents %s)',
+    async (_what, makeB, code) => {
+      const { a } = await pair({ b: makeB });
+      await until('the refusal', () => a.logged.some((line) => line.endsWith(`: ${code}`)));
+      expect(a.isUp('b')).toBe(false);
+    },
+  );
 
   test('a peer refusal, such as for a different cluster ID, is logged only once on each side', async () => {
     const { a, b } = await pair({

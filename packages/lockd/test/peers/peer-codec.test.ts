@@ -204,7 +204,7 @@ describe('malformed frames', () => {
     ['entry offsets that are not a multiple of four bytes', [run(5, Uint8Array.of(1, 0, 0), Uint8Array.of(1))]],
     ['entry data that is a string', [run(5, offsets(1), 'x')]],
     ['renewals that are not pairs', [[ITEM.renew, [1, 2, 3]]]],
-  ])('decoding a peer frame throws MalformedFrame for %s', (_what, frame) => {
+  ])('decoding a peer frame throws MalformedFrame for invalid input (%s)', (_what, frame) => {
     expect(() => unpackFrame(pack.pack(frame), FROM, TO)).toThrow(MalformedFrame);
   });
 

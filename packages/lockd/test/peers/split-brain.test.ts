@@ -106,7 +106,7 @@ test.each<[string, Side, Side, string | undefined]>([
     undefined,
   ],
 ])(
-  'when nodes of two different clusters meet, the split-brain check decides which one stops: %s',
+  'when nodes of two different clusters meet, the split-brain check decides which one stops (case: %s)',
   (_, own, other, cause) => {
     expect(quarantineAfter(own, other, true)?.cause).toBe(cause);
   },

@@ -146,7 +146,7 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       ['member list'],
       ['finish-upgrade'],
       ['backup', 'FILE'],
-    ])('lockd %s works through a reverse proxy with a path prefix', async ([name = '', ...args]) => {
+    ])('the command lockd %s works through a reverse proxy with a path prefix', async ([name = '', ...args]) => {
       const { code, stderr } = await command(
         urlAt(port),
         name,

@@ -101,7 +101,7 @@ test.each<[string, () => Promise<unknown>]>([
   ['SCRIPT LOAD', () => redis.scriptLoad(RELEASE)],
   ['an unsupported command', () => redis.incr('job')],
   ['a closed client', () => client.close().then(() => redis.setnx('job', 'v'))],
-])('a tight loop of Redis adapter calls does not starve the event loop, with %s', async (_, command) => {
+])('a tight loop of Redis adapter calls does not starve the event loop (case: %s)', async (_, command) => {
   let hasRun = false;
   setImmediate(() => (hasRun = true));
   for (let count = 0; count < 5000 && !hasRun; count++) await command().catch(() => {});

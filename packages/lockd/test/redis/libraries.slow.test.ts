@@ -43,7 +43,7 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
   const undisturbed = async (): Promise<void> => {};
 
   test.each(Object.entries(SCENARIOS))(
-    'the Redis adapter behaves like Redis, also through a failover, for %s',
+    'the Redis adapter behaves like Redis, also through a failover, for a lock library (%s)',
     { timeout: 180_000 },
     async (_, scenario) => {
       await server.connect().flushall();
@@ -155,7 +155,7 @@ describe('the conformance suite of Verrou', () => {
   /** The part of Japa's `test` that the suite uses. */
   const japaTest = (title: string, body: (context: object) => Promise<void>) => {
     let expectedError: string | undefined;
-    test(`the Redis adapter passes Verrou’s store test: ${title}`, async () => {
+    test(`the Redis adapter passes the Verrou lock library’s store test "${title}"`, async () => {
       connection = await (TIMED.test(title) ? inVirtualTime() : adapters()());
       const error = await body({ assert: japaAssert }).catch((thrown: Error) => thrown);
       expect(error?.message).toBe(expectedError);

@@ -85,7 +85,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
   ];
 
   test.each(version === '0.3.0' ? faults.slice(0, 1) : faults)(
-    'during a migration from Redis, a lock never has two holders while %s %s for longer than the lease',
+    'during a migration from Redis, a lock never has two holders while one store fails for longer than the lease (failure: %s %s)',
     { timeout: 120_000 },
     async (store, fault) => {
       const prefix = `${store} ${fault}:`;

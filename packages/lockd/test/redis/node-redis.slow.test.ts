@@ -49,7 +49,7 @@ describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redi
     ['node-redis 4 in legacy mode', () => version4(true)],
     ['the latest node-redis', latest],
     ['the legacy client of the latest node-redis', async () => (await latest()).legacy()],
-  ])('the Redis adapter can lock in both lockd and Redis through %s', async (key, open) => {
+  ])('the Redis adapter can lock in both lockd and Redis through a node-redis client (%s)', async (key, open) => {
     const [redis, both] = [server.connect(), redisForLocks(client, { also: await open() })];
     await redis.set(key, 'old');
     expect([await both.setNX(key, 'new'), await both.get(key)]).toEqual([0, 'old']);

@@ -45,7 +45,7 @@ test.each([
     'rights that add nothing',
     withField('"see": ["billing/x"], "use": ["billing/", "billing/y"], "force": [], "admin": false'),
   ],
-])('an access file with %s grants the same rights as the plain form of the file', (_, text) => {
+])('an access file in an unusual notation (%s) grants the same rights as the plain form of the file', (_, text) => {
   expect(open(text).file.status).toEqual(open(FILE).file.status);
   expect(open(text).file.byToken(TOKEN)?.credential.may('use', 'billing/1', 3)).toBe(true);
 });

@@ -35,7 +35,7 @@ function expectNoSecret({ connection }: Client): void {
   expect(JSON.stringify(connection.received)).not.toContain('secret');
 }
 
-describe.each([3, 2])('at cluster level %i', (level) => {
+describe.each([3, 2])('at cluster feature level %i', (level) => {
   test('a list request omits the locks that the caller may not see before it applies its limit', () => {
     const { team } = setUp(level);
     const page = (prefix: string, after?: string): string[] =>

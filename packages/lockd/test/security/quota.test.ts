@@ -50,7 +50,7 @@ test('a credential’s lock quota counts held, awaited, sessionless and Redis ad
 });
 
 test.each(['n1', 'n2'])(
-  'a burst of acquires at node %s gets exactly the credential’s quota, and failed acquires use none of it',
+  'a burst of acquires at the node named %s gets exactly as many locks as the credential’s quota allows, and failed acquires use none of it',
   (node) => {
     const fixture = new AccessFixture(ENTRIES);
     const client = fixture.client('a', node);

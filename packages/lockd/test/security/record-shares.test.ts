@@ -57,7 +57,7 @@ const recordsIn = (fixture: AccessFixture, node = 'n1') =>
   Object.fromEntries((fixture.node(node).gateway.records.usage() ?? []).map((each) => [each.credential, each.records]));
 
 describe.each(['memory', 'count'] as const)('near the %s limit for completions and latches', (limit) => {
-  test('when job completion records near their limit, the credential with the most is refused new jobs, and one with few is still served', () => {
+  test('when the storage for completed jobs is nearly full, the credential with the most is refused new jobs, and one with few is still served', () => {
     const fixture = fixtureAt(limit);
     const [billing, search] = [fixture.client('billing'), fixture.client('search', 'n2')];
     expect(fill(billing, 'billing/webhook')).toMatch(/for these names.* fewer records/);
@@ -76,7 +76,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
       expect(kindOf(operate(search, 'acquire', `search/${lock}`, 0))).toBe('granted');
   });
 
-  test('two credentials that store many job completion records leave room for a third', () => {
+  test('two credentials that store many completed job keys leave room for a third', () => {
     const fixture = fixtureAt(limit);
     const [billing, mail, search] = [fixture.client('billing'), fixture.client('mail'), fixture.client('search')];
     fill(billing, 'billing/webhook');
@@ -97,7 +97,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
-  test('the credential with the most job completion records is still refused new jobs after the node has loaded a snapshot', () => {
+  test('the credential with the most stored completed jobs is still refused new jobs after the node has loaded a snapshot', () => {
     const fixture = fixtureAt(limit);
     const billing = fixture.client('billing');
     fill(billing, 'billing/webhook');
@@ -124,7 +124,7 @@ test('a countdown latch is refused new keys before it uses up the memory for oth
   expect(runJob(search, 'search/index')).toBeUndefined();
 });
 
-test('a credential that uses little memory can still count down its existing latch after other credentials have filled the memory for job records', () => {
+test('a credential that uses little memory can still count down its existing latch after other credentials have filled the memory for completed jobs', () => {
   const use = fixtureAt('memory').node('n2').gateway.memory.use();
   const refusalAt = (usedShare: number, ownShare: number, records = 0) => {
     const memory = { ...use, tableBytes: usedShare * BUDGET };
@@ -138,7 +138,7 @@ test('a credential that uses little memory can still count down its existing lat
   expect(refusalAt(0.96, 0.001)).toMatchObject({ cause: 'memory' });
 });
 
-test('job completion records count toward the credential with the longest matching prefix, and are recounted when the access file changes', () => {
+test('stored completed jobs count toward the credential with the longest matching prefix, and are recounted when the access file changes', () => {
   const entries = {
     app: { use: ['app/', 'jobs/'] },
     pay: { use: 'app/pay/' },
@@ -156,7 +156,7 @@ test('job completion records count toward the credential with the longest matchi
   expect(recordsIn(fixture, 'n2')).toEqual({ app: 0, all: 0 });
 });
 
-test('counting job completion records in small steps gives the exact total although records change between the steps', () => {
+test('counting the stored completed jobs in small batches gives the exact total, although jobs are added or removed between the batches', () => {
   const records = new ShardedMap<string, Completion>();
   const keyOf = (number: number): string => `1:${number % 2}${number}`;
   const add = (number: number): void => records.set(keyOf(number), { key: keyOf(number) } as Completion);
@@ -180,7 +180,7 @@ test('counting job completion records in small steps gives the exact total altho
   expect([tally.recordsOf(0), tally.recordsOf(1)]).toEqual([10_000 - steps, 10_000 + steps]);
 });
 
-test('in random runs, a credential is never refused a job for having too many records while one with more is admitted', () => {
+test('in random runs, a credential is never refused a job for having too many stored completed jobs while one with more is admitted', () => {
   const names = ['a/', 'a/b/', 'c/', ''];
   const file = fc
     .subarray(names)

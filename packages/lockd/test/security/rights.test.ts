@@ -112,7 +112,7 @@ const ROWS = Object.entries(CASES).flatMap(([type, cases]) =>
 
 describe.each(['n1', 'n2'])('access rights at node %s', (node) => {
   test.each(ROWS)(
-    'the WebSocket request %s is allowed only at the access level "%s", with the fields %j',
+    'the WebSocket request type %s is allowed only with the access right "%s" (request fields: %j)',
     async (type, right, fields) => {
       for (const who of EVERYONE) {
         const fixture = new AccessFixture(ENTRIES);
@@ -302,7 +302,7 @@ describe('a lock of the Redis adapter', () => {
     fixture.node('n2').lines.filter((line) => line.includes('deletes'));
 
   test.each(['a', ROOT])(
-    'a Redis adapter lock of credential %s cannot be deleted, nor its value read, by another credential that has only the "use" right',
+    'a Redis adapter lock of the credential "%s" cannot be deleted, nor its value read, by another credential that has only the "use" right',
     (owner) => {
       const fixture = new AccessFixture(SHARING);
       const [b, sibling] = [fixture.client('b', 'n2'), fixture.client(owner, 'n2')];
@@ -363,17 +363,20 @@ describe('authentication', () => {
     ['an unlisted certificate', { certificate: 'CN=oncall' }, null, /does not list the certificate "CN=oncall"/],
     ['a listed certificate and a wrong auth token', ONCALL, 'wrong', /does not accept/],
     ['a listed certificate from a foreign page', { ...ONCALL, isForeignPage: true }, null, /--allow-origin/],
-  ])('a node with an access file refuses a client with %s', (_, arrival, credentials, message) => {
-    const connection = fixture.connect('n1', arrival, { credentials });
-    expect(messageOf(connection.received[0])).toMatch(message);
-    expect(connection.isCut).toBe(true);
-  });
+  ])(
+    'a node with an access file refuses a client without a valid credential (one with %s)',
+    (_, arrival, credentials, message) => {
+      const connection = fixture.connect('n1', arrival, { credentials });
+      expect(messageOf(connection.received[0])).toMatch(message);
+      expect(connection.isCut).toBe(true);
+    },
+  );
 
   test.each([
     [null, 'result'],
     [` ${tokenOf('a')}\n`, 'LOCKD_UNAUTHORIZED'],
   ])(
-    'an admin request with an admin certificate and the auth token %j gets %s, because a token takes precedence',
+    'an admin request with an admin certificate is authorized by its auth token, which takes precedence (token %j, result: %s)',
     (credentials, kind) => {
       const connection = fixture.connect('n1', ONCALL, { credentials });
       connection.send(['admin', 1, 'member-list', {}]);

@@ -37,7 +37,7 @@ test('a lock search can sort all locks by their number of waiters, or by how lon
 });
 
 test.each(['name', 'waiting', 'age'] as const)(
-  'a lock search sorted by %s omits the locks that the caller may not see',
+  'a lock search sorted by the field %s omits the locks that the caller may not see',
   (order) => {
     expect(search(fixture.client('billing'), '', order)).toEqual(['billing/Inventory']);
   },

@@ -194,7 +194,7 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
 };
 
 test.each(LINES)(
-  'the lockd code that the migration guide gives in place of %s works as described: %s',
+  'the migration guide’s replacement for the other library’s call %s works as described (lockd code: %s)',
   async (_there, here = '') => {
     const check = CHECKS[here];
     expect(check, 'a check of this line').toBeDefined();

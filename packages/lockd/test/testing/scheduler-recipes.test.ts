@@ -37,7 +37,7 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
     runInThisContext(`(require, client, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
   }
 
-  test('the documented cron library recipe runs each job once across two processes, keyed by its scheduled time, although timers fire late', async () => {
+  test('the documented cron library recipe runs each job once across two processes, identified by its scheduled time, although timers fire late', async () => {
     await using cluster = await testCluster();
     const sent: string[] = [];
     for (const tick of TICKS) {

@@ -30,7 +30,7 @@ describe('the wall clock', () => {
   });
 
   test.each(['2027-03-01T03:00', 'tomorrow', new Date(Number.NaN)])(
-    'testCluster() rejects the startDate %s',
+    'testCluster() rejects the invalid startDate %s',
     async (startDate) => {
       await expect(testCluster({ startDate })).rejects.toThrow(/`startDate` must be a Date.*with an offset/);
     },
@@ -263,7 +263,7 @@ describe('close() of a client whose body ignores its signal', () => {
     ['until it returns', 8000, 8000, 8000],
     ['at most until the session expires', 60_000, 15_000, 20_000],
   ])(
-    "with `onDisconnect: 'release'`, close() keeps the lock of a running withLock() callback %s",
+    "with `onDisconnect: 'release'`, close() keeps the lock of a running withLock() callback for a limited time (%s)",
     async (_until, bodyMs, heldMs, freeAtMs) => {
       const cluster = await start();
       const mine = await cluster.connect({ onDisconnect: 'release', onReleaseError: () => {} });

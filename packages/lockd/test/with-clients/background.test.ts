@@ -39,7 +39,7 @@ test.each([
   [2, 1000, ['LOCKD_UNSUPPORTED']],
   [3, 20_000, ['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']],
 ])(
-  'calls made before a client can connect wait for the cluster: at feature level %i and after %i ms offline, level-3 calls end with %j',
+  'calls made while a client is offline wait, and then succeed only if the cluster supports them (feature level %i, offline for %i ms, results %j)',
   async (level, downMs, codes) => {
     expect(await earlyCalls(level, downMs)).toEqual(new Set(codes));
   },

@@ -261,7 +261,7 @@ describe('close()', () => {
   });
 
   test.each(['right after the call', 'in an outage', 'before the call'])(
-    'calling close() %s causes no unhandled rejection of a call that is not awaited',
+    'close() causes no unhandled rejection of a call that is not awaited (close() is called %s)',
     async (when) => {
       const scene = await open();
       const calls = await scene.prepare();
@@ -300,7 +300,7 @@ describe('close()', () => {
 });
 
 test.each([1, 2])(
-  'at cluster level %i, exactly the calls that need a higher level fail with LOCKD_UNSUPPORTED',
+  'at cluster feature level %i, exactly the calls that need a higher level fail with LOCKD_UNSUPPORTED',
   async (level) => {
     const scene = await open({}, level);
     const calls = await scene.prepare();
@@ -356,7 +356,7 @@ describe("passing an option's default equals omitting it", () => {
   }
 
   test.each(SITUATIONS)(
-    'passing an SDK option’s default value gives the same result as omitting the option if %s',
+    'passing an SDK option’s default value gives the same result as omitting the option (situation: %s)',
     async (situation, surround) => {
       const scene = await open();
       sleep = (ms) => scene.cluster.sleep(ms);

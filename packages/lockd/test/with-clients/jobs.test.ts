@@ -87,7 +87,7 @@ describe('inspecting and resetting', () => {
     expect(await prefixed.resetCompletion('report', '\ud800')).toBe(true);
   });
 
-  test('a reset latch counts from zero, and its waiters keep waiting', async () => {
+  test('a reset countdown latch counts from zero, and its waiters keep waiting', async () => {
     const { cluster, a, b } = await setUp();
     const latch = a.latch('import', { count: 2 });
     await latch.countDown('one');
@@ -116,7 +116,7 @@ test('revokePermit() revokes one holder’s permit, and keeps its slot reserved 
   expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
 });
 
-test('below cluster level 3, resetCompletion(), latch.reset(), revokePermit() and skipIfRunning reject with LOCKD_UNSUPPORTED', async () => {
+test('below cluster feature level 3, resetCompletion(), latch.reset(), revokePermit() and skipIfRunning reject with LOCKD_UNSUPPORTED', async () => {
   const { a } = await setUp(2);
   await a.once('report', { key: 'monday' }, () => {});
   for (const call of [

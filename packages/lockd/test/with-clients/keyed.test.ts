@@ -15,7 +15,7 @@ afterEach(() => cluster.close());
 
 const failureOf = (call: Promise<unknown>): Promise<unknown> => cluster.advanceUntil(call.catch((error) => error));
 
-test('a keyed lock outlives its client, and another client extends and releases it', async () => {
+test('a sessionless lock from keyed.acquire() outlives its client, and another client extends and releases it', async () => {
   const lock = await client.keyed.acquire('doc', { lease: '10m', metadata: { job: 'export' } });
   expect(lock).toEqual({ name: 'doc', key: expect.any(String), token: expect.any(Number), validMs: 587_900 });
   await client.close();
@@ -31,7 +31,7 @@ test('a keyed lock outlives its client, and another client extends and releases 
   expect((await other.acquire('doc')).token).toBeGreaterThan(lock.token);
 });
 
-test('a long wait in keyed.acquire() keeps its connection, and keeps its position in the queue across a failover', async () => {
+test('a long wait in the sessionless keyed.acquire() keeps its connection, and keeps its position in the queue across a failover', async () => {
   const first = await other.acquire('doc');
   const waiting = client.keyed.acquire('doc', { lease: '5s', wait: Number.POSITIVE_INFINITY });
   let disconnects = 0;
@@ -49,7 +49,7 @@ test('a long wait in keyed.acquire() keeps its connection, and keeps its positio
   expect((await cluster.advanceUntil(later)).token).toBeGreaterThan(lock.token);
 });
 
-test('a keyed acquire of a busy lock fails like acquire(), and its key can be used again', async () => {
+test('the sessionless keyed.acquire() fails on a busy lock like acquire(), and its secret key can be used again', async () => {
   const first = await other.acquire('doc');
   const holder = { token: first.token };
   const acquire = (wait: number) => client.keyed.acquire('doc', { lease: '5s', key: KEY, wait });
@@ -59,7 +59,7 @@ test('a keyed acquire of a busy lock fails like acquire(), and its key can be us
   expect((await acquire(0)).token).toBe((await acquire(0)).token);
 });
 
-test('without `wait`, a keyed acquire times out after 30 seconds', async () => {
+test('without `wait`, the sessionless keyed.acquire() times out after 30 seconds', async () => {
   await other.acquire('doc');
   const failure = client.keyed.acquire('doc', { lease: '5s' }).catch((error) => error);
   expect(await cluster.advanceUntil(Promise.race([failure, cluster.sleep('31s')]))).toMatchObject({
@@ -68,7 +68,7 @@ test('without `wait`, a keyed acquire times out after 30 seconds', async () => {
   });
 });
 
-test('during close({ drain }), only a running withLock() callback can acquire a keyed lock', async () => {
+test('during close({ drain }), only a running withLock() callback can take a sessionless lock with keyed.acquire()', async () => {
   const acquire = (name: string) => client.keyed.acquire(name, { lease: '1m' });
   const body = client.withLock('work', () => cluster.sleep('1s').then(() => acquire('inside')));
   await cluster.advance(100);
@@ -79,7 +79,7 @@ test('during close({ drain }), only a running withLock() callback can acquire a 
 });
 
 test.each(['abort', 'close'])(
-  'calling %s() ends a waiting keyed.acquire(), and removes it from the queue',
+  'the method %s() ends a waiting sessionless acquire (keyed.acquire()), and removes it from the queue',
   async (how) => {
     await other.acquire('doc');
     const controller = new AbortController();
@@ -94,14 +94,14 @@ test.each(['abort', 'close'])(
   },
 );
 
-test('close() waits for a keyed.release() that is not awaited', async () => {
+test('close() waits for the release of a sessionless lock (keyed.release()) that is not awaited', async () => {
   const { key } = await client.keyed.acquire('doc', { lease: '1h' });
   const released = client.keyed.release('doc', key);
   await client.close();
   expect(await released).toBe(true);
 });
 
-test('without a quorum a keyed acquire fails as retryable, and a later retry succeeds', async () => {
+test('without a quorum, the sessionless keyed.acquire() fails with a retryable error, and a later retry succeeds', async () => {
   await cluster.killLeader();
   await cluster.killLeader();
   const acquire = () => client.keyed.acquire('doc', { lease: '5s', key: KEY, wait: 0 });
@@ -110,13 +110,13 @@ test('without a quorum a keyed acquire fails as retryable, and a later retry suc
   expect(await cluster.advanceUntil(acquire())).toHaveProperty('token');
 });
 
-test('the key of a keyed lock cannot be used again after the lock is stolen', async () => {
+test('the secret key of a sessionless lock from keyed.acquire() cannot be used again after the lock is stolen', async () => {
   const { key } = await client.keyed.acquire('doc', { lease: '1h' });
   await (await other.acquire('doc', { steal: true })).release();
   expect(await failureOf(client.keyed.acquire('doc', { lease: '1h', key }))).toMatchObject({ code: 'LOCKD_NOT_HELD' });
 });
 
-test('a deadlock that involves a waiting keyed.acquire() is resolved without failing any call', async () => {
+test('a deadlock that involves a waiting sessionless acquire (keyed.acquire()) is resolved without failing any call', async () => {
   const reader = client.withLock('a', { mode: 'shared' }, async () => {
     await cluster.sleep('2s');
     await client.withLock('b', { wait: '1h' }, () => {});
@@ -129,7 +129,7 @@ test('a deadlock that involves a waiting keyed.acquire() is resolved without fai
   expect(await cluster.advanceUntil(Promise.race([all, cluster.sleep('20s')]))).toBe('done');
 });
 
-test('keyed.acquire() returns the client’s prefix and the semaphore slot, which fencing needs', async () => {
+test('the sessionless keyed.acquire() returns the client’s prefix and the semaphore slot, which fencing needs', async () => {
   const prefixed = await cluster.connect({ prefix: 'app:' });
   expect(await prefixed.keyed.acquire('doc', { lease: '5s', permits: 2 })).toMatchObject({ prefix: 'app:', slot: 1 });
   expect(await other.inspect('app:doc')).toMatchObject({ kind: 'semaphore', limit: 2 });
@@ -139,7 +139,7 @@ test.each([
   [0, '"doc" is taken'],
   [1000, '"doc" was not granted within 1000 ms'],
 ])(
-  'if keyed.acquire() fails after a wait of %i ms, the error names the lock without the client’s prefix, and its holder',
+  'if the sessionless keyed.acquire() fails after a wait of %i ms, the error names the holder, and the lock without the client’s prefix',
   async (wait, what) => {
     const { token } = await other.keyed.acquire('app:doc', { lease: '1h', metadata: { user: 'editor' } });
     const prefixed = await cluster.connect({ prefix: 'app:' });
@@ -150,7 +150,7 @@ test.each([
   },
 );
 
-test('the key of a keyed semaphore permit cannot be used again after the permit is revoked', async () => {
+test('the secret key of a sessionless semaphore permit from keyed.acquire() cannot be used again after the permit is revoked', async () => {
   const { key } = await client.keyed.acquire('api', { lease: '1h', permits: 1 });
   const { holders } = await other.inspect('api');
   expect(await other.revokePermit('api', holders[0]!, { lockDelay: '20s' })).toBe(true);
@@ -166,19 +166,19 @@ test.each([
   [{ lease: 100 }, /250/],
   [{ lease: '1s', key: 'secret' }, /^(?!.*secret).*16/],
   [{ lease: '1s', minHold: '1s' }, /minHold/],
-])('keyed.acquire refuses the invalid options %j', async (options, message) => {
+])('the sessionless keyed.acquire() refuses the invalid options %j', async (options, message) => {
   const refusal = { code: 'LOCKD_INVALID', message: expect.stringMatching(message) };
   await expect(client.keyed.acquire('doc', options as never)).rejects.toMatchObject(refusal);
 });
 
-test('keyed.acquire rejects with LOCKD_UNSUPPORTED below cluster level 3', async () => {
+test('the sessionless keyed.acquire() rejects with LOCKD_UNSUPPORTED below cluster feature level 3', async () => {
   const old = (await TestCluster.open(2)).cluster;
   const refusal = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('0.3') };
   await expect((await old.connect()).keyed.acquire('doc', { lease: '1s' })).rejects.toMatchObject(refusal);
   await old.close();
 });
 
-test('a failed keyed acquire that commits after a long outage does not leave the lock held under its generated key', async () => {
+test('a sessionless keyed.acquire() that fails during a long outage leaves no lock held, even if its request commits afterwards', async () => {
   await cluster.close();
   const opened = await TestCluster.open();
   ({ cluster } = opened);

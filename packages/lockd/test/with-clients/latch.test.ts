@@ -7,7 +7,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a latch opens when its count of distinct keys is reached, also across a leader change', async () => {
+test('a countdown latch opens when its count of distinct keys is reached, also across a leader change', async () => {
   const [main, worker] = [await cluster.connect(), await cluster.connect()];
   const latch = main.latch('import:7', { count: 3 });
   let isOpen = false;
@@ -73,7 +73,7 @@ test('acquireAll() locks and releases 1,000 names', async () => {
   expect(await other.tryAcquire('row:999')).toMatchObject({ ok: true });
 });
 
-test('countDown and unreserve fail as retryable without a quorum, and the key can be counted afterwards', async () => {
+test('latch.countDown() and unreserve() fail with a retryable error without a quorum, and a later countDown() succeeds', async () => {
   const client = await cluster.connect();
   const latch = client.latch('import:7', { count: 2 });
   await cluster.killLeader();

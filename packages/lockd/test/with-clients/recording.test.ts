@@ -294,7 +294,7 @@ describe.each([
       ['a drain', drain, 'recorded', 2000],
       ['no drain', close, 'client-closed', 1000],
     ])(
-      'close() with %s cancels an election leader’s job that still waits for its lock',
+      'close() cancels an election leader’s job that still waits for its lock (close() with %s)',
       async (_how, event, outcome, ms) => {
         await other.acquire('taken');
         const startMs = cluster.date.getTime();

@@ -94,7 +94,7 @@ test.each<[string, () => Promise<unknown>]>([
   ['LOCKD_INVALID', () => redis.set('job', 'v', 'PX', 0, 'NX')],
   ['LOCKD_INVALID', () => redis.setnx('job', 'v'.repeat(1025))],
 ])(
-  'an unsupported or invalid Redis adapter command rejects with %s and calls onError (case %#)',
+  'an unsupported or invalid Redis adapter command rejects with the error code %s and calls onError (case %#)',
   async (code, command) => {
     await expect(command()).rejects.toMatchObject({ code });
     expect(errors).toMatchObject([{ code }]);
@@ -194,7 +194,7 @@ test.each<[string, () => Promise<unknown>]>([
     'EVAL after an unknown hash',
     () => redis.evalsha('0'.repeat(40), 1, 'job', 'v').catch(() => redis.eval(RELEASE, 1, 'job', 'v')),
   ],
-])('close() waits for a Redis adapter release by %s that is not awaited', async (_name, release) => {
+])('close() waits for a Redis adapter release (by %s) that is not awaited', async (_name, release) => {
   await redis.setnx('job', 'v');
   expect(await Promise.all([release(), client.close()])).toEqual([1, undefined]);
   expect([await other.list(), errors]).toEqual([[], []]);

@@ -113,7 +113,7 @@ describe('ticks', () => {
     expect(starts).toEqual(['01T03:00', '01T03:00', '02T03:00']);
   });
 
-  test('a scheduled run that lasts longer than its records are kept is not overlapped, and the schedule continues afterwards', async () => {
+  test('a scheduled run that lasts longer than its history is kept is not overlapped, and the schedule continues afterwards', async () => {
     const { cluster, a, b, errors } = await setUp();
     const seconds: number[] = [];
     const body = ({ scheduledAt }: Tick): unknown =>
@@ -158,7 +158,7 @@ describe('ticks', () => {
     ['* * * * * *', 120_000],
     [MINUTELY, 6_000_000],
     ['0 3 1 * *', 366 * 86_400_000],
-  ])('the completion records of a schedule with the pattern %j are kept for %d ms', async (pattern, restMs) => {
+  ])('schedule() with the cron pattern %j remembers its completed runs for %d ms', async (pattern, restMs) => {
     const { cluster, a, schedule } = await setUp();
     schedule(a, pattern);
     await cluster.advance('2.5s');
@@ -205,7 +205,7 @@ describe('failures', () => {
   test.each([
     ['throws', untilAborted],
     ['returns', (tick: Tick) => untilAborted(tick).catch(() => {})],
-  ])('a scheduled callback that %s after losing its lock runs again', async (_, body) => {
+  ])('a scheduled run is repeated if its callback loses the lock and then ends (the callback %s)', async (_, body) => {
     const { cluster, a, starts, errors, schedule, states } = await setUp();
     schedule(a, DAILY, (tick) => starts.length > 1 || body(tick));
     await cluster.advance('3s');
@@ -323,7 +323,7 @@ describe('missed ticks', () => {
     ['03T04:01', undefined, ['01T03:00']],
     ['03T08:00', '6 hours', ['01T03:00', '03T03:00']],
   ] as const)(
-    'a daily 03:00 schedule that is restarted at %s (day and time) with catchUp %s has run exactly the ticks %j',
+    'a daily 03:00 schedule() that restarts at the day and time %s with the `catchUp` option %s has run exactly at the times %j',
     async (time, catchUp, expected) => {
       const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
       const job = schedule(a, DAILY);
@@ -461,7 +461,7 @@ describe('the arguments of schedule()', () => {
     },
   );
 
-  test('below cluster level 3, schedule() throws LOCKD_UNSUPPORTED, or passes it to onError if the client is still connecting', async () => {
+  test('below cluster feature level 3, schedule() throws LOCKD_UNSUPPORTED, or passes it to onError if the client is still connecting', async () => {
     const { cluster, connect, a, starts, errors, schedule } = await setUp(2);
     const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringMatching(/`schedule` needs.*finish-upgrade/) };
     expect(() => schedule(a, DAILY)).toThrow(expect.objectContaining(error));

@@ -99,7 +99,7 @@ test('a watch reconnects to another node if its node is partitioned from the oth
   expect(values.map(({ holders }) => holders[0]?.token)).toEqual([undefined, lock.token]);
 });
 
-test('a watch reports keyed locks, permits, reservations, jobs and latches, under the client’s prefix', async () => {
+test('a watch reports sessionless locks, permits, reservations, jobs and latches, under the client’s prefix', async () => {
   const team = await cluster.connect({ prefix: 'team/' });
   const watch = team.watch('x');
   const after = async (change: Promise<unknown>): Promise<NameInfo> => {
@@ -184,7 +184,7 @@ test('watch and observe throw for invalid names and options', () => {
 });
 
 test.each([false, true])(
-  'below cluster level 3, a watch rejects with LOCKD_UNSUPPORTED, and the client keeps its locks (background: %s)',
+  'below cluster feature level 3, a watch rejects with LOCKD_UNSUPPORTED, and the client keeps its locks (background: %s)',
   async (background) => {
     await cluster.close();
     ({ cluster } = await TestCluster.open(2));

@@ -80,7 +80,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
     });
 
     for (const ending of ['close', 'crash'] as const) {
-      test(`log storage recovers persisted entries, term and vote after a ${ending}`, async (scene) => {
+      test(`log storage recovers persisted entries, term and vote after a restart (cause: ${ending})`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'bb', '')], { term: 1, vote: 'n2', commit: 0 });
         await scene.persist([run(4, 1, 'c'), run(5, 2, 'd', 'e')]);
@@ -91,7 +91,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(recovered.isEmpty, false);
       });
 
-      test(`entries that a log write overwrote, and all later ones, stay deleted after a ${ending}`, async (scene) => {
+      test(`entries that a log write overwrote, and all later ones, stay deleted after a restart (cause: ${ending})`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'b', 'c')]);
         await scene.persist([run(4, 1, 'd', 'e')]);
@@ -106,7 +106,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(describeRuns((await scene.end(ending)).runs), '4:n');
       });
 
-      test(`log storage recovers after a ${ending} if its last entries were overwritten by entries of an earlier term`, async (scene) => {
+      test(`log storage recovers after a restart (cause: ${ending}) if its last entries were overwritten by entries of an earlier term`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a'), run(2, 3, 'b', 'c')], { term: 3, vote: 'n1', commit: 0 });
         await scene.pass(20);
@@ -114,7 +114,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(describeRuns((await scene.end(ending)).runs), '1:a 2:x');
       });
 
-      test(`after a ${ending}, log storage recovers a term and vote that were written without any log entries`, async (scene) => {
+      test(`after a restart (cause: ${ending}), log storage recovers a term and vote that were written without any log entries`, async (scene) => {
         await scene.start();
         await scene.persist([], { term: 7, vote: 'n3', commit: 0 });
         const recovered = await scene.end(ending);
@@ -123,7 +123,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(recovered.isEmpty, false);
       });
 
-      test(`a snapshot and the log after it are recovered after a ${ending}`, async (scene) => {
+      test(`a snapshot and the log after it are recovered after a restart (cause: ${ending})`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'b', 'c', 'd')]);
         await scene.snapshot(3, 1, 'three', { replaceLog: false });
@@ -135,7 +135,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(await scene.content(), 'three');
       });
 
-      test(`a snapshot installed from the leader still replaces the whole log after a ${ending}`, async (scene) => {
+      test(`a snapshot installed from the leader still replaces the whole log after a restart (cause: ${ending})`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'b')], { term: 1, vote: undefined, commit: 1 });
         await scene.snapshot(10, 4, 'ten', { replaceLog: true });
@@ -147,7 +147,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(await scene.content(), 'ten');
       });
 
-      test(`log storage recovers the entries that follow a compacted prefix after a ${ending}`, async (scene) => {
+      test(`log storage recovers the entries that follow a compacted prefix after a restart (cause: ${ending})`, async (scene) => {
         await scene.start();
         for (let index = 1; index <= 700; index++) await scene.persist([run(index, 1, `e${index}`)]);
         await scene.snapshot(690, 1, 'most', { replaceLog: false });
@@ -184,7 +184,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       equal(size(), 0);
     });
 
-    test('log storage recovers a write that spans several database records completely', async (scene) => {
+    test('log storage recovers a write completely even if it spans several LevelDB values', async (scene) => {
       await scene.start();
       const texts = Array.from({ length: 40 }, (_, number) => String(number).repeat(50_000));
       await scene.persist([run(1, 1, ...texts)]);

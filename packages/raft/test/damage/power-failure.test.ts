@@ -158,7 +158,7 @@ const forms: readonly (readonly [string, (whole: Buffer, from: number) => Buffer
 
 describe('a power failure during a write', () => {
   test.each(forms)(
-    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file %s',
+    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file is damaged (it %s)',
     async (_, form) => {
       const places = boundaries(before.length, after.length);
       expect(places.length).toBeGreaterThan(15);
@@ -171,7 +171,7 @@ describe('a power failure during a write', () => {
   );
 
   test.each(forms.slice(0, 5))(
-    'data loss is reported if a part of LevelDB’s write-ahead file that has acknowledged entries %s',
+    'data loss is reported if a part of LevelDB’s write-ahead file that has acknowledged entries is damaged (it %s)',
     async (_, form) => {
       const places = boundaries(PAGE_BYTES, before.length - PAGE_BYTES);
       expect(places.length).toBeGreaterThan(15);
@@ -184,7 +184,7 @@ describe('a power failure during a write', () => {
   );
 
   test.each(forms.slice(0, 5))(
-    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s MANIFEST %s',
+    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s MANIFEST is damaged (it %s)',
     async (_, form) => {
       const name = (await readdir(path.join(synced, 'log'))).find((file) => file.startsWith('MANIFEST')) as string;
       const manifest = await readFile(path.join(synced, 'log', name));

@@ -229,7 +229,7 @@ describe('data directories written by early releases', () => {
     'n3 says that this data directory was rolled back to an older copy: n1 comes with start 2, after start 3',
     'the log ends at index 12, but n2 knows that 14 was acknowledged',
   ])(
-    'a node serves again, once a leader admits it, if an older release marked its directory as damaged only on a peer’s claim ("%s")',
+    'a node serves again, once a leader admits it, if an older release marked its directory as damaged only on a peer’s claim (stored reason: "%s")',
     async (words) => {
       const { cluster, follower } = await founded();
       cluster.end(follower, 'kill');

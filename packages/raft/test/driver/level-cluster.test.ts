@@ -163,13 +163,16 @@ describe('three nodes on LevelDB', () => {
         await rename(`${directory}-copy`, directory);
       },
     ],
-  ])('a node whose data directory is %s while it runs reports the damage and stops serving', async (_how, change) => {
-    const leader = await startAll({ minFreeBytes: 1, freeSpaceIntervalMs: 50 });
-    await change(path.join(root, leader.id));
-    await until(() => leader.driver.condition() === 'damaged');
-    expect(leader.driver.conditionReason()).toBe('the data directory was removed or replaced while the node ran');
-    await until(() => leaderOf(nodes) !== undefined);
-  });
+  ])(
+    'a node whose data directory is tampered with (%s) while it runs reports the damage and stops serving',
+    async (_how, change) => {
+      const leader = await startAll({ minFreeBytes: 1, freeSpaceIntervalMs: 50 });
+      await change(path.join(root, leader.id));
+      await until(() => leader.driver.condition() === 'damaged');
+      expect(leader.driver.conditionReason()).toBe('the data directory was removed or replaced while the node ran');
+      await until(() => leaderOf(nodes) !== undefined);
+    },
+  );
 
   test('an initial member that starts after the bootstrap is admitted by the leader and catches up', async () => {
     await Promise.all([start(IDS[0]!, { found: true }), start(IDS[1]!)]);

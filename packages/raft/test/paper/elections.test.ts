@@ -12,7 +12,7 @@ const voteRequests = (messages: readonly Message[]) => messages.filter((message)
 
 describe('§5.1 terms', () => {
   test.each(['follower', 'candidate', 'leader'] as const)(
-    'a %s that receives a message from a later term becomes a follower in that term',
+    'a Raft node in the role of %s that receives a message from a later term becomes a follower in that term',
     (role) => {
       const subject = new Subject();
       if (role === 'candidate') subject.becomeCandidate();
@@ -213,7 +213,7 @@ describe('§5.4.1 election restriction', () => {
     [[2, 2], false],
     [[9, 1], false],
   ] as const)(
-    'a node whose log ends at (index, term) [3,2] answers a candidate whose log ends at %j with granted: %s',
+    'a node whose log ends at (index, term) [3,2] votes only for a candidate with an up-to-date log (candidate’s last entry %j, vote granted: %s)',
     (last, granted) => {
       for (const preVote of [false, true]) {
         const subject = new Subject(['a', 'b', 'c'], [1, 1, 2]);

@@ -125,7 +125,7 @@ describe('§5.3 log replication', () => {
     ['a term mismatch at the previous index', [4, 3], { matchIndex: 4, hintIndex: 4, hintTerm: 2 }],
     ['an entry of an older term than its own', [4, 1], { matchIndex: 4, hintIndex: 2, hintTerm: 1 }],
   ] as const)(
-    'a follower rejects an append after %s, and hints at the last entry that may match',
+    'a follower rejects an append that does not match its log (the append follows %s), and hints at the last entry that may match',
     (_, previous, expected) => {
       const subject = new Subject(['a', 'b', 'c'], [1, 1, 2, 2], 5);
       expect(answers(subject.receive(appendRequest('b', 5, previous, [5])))).toMatchObject([
@@ -145,7 +145,7 @@ describe('§5.3 log replication', () => {
     ['(e) extra entries of an old term', [1, 1, 1, 4, 4, 4, 4]],
     ['(f) entries of two terms that the leader lacks', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
   ])(
-    'a leader repairs the log of a follower with %s within three rejections (Raft paper, figure 7)',
+    'a leader repairs a follower’s diverging log within three rejections (Raft paper, figure 7, case %s)',
     (_, followerTerms) => {
       const lead = new Subject(['a', 'b', 'c'], LEADER, 7);
       const follow = new Subject(['a', 'b', 'c'], followerTerms, 7);
@@ -530,15 +530,18 @@ describe('§5 persistence, thesis §10.2.1', () => {
     ['the previous index of an append', [2, 2], []],
     ['the first entry of an append', [1, 1], [2, 2]],
     ['the follower’s commit index', [1, 1], [1, 2]],
-  ])('a follower stops responding if the leader contradicts a committed entry at %s', (_where, previous, terms) => {
-    const subject = new Subject(['a', 'b', 'c'], [1, 1, 1], 3);
-    subject.receive(heartbeat('b', 3, 0));
-    subject.receive(appendRequest('b', 3, [3, 1], [], 3));
-    expect(subject.status.commitIndex).toBe(3);
-    expect(subject.receive(appendRequest('b', 3, previous as [number, number], terms))).toEqual([]);
-    expect(subject.member.forgotten?.conflict).toMatchObject({ term: 1, leaderTerm: 2 });
-    expect(subject.timeOut()).toEqual([]);
-  });
+  ])(
+    'a follower stops responding if the leader contradicts a committed entry (position: %s)',
+    (_where, previous, terms) => {
+      const subject = new Subject(['a', 'b', 'c'], [1, 1, 1], 3);
+      subject.receive(heartbeat('b', 3, 0));
+      subject.receive(appendRequest('b', 3, [3, 1], [], 3));
+      expect(subject.status.commitIndex).toBe(3);
+      expect(subject.receive(appendRequest('b', 3, previous as [number, number], terms))).toEqual([]);
+      expect(subject.member.forgotten?.conflict).toMatchObject({ term: 1, leaderTerm: 2 });
+      expect(subject.timeOut()).toEqual([]);
+    },
+  );
 
   test('a node that detects that it has lost acknowledged entries also drops responses that were waiting for a disk write', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);

@@ -152,7 +152,7 @@ describe('a change of configuration', () => {
       },
     ],
   ])(
-    'changeConfiguration() computes the Raft configuration that results from a membership change: it %s',
+    'changeConfiguration() computes the Raft configuration that results from a membership change (case: it %s)',
     (_, list, expected) => {
       expect(resultOf(changeConfiguration(configurationOf(['a', 'b', 'c'].map(nodeId)), list))).toMatchObject(expected);
     },

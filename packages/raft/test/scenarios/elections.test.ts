@@ -379,7 +379,7 @@ describe('leadership transfer and stepping down', () => {
   });
 
   test.each(['timeout-now is lost', 'the link to the target closes'] as const)(
-    'a leadership transfer is aborted, and proposals resume, if %s (known bug 38)',
+    'a leadership transfer is aborted, and proposals resume, if the transfer cannot complete (case: %s; known bug 38)',
     (how) => {
       const cluster = new CoreCluster(['a', 'b', 'c']);
       cluster.elect('a');

@@ -184,7 +184,7 @@ describe('removal', () => {
     ['one voter', [learn('a')], ['b', 'c']],
     ['all voters', [learn('a'), learn('b'), learn('c'), add('d')], ['d']],
   ])(
-    'a leader that is demoted to learner in a change of %s transfers leadership without an election timeout',
+    'a leader that is demoted to learner (in a membership change of %s) transfers leadership without an election timeout',
     (_, changes, voters) => {
       const cluster = new CoreCluster(['a', 'b', 'c']);
       cluster.addEmpty('d');

@@ -114,7 +114,7 @@ test.each([
   ['a JSON object', '{"format":3}'],
   ['content that is not JSON', 'format three'],
 ])(
-  'the file that records the last synced write is reported as from a later version if it has a valid checksum but %s',
+  'the file that records the last synced write is reported as from a later version if it has a valid checksum but an unknown format (%s)',
   (_how, content) => {
     const sealed = seal(Buffer.from(content));
     const file = Buffer.alloc(8192);

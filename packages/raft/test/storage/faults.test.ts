@@ -631,7 +631,7 @@ describe('the marker file', () => {
     expect((await made.open()).outcome).toMatchObject({ incarnation: 3 });
   });
 
-  test('with markerLagMs 0, as on macOS, the file that records the last synced index is updated before each write is acknowledged', async () => {
+  test('if its update delay is 0, as on macOS, the file that records the last synced index is updated before each write is acknowledged', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const store = new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'i', markerLagMs: 0 });
     await store.recover();

@@ -20,9 +20,12 @@ describe('withoutPreloads', () => {
     ['--title=--require --experimental-import-meta-resolve', '--title=--require --experimental-import-meta-resolve'],
   ];
 
-  it.each(cases)('withoutPreloads() turns NODE_OPTIONS %j into %j', (given, expected) => {
-    expect(withoutPreloads({ NODE_OPTIONS: given })).toEqual({ NODE_OPTIONS: expected });
-  });
+  it.each(cases)(
+    'withoutPreloads() removes preload flags from the NODE_OPTIONS value %j, which leaves %j',
+    (given, expected) => {
+      expect(withoutPreloads({ NODE_OPTIONS: given })).toEqual({ NODE_OPTIONS: expected });
+    },
+  );
 
   it('withoutPreloads returns flags that Node.js accepts', () => {
     const env = withoutPreloads({ NODE_OPTIONS: cases.map(([given]) => given).join(' ') });

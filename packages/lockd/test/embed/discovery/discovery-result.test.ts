@@ -154,7 +154,7 @@ describe('the state of an instance without a leader', () => {
       /join cluster y .* delete \/data$/,
     ],
   ])(
-    'an embedded instance without a leader reports the correct state and reason after %s',
+    'an embedded instance without a leader reports a state and a reason that match what peer discovery found (case: %s)',
     (_, own, probe, more, state, reason) => {
       expect(stateAfter(own, probe, more)).toEqual({ state, reason: expect.stringMatching(reason) });
     },
@@ -170,7 +170,7 @@ test.each<[Partial<Situation>, string, RegExp]>([
   [{ joinStatus: 'waiting', phase: 'leaving' }, 'pending', /shutting down/],
   [{ joinStatus: 'removed', phase: 'left', diskShortage: '1 MiB' }, 'ready', /^$/],
 ])(
-  'an embedded instance that is in contact with a leader reports whether it is ready (situation %o, state %s)',
+  'an embedded instance that is in contact with a leader reports whether it is ready (situation %o, expected state %s)',
   (given, state, reason) => {
     const diagnosis = diagnose({ phase: 'staying', peerAddress: 'a:101', ...given } as Situation);
     expect([diagnosis.state, diagnosis.reason ?? '']).toEqual([state, expect.stringMatching(reason)]);

@@ -58,22 +58,25 @@ describe('the choice of the first voter', () => {
     ['free disk space to an instance that stays', { isLeaving: true }, { isDiskFull: true }],
     ['an instance that stays to an older version', { level: 4 }, { isLeaving: true }],
     ['the oldest version among equal logs', { level: 3 }, { level: 4 }],
-  ])('when it chooses the instance to recover from, lockd init --replaces prefers %s', async (_, better, worse) => {
-    for (const best of ['a', 'b', 'c']) {
-      const world = new World();
-      for (const name of ['a', 'b', 'c']) {
-        const { end = {}, ...more } = name === best ? better : worse;
-        world.add(survivor(name, more));
-        world.summaries.set(clientOf(name), end);
+  ])(
+    'lockd init --replaces recovers from the instance with the best surviving log (it prefers %s)',
+    async (_, better, worse) => {
+      for (const best of ['a', 'b', 'c']) {
+        const world = new World();
+        for (const name of ['a', 'b', 'c']) {
+          const { end = {}, ...more } = name === best ? better : worse;
+          world.add(survivor(name, more));
+          world.summaries.set(clientOf(name), end);
+        }
+        await init(world, AT_ONCE);
+        expect(world.clientsOf('bootstrap')).toEqual([clientOf(best)]);
       }
-      await init(world, AT_ONCE);
-      expect(world.clientsOf('bootstrap')).toEqual([clientOf(best)]);
-    }
-  });
+    },
+  );
 });
 
 describe('values that depend on all instances', () => {
-  test('lockd init in pods pauses for the longest session TTL of any pod', async () => {
+  test('in Kubernetes, lockd init waits for old locks to expire, for the longest session TTL of any pod', async () => {
     const world = new World(report('a'), report('b', {}, { sessionTtlMs: 12_000 }), report('c'));
     await init(world, {}, 14_000);
     expect(world.bootstrap?.atMs).toBe(14_000);
@@ -83,7 +86,7 @@ describe('values that depend on all instances', () => {
     ['has seen', 900, 100],
     ['has in its log', 100, 900],
   ])(
-    'lockd init --replaces starts the new log above the highest index that any instance %s',
+    'lockd init --replaces starts the new log above the highest index known to any instance (an index that it %s)',
     async (_, seen, index) => {
       const world = new World(survivor('a'), survivor('b', { index: seen }), survivor('c'));
       world.summaries.set(clientOf('a'), { term: 2 }).set(clientOf('b'), { index });
@@ -131,11 +134,14 @@ describe('values that depend on all instances', () => {
     ['belongs to an unrelated cluster', survivor('b', { cluster: UNRELATED }), 'initialized'],
     ['belongs to a successor without a leader', survivor('b', { cluster: SUCCESSOR }), 'initialized'],
     ['remembers a successor', survivor('b', { cluster: SUCCESSOR, isRemembered: true }), 'initialized'],
-  ])('lockd init --replaces fails before it changes anything if one of three instances %s', async (_, one, code) => {
-    const world = new World(survivor('a'), one, survivor('c'));
-    expect((await init(world, REPLACE)).outcome).toMatchObject(failure(code, 'b:7101 belongs to cluster'));
-    expect(world.clientsOf('reserve')).toEqual([]);
-  });
+  ])(
+    'lockd init --replaces fails before it changes anything if recovery would be unsafe (one of three instances %s)',
+    async (_, one, code) => {
+      const world = new World(survivor('a'), one, survivor('c'));
+      expect((await init(world, REPLACE)).outcome).toMatchObject(failure(code, 'b:7101 belongs to cluster'));
+      expect(world.clientsOf('reserve')).toEqual([]);
+    },
+  );
 
   test('a plain lockd init does not recommend --replaces if any instance has a leader', async () => {
     const world = new World(survivor('a'), survivor('b', { leader: clientOf('x'), leaderlessMs: 0 }));
@@ -196,7 +202,7 @@ describe('changes during the pause', () => {
       { already: true },
     ],
   ])(
-    'lockd init creates no cluster if, while it waits for old locks to expire, an instance appears that knows %s',
+    'lockd init creates no cluster if, while it waits for old locks to expire, an instance appears that knows of an existing cluster (it knows %s)',
     async (_, request, late, outcome) => {
       const world = new World(empty('a'));
       const run = await duringPause(world, { ...request, pauseMs: 2000 }, () => world.add(late), 2000);
@@ -213,7 +219,7 @@ describe('changes during the pause', () => {
     expect(run.outcome).toMatchObject({ code: 'unreachable', message: expect.not.stringMatching(/[cd]:7101/) });
   });
 
-  test('lockd init renews its exclusive claim on each instance while it waits, and releases the claims at the end', async () => {
+  test('lockd init renews the reservation that keeps other lockd init commands off each instance while it waits, and releases them all at the end', async () => {
     const world = new World(empty('a'), empty('b'));
     await init(world, { pauseMs: 10_000 }, 9000);
     const renewals = world.requests.filter(({ op, client }) => op === 'reserve' && client === clientOf('b'));
@@ -294,10 +300,13 @@ describe('results and errors', () => {
     ['hangs', () => new Promise(() => {}), 'discovery timed out'],
     ['finds nothing', async () => [], 'discovery returned no address'],
     ['finds only stopped instances', async () => [clientOf('x')], 'no instance responds'],
-  ])('lockd init --force fails as unreachable if discovery %s', async (_, discover, text) => {
-    const { outcome } = await init(new World(), { force: true }, 10_000, { discover });
-    expect(outcome).toMatchObject(failure('unreachable', text));
-  });
+  ])(
+    'lockd init --force fails as unreachable if peer discovery finds no usable instance (discovery %s)',
+    async (_, discover, text) => {
+      const { outcome } = await init(new World(), { force: true }, 10_000, { discover });
+      expect(outcome).toMatchObject(failure('unreachable', text));
+    },
+  );
 
   test.each([
     ['reserve', { ok: true }, 'failed'],

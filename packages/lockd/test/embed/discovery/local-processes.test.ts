@@ -49,7 +49,7 @@ describe('the instance of several local processes', () => {
   });
 
   test.each([true, false])(
-    'after a process that is shutting down takes over an embedded instance, the instance leaves the cluster only if no other process reconnects (one does: %s)',
+    'an embedded instance that a stopping process has taken over leaves the cluster only if no other local process reconnects (one reconnects: %s)',
     (returns) => {
       const { clock, controller, processes, register } = setUp(true);
       expect(processes.registerHost(true).phase).toBe('leaving');

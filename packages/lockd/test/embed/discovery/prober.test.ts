@@ -19,17 +19,17 @@ function startProbe(spacingMs: number) {
   return { prober, results, advance };
 }
 
-test('a discovery probe without spacing dials all instances at once', async () => {
+test('peer discovery dials all instances at once if no interval between dials is set', async () => {
   expect(await startProbe(0).advance(0)).toEqual(['a', 'b', 'c']);
 });
 
-test('a discovery probe with spacing dials one instance in each interval, and reports on all of them', async () => {
+test('peer discovery with an interval between dials contacts one instance per interval, and reports on all of them', async () => {
   const { results, advance } = startProbe(40);
   expect([await advance(39), await advance(1), await advance(40)]).toEqual([['a'], ['a', 'b'], ['a', 'b', 'c']]);
   expect((await results).unreachable.map(({ client }) => client)).toEqual(['a', 'b', 'c']);
 });
 
-test('a discovery probe dials no further instance after its own instance has stopped', async () => {
+test('peer discovery dials no further instance after its own instance has stopped', async () => {
   const { prober, advance } = startProbe(40);
   prober.stop();
   expect(await advance(1000)).toEqual(['a']);

@@ -111,7 +111,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     ['is cut off', (response) => response.write(listText([]).slice(0, -3), () => response.destroy())],
     ['has an unreadable pod', page([{}])],
     ['is a redirect', failure(302, { location: '/' })],
-  ])('the Kubernetes client rejects a pod list response that %s', async (_, reply) => {
+  ])('the Kubernetes client rejects an invalid pod list response (one that %s)', async (_, reply) => {
     await expect((await serve(reply)).api.list({})).rejects.toThrow('Kubernetes API server at 127.0.0.1');
   });
 

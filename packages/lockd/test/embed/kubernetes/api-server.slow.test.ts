@@ -148,19 +148,22 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     it.each<[string, (namespace: Namespace) => Promise<unknown>]>([
       ['is force-deleted', (namespace) => namespace.delete('a', 0)],
       ['loses its label', ({ pods }) => server.request('PATCH', `${pods}/a`, { metadata: { labels: { app: null } } })],
-    ])("an instance's watch on a real Kubernetes API server detects that its pod %s", async (_, change) => {
-      const namespace = await Namespace.create();
-      const { environment } = await namespace.startPod('a');
-      const api = new ApiClient(readServiceAccount(environment, environment['TEST_SERVICE_ACCOUNT']));
-      const [seen, watching] = [[] as (string | undefined)[], new AbortController()];
-      const ended = api.watch({ name: 'a', selector: 'app=shop' }, (pod) => seen.push(pod?.name), watching.signal);
-      await until('the pod', () => seen.includes('a'));
-      await new Promise((resolve) => setTimeout(resolve, 500));
-      await change(namespace);
-      await until('the end of the pod', () => seen.includes(undefined));
-      watching.abort();
-      await ended;
-    });
+    ])(
+      "an instance's watch on a real Kubernetes API server detects a change of its own pod (the pod %s)",
+      async (_, change) => {
+        const namespace = await Namespace.create();
+        const { environment } = await namespace.startPod('a');
+        const api = new ApiClient(readServiceAccount(environment, environment['TEST_SERVICE_ACCOUNT']));
+        const [seen, watching] = [[] as (string | undefined)[], new AbortController()];
+        const ended = api.watch({ name: 'a', selector: 'app=shop' }, (pod) => seen.push(pod?.name), watching.signal);
+        await until('the pod', () => seen.includes('a'));
+        await new Promise((resolve) => setTimeout(resolve, 500));
+        await change(namespace);
+        await until('the end of the pod', () => seen.includes(undefined));
+        watching.abort();
+        await ended;
+      },
+    );
 
     it("in a pod, embed() rejects with advice for a missing permission, token or label, and for another pod's data directory", async () => {
       const forbidden = await Namespace.create(['get']);

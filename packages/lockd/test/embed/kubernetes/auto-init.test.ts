@@ -73,7 +73,7 @@ describe('an attempt to create or replace a cluster', () => {
     ['a pod with another label has a cluster', (world) => world.add(voter('x', 0), { labels: {} }), 'x does not match'],
     ['a missing voter responds', (world) => world.reports.set(clientOf('c'), voter('c', 0)), 'c:7101 does not match'],
   ])(
-    'an automatic cluster replacement aborts if %s while it waits for old locks to expire',
+    'pods abort the automatic replacement of a lost cluster if the situation changes while they wait for old locks to expire (change: %s)',
     async (_, happen, outcome) => {
       const world = await new World(voter('a', 5000)).start(REPLACEMENT).pass(3000);
       happen(world);
@@ -120,7 +120,7 @@ describe('changes while pods create or replace a cluster', () => {
       'reservation has ended',
     ],
   ])(
-    'an automatic cluster replacement aborts and disconnects from all pods if %s while it waits for old locks to expire',
+    'a pod aborts the automatic replacement of a lost cluster, and closes its connections, if that becomes unsafe while it waits for old locks to expire (case: %s)',
     async (_, happen, outcome) => {
       const world = await new World(report('d'), voter('a', 5000), report('e')).start(REPLACEMENT).pass(3000);
       happen(world);
@@ -138,14 +138,17 @@ describe('changes while pods create or replace a cluster', () => {
   it.each<[string, (world: World) => unknown]>([
     ['a pod starts', (world) => world.add(report('c'))],
     ['the connection to one pod closes', (world) => world.sockets.get(clientOf('b'))?.emit('close')],
-  ])('automatic cluster creation lists the pods again if %s just before its final list', async (_, happen) => {
-    const world = await new World(report('a'), report('b')).start(CREATION).pass(PAUSE_MS - 250);
-    let lists = 0;
-    world.onList = (selector) => selector !== undefined && ++lists === 2 && happen(world);
-    await world.pass(250);
-    expect([world.outcome, lists]).toEqual(['done', 3]);
-    expect(world.clientsOf('quarantine')).toEqual([...world.reports.keys()]);
-  });
+  ])(
+    'before it creates a cluster automatically, a pod lists the pods again if they changed just before its final check (case: %s)',
+    async (_, happen) => {
+      const world = await new World(report('a'), report('b')).start(CREATION).pass(PAUSE_MS - 250);
+      let lists = 0;
+      world.onList = (selector) => selector !== undefined && ++lists === 2 && happen(world);
+      await world.pass(250);
+      expect([world.outcome, lists]).toEqual(['done', 3]);
+      expect(world.clientsOf('quarantine')).toEqual([...world.reports.keys()]);
+    },
+  );
 
   it('automatic cluster creation gives up if every pod list contains a new pod', async () => {
     const world = new World(report('a'));
@@ -269,7 +272,7 @@ it('an instance reports a failed watch of its pod until a later watch has stayed
   expect(problems).toEqual(['status 403', undefined]);
 });
 
-it('an automatic replacement continues if the only surviving voter stops during the pause', async () => {
+it('the automatic replacement of a lost cluster continues if the only surviving voter stops while the pods wait for old locks to expire', async () => {
   const world = await new World(report('a'), voter('b', 5000)).start(REPLACEMENT).pass(3000);
   world.remove('b');
   await world.pass(57_000);

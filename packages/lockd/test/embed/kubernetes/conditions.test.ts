@@ -23,12 +23,15 @@ describe('the conditions for a new cluster', () => {
     ['uses another selector', pod('b'), report('b', {}, { selector: 'tier=web' }), 'another selector (tier=web)'],
     ['does not identify its pod, like version 0.3', pod('b'), report('b', { pod: undefined }), 'does not use'],
     ['has no grace period', pod('b', { gracePeriodSeconds: 0 }), report('b'), 'terminationGracePeriodSeconds: 0'],
-  ])('automatic cluster creation is blocked by a started pod that %s', (_, other, answer, reason) => {
-    expect(verdictOn([other], [report('a'), ...(answer === undefined ? [] : [answer])])).toMatchObject({
-      type: 'blocked',
-      obstacles: [{ name: 'b', reason: expect.stringContaining(reason) }],
-    });
-  });
+  ])(
+    'pods do not create a cluster automatically while a started pod does not meet the safety conditions (that pod %s)',
+    (_, other, answer, reason) => {
+      expect(verdictOn([other], [report('a'), ...(answer === undefined ? [] : [answer])])).toMatchObject({
+        type: 'blocked',
+        obstacles: [{ name: 'b', reason: expect.stringContaining(reason) }],
+      });
+    },
+  );
 
   it('automatic cluster creation needs no response from a pod that has never started or has ended', () => {
     const others = [pod('b', { hasStarted: false }), pod('c', { hasEnded: true }), pod('d', { isTerminating: true })];
@@ -129,9 +132,12 @@ it.each<[string, Pod, Report]>([
   ['an ended pod', pod('b', { hasEnded: true }), voter('b', 0)],
   ['an unlisted pod', pod('b', { hasStarted: false }), voter('x', 0)],
   ['an unlisted address that reports no pod', pod('b', { hasStarted: false }), voter('x', 0, { pod: undefined })],
-])('a reported leader does not keep pods from creating a cluster if the report comes from %s', (_, other, led) => {
-  expect(verdictOn([other], [report('a'), { ...led, leader: clientOf('c') }])).toMatchObject({ type: 'clear' });
-});
+])(
+  'pods still create a cluster if the only report of an existing leader is irrelevant (it comes from %s)',
+  (_, other, led) => {
+    expect(verdictOn([other], [report('a'), { ...led, leader: clientOf('c') }])).toMatchObject({ type: 'clear' });
+  },
+);
 
 it('a 0.3 instance and an unresponsive pod each block automatic cluster creation, with separate reasons', () => {
   expect(verdictOn([pod('b'), pod('c')], [report('a'), report('b', { pod: undefined })])).toMatchObject({
@@ -170,7 +176,7 @@ it.each([
   ['shop-0', 'other', 'shop-0-0f', false],
   ['shop-1', 'b', 'shop-0-0f', false],
 ])(
-  'a pod is identified as that of a missing voter only if both its name and its address match (pod %s at %s, voter %s at b, match: %s)',
+  'a pod counts as that of a missing voter only if both name and address match (pod name %s, pod address %s, voter name %s, match: %s)',
   (name, ip, member, isSame) => {
     const plan = {
       lost: OLD,
@@ -203,7 +209,7 @@ it('the wait before pods replace a cluster without a leader starts at the latest
   expect(verdictOn([pod('b'), pod('c')], reports)).toMatchObject({ waitMs: 29_000 });
 });
 
-it('an automatic replacement ignores the voters of an earlier cluster, even if its log is longer', () => {
+it('the automatic replacement of a lost cluster ignores the voters of an earlier cluster, even if its log is longer', () => {
   const members = [{ ...voterIn('x'), role: 'voter' as const }];
   const earlier = voter('d', 5000, { cluster: { ...OLD, id: 'earlier', firstIndex: 1 }, members, index: 900 });
   const plan = { lost: OLD, missingVoters: ['b', 'c'].map(voterIn) };

@@ -144,7 +144,7 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
   );
 
   test.each(MANIFESTS)(
-    'the Service, disruption budget and zone spread of %s select its pods, and exactly one PodMonitor scrapes them',
+    'the Service, disruption budget and zone spread of the manifest %s select its pods, and exactly one PodMonitor scrapes them',
     async (name) => {
       const objects = await objectsIn(current(name));
       const { metadata, spec } = templateOf(objects);

@@ -55,7 +55,7 @@ it.each([
   ['lets settled() resolve after 30 s if that pod is terminating', true, 'uninitialized'],
   ['stays pending if that pod is not terminating', false, 'pending'],
 ])(
-  'if an unresponsive pod keeps a new embedded instance from creating a cluster, that instance %s',
+  'if an unresponsive pod blocks cluster creation, a new embedded instance’s state depends on whether that pod is terminating (the instance %s)',
   async (_, isTerminating, state) => {
     const world = new World(report('a'));
     world.pods.set('b', pod('b', { isTerminating }));

@@ -76,7 +76,7 @@ test.each<[string, Given, string]>([
   ['has left', { ...answered('removed'), phase: 'left' }, 'leave'],
   ['has left and lost its leader', { ...answered('removed'), phase: 'left', target: undefined }, 'failover, wait 250'],
 ])(
-  'an embedded instance decides correctly whether to search for peers, and what to request from the leader, if it %s',
+  'an embedded instance chooses from its state whether to search for peers, and whether to ask the leader to join or leave (state: it %s)',
   (_, given, expected) => {
     const [state, view] = instance(given);
     const action = nextAction(observe(state, view), view);
@@ -162,7 +162,7 @@ test.each<[string, Given, string, string]>([
   ['runs a node', MEMBER, 'leaving', 'leaving'],
   ['has a node that cannot start', { record }, 'leaving', 'left'],
 ])(
-  'leave() either finishes at once or waits for the leader, as appropriate for an instance that %s',
+  'leave() waits for the leader only if the embedded instance may be a cluster member (case: the instance %s)',
   (_, given, atOnce, nextRound) => {
     const [state, view] = instance(given);
     const leaving = withLeaving(state, view, true);

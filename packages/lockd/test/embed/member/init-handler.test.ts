@@ -58,7 +58,7 @@ function setUp(report: Partial<Report> = {}) {
 
 const REPLACEMENT = { replaces: OLD.id, family: OLD.family };
 
-test('the exclusive claim of lockd init on an instance expires unless it is renewed, and survives the close of another connection', () => {
+test('lockd init’s exclusive reservation of an instance expires unless it is renewed, and survives the close of another connection', () => {
   const { clock, handler, own, other } = setUp();
   handler.reserve(own);
   clock.advance(RESERVATION_MS - 1);
@@ -70,7 +70,7 @@ test('the exclusive claim of lockd init on an instance expires unless it is rene
   expect(handler.isReserved).toBe(false);
 });
 
-test('an instance refuses to stop its node or create a cluster for a lockd init that has not claimed it', async () => {
+test('an instance refuses to stop its node or create a cluster for a lockd init that has not reserved the instance first', async () => {
   const { member, handler, own, other } = setUp();
   const refusals = [{ reason: 'not-reserved' }, { reason: 'not-reserved' }];
   const request = (from: Connection) =>
@@ -110,7 +110,7 @@ test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
   ['agrees', 'to replace that cluster', {}, REPLACEMENT],
   ['agrees', 'to replace any cluster after leaving its own', { isRemembered: true }, { replaces: 'x', family: 'x' }],
 ])(
-  'an instance that already knows a cluster checks whether lockd init may create another one: it %s %s',
+  'an instance that already knows a cluster lets lockd init create another one only as a valid replacement (case: it %s %s)',
   async (verb, _, report, args) => {
     const { member, handler, own } = setUp(report);
     handler.reserve(own);

@@ -18,7 +18,7 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
-test('creating a member directory moves the old one to member.previous, and discarding it deletes only the new one', async () => {
+test('creating an embedded instance’s Raft data directory moves the old one to member.previous, and discarding it deletes only the new one', async () => {
   await store.create({ name: 'new', cluster });
   expect(await store.read()).toEqual({ name: 'new', cluster });
   await store.discard();

@@ -68,7 +68,7 @@ test.each([
   ['a sole copy', 'a sole leads 0.3', 'first'],
   ['a sole leads i=51', 'a sole leads 0.3', 'neither'],
 ])(
-  'if two instances run on copies of one member\'s data directory, their states decide which one stops ("%s" and "%s", stopping: %s)',
+  'if two instances run on copies of one member\'s data directory, their states decide which one stops (states "%s" and "%s", stopping: %s)',
   (first, second, expected) => {
     expect(loser(first, second)).toBe(expected);
   },
@@ -86,7 +86,7 @@ describe('the split-brain check between two members of one cluster', () => {
     ['a sole leads t=4', 'b leads t=3', 'neither'],
     ['a sole leads', 'b follows t=3', 'neither'],
   ])(
-    'in a suspected split brain, the states of two members decide whether one stops immediately ("%s" and "%s", stopping: %s)',
+    'in a suspected split brain, the states of two members decide whether one stops immediately (states "%s" and "%s", stopping: %s)',
     (first, second, expected) => {
       expect(loser(first, second)).toBe(expected);
     },
@@ -102,7 +102,7 @@ describe('the split-brain check between two members of one cluster', () => {
     ['a sole leads copy i=90', 'b sole leads', 'first'],
     ['a follows', 'b leads', 'neither'],
   ])(
-    'in a suspected split brain, the states of two members decide whether one stops after 5 s ("%s" and "%s", stopping: %s)',
+    'in a suspected split brain, the states of two members decide whether one stops after 5 s (states "%s" and "%s", stopping: %s)',
     (first, second, expected) => {
       expect(loser(first, second, SECONDS)).toBe(expected);
     },
@@ -138,7 +138,7 @@ test('an instance checks for a split brain if another instance reports a cluster
   expect([isEvidence(own, caller), isEvidence(caller, own)]).toEqual([true, false]);
 });
 
-test('an instance keeps checking a copy of itself that does not stop, and names it in a warning', () => {
+test('an embedded instance warns about, and keeps checking, another instance that keeps running on a copy of its data directory', () => {
   const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads 0.3')];
   expect(suspectsAmong(own, [copy, reportOf('3', 'b follows')])).toEqual(['2', 'leader']);
   expect(forkWarnings(own, evidenceOf(copy))).toEqual([expect.stringContaining('at 2 runs a copy')]);

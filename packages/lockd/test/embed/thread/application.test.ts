@@ -70,7 +70,7 @@ describe('an application with an embedded node (built package)', { timeout: 240_
     ['that has closed its client without stopping its node', 'end', 0],
     ['that exits in the middle of writes', 'exit', 7],
   ])(
-    "an application with an embedded node %s terminates at once, and leaves the node's log intact",
+    'an application with an embedded node exits promptly, and leaves the node’s log intact (an application %s)',
     async (_, command, code) => {
       const { members, remove } = await configurations(1);
       cleanups.push(remove);

@@ -109,29 +109,32 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
   test.each([
     ['is new', undefined, 700],
     ['already exists with mode 755', 0o755, 755],
-  ])('lockd start creates only owner-accessible files in a data directory that %s', async (_, made, own) => {
-    const { members, remove } = await configurations(1);
-    cleanups.push(remove);
-    const [{ dataDir, name }] = members as [NodeConfiguration];
-    if (made !== undefined) {
-      mkdirSync(dataDir);
-      chmodSync(dataDir, made);
-    }
-    const addresses = ['--listen-client', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0'];
-    const initialCluster = `${name}=127.0.0.1:1`;
-    const flags = ['--name', name, '--data-dir', dataDir, '--initial-cluster', initialCluster, '--output', 'json'];
-    const node = new LockdProcess(['start', ...flags, ...addresses]);
-    await node.event('ready');
-    node.child.kill();
-    await node.ended();
-    expect(rightsOf(dataDir)).toBe(String(own));
-    const parts = readdirSync(dataDir, { recursive: true, withFileTypes: true });
-    expect(parts.length).toBeGreaterThan(8);
-    for (const part of parts)
-      expect(`${part.name} ${rightsOf(join(part.parentPath, part.name))}`).toBe(
-        `${part.name} ${part.isDirectory() ? 700 : 600}`,
-      );
-  });
+  ])(
+    'lockd start creates only owner-accessible files in its data directory (a directory that %s)',
+    async (_, made, own) => {
+      const { members, remove } = await configurations(1);
+      cleanups.push(remove);
+      const [{ dataDir, name }] = members as [NodeConfiguration];
+      if (made !== undefined) {
+        mkdirSync(dataDir);
+        chmodSync(dataDir, made);
+      }
+      const addresses = ['--listen-client', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0'];
+      const initialCluster = `${name}=127.0.0.1:1`;
+      const flags = ['--name', name, '--data-dir', dataDir, '--initial-cluster', initialCluster, '--output', 'json'];
+      const node = new LockdProcess(['start', ...flags, ...addresses]);
+      await node.event('ready');
+      node.child.kill();
+      await node.ended();
+      expect(rightsOf(dataDir)).toBe(String(own));
+      const parts = readdirSync(dataDir, { recursive: true, withFileTypes: true });
+      expect(parts.length).toBeGreaterThan(8);
+      for (const part of parts)
+        expect(`${part.name} ${rightsOf(join(part.parentPath, part.name))}`).toBe(
+          `${part.name} ${part.isDirectory() ? 700 : 600}`,
+        );
+    },
+  );
 });
 
 test('a Raft log counts as accessible to all users only if both its folder and the data directory are', async () => {

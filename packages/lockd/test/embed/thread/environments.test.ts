@@ -49,7 +49,7 @@ describe('the thread of embed()', () => {
     ],
     ['next to a flag that workers reject', '--use-openssl-ca --require "./pre load.cjs" --max-old-space-size=300', ''],
   ])(
-    'the worker thread of embed() drops the preloads from NODE_OPTIONS %s, and keeps --max-old-space-size',
+    'the worker thread of embed() drops the preloads from the NODE_OPTIONS value %s, and keeps --max-old-space-size',
     async (_, nodeOptions, kept) => {
       const preload = `
       const threads = require('node:worker_threads');
@@ -72,7 +72,7 @@ describe('environments in which embed() cannot run', () => {
     ['cjs', 'bundle.cjs'],
     ['esm', 'bundle.mjs'],
   ] as const)(
-    'embed() in a single-file %s bundle fails with the advice to mark lockd as external',
+    'embed() in a single-file bundle of the format %s fails with the advice to mark lockd as external',
     async (format, outfile) => {
       const entryPoints = [writeProgram()];
       await build({

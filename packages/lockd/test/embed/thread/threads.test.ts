@@ -102,7 +102,7 @@ describe('a node in a worker thread (built package)', { timeout: 240_000 }, () =
     ['an uncaught error', 'throw new Error("planted")', /planted/],
     ['running out of memory', 'for (const all = []; ; ) all.push(new Array(1e6).fill(0.5))', /memory limit/],
   ])(
-    "createNode() calls onFatal once if the node's thread crashes from %s, and the other nodes keep running",
+    "createNode() calls onFatal once if the node's thread crashes (cause: %s), and the other nodes keep running",
     async (_, planted, reason) => {
       const { createNode } = await builtPackage();
       const { members, remove } = await configurations(3);

@@ -182,7 +182,7 @@ describe('a node without auth tokens', () => {
     ['another web site', { origin: 'https://other.example' }],
     ['a sandboxed page', { origin: 'null' }],
     ['a page whose name now resolves to the node', { origin: 'http://rebound.example', host: 'rebound.example' }],
-  ])('a node without auth tokens refuses every HTTP API request from %s', async (_, headers) => {
+  ])('a node without auth tokens refuses every HTTP API request from a web page (%s)', async (_, headers) => {
     const page = http.with({ headers });
     for (const reply of [
       await page.acquire('a', 'k'),
@@ -211,12 +211,15 @@ describe('a node without auth tokens', () => {
   test.each([
     ['HTTP/2', { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAMAAABkAAQAAP__' }],
     ['TLS', { connection: 'Upgrade', upgrade: 'TLS/1.2' }],
-  ])('the HTTP API ignores an offer to upgrade to %s, which Java clients make by default', async (name, headers) => {
-    const client = http.with({ headers });
-    expect((await client.acquire(name, 'k')).status).toBe(200);
-    expect((await client.inspect(name)).body['holderCount']).toBe(1);
-    expect((await client.send('GET', '/readyz')).status).toBe(200);
-  });
+  ])(
+    'the HTTP API ignores an offer to upgrade to the protocol %s, which Java clients make by default',
+    async (name, headers) => {
+      const client = http.with({ headers });
+      expect((await client.acquire(name, 'k')).status).toBe(200);
+      expect((await client.inspect(name)).body['holderCount']).toBe(1);
+      expect((await client.send('GET', '/readyz')).status).toBe(200);
+    },
+  );
 
   test.each(['//%s', '/%s/', 'http://127.0.0.1:1/%s', 'HTTP://localhost//%s'])(
     'the HTTP API accepts a request target of the form %s, and leaves its query string unchanged',

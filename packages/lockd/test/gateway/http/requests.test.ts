@@ -401,7 +401,7 @@ describe('a request', () => {
 
 describe('a client that half-closes its connection', () => {
   test.each(['leader', 'follower'] as const)(
-    'an HTTP client that half-closes its connection to a %s still gets every response that needs no waiting',
+    'an HTTP client that half-closes its connection to a node (role: %s) still gets every response that needs no waiting',
     async (node) => {
       const { pauseUntilFin, [node]: client } = await setUp();
       const responseTo = async (request: string): Promise<string> => {
@@ -417,7 +417,7 @@ describe('a client that half-closes its connection', () => {
   );
 
   test.each(['before', 'during'])(
-    'an HTTP client that half-closes its connection %s a wait for a lock gets 503, and is skipped but stays in the queue',
+    'an HTTP client that half-closes its connection %s a wait for a lock gets 503, and keeps its queue position without being granted the lock',
     async (when) => {
       const { pauseUntilFin, waiters, leader, follower } = await setUp();
       await leader.acquire('a', 'holder');
