@@ -150,7 +150,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/raft/test/driver/driver.test.ts': [
       'nodes that are killed or lose power keep every committed entry, and converge',
     ],
-    'packages/raft/test/damage/leveldb-files.test.ts': [
+    'packages/raft/test/damage/leveldb-files.slow.test.ts': [
       'a data directory with one flipped bit either opens with all its data or is refused',
     ],
     'packages/raft/test/damage/power-failure.test.ts': [
