@@ -6,11 +6,11 @@ import { LongFilesFirst } from './test/setup/long-files-first.ts';
 // Packages are taken from their sources, so a test run needs no build. Tests that run a program of `dist` do.
 const conditions = ['lockd-source', 'module', 'node', 'development|production'];
 
-/** Tests that mock modules or load them anew, or change what their process cannot take back. Each gets its own. */
+/** Tests that mock or reload modules, emit signals, or change their process permanently. Each gets its own process. */
 const isolated = [
   'bench/test/scratch.test.ts',
   'packages/client/test/{api,clock,instanceof,kinship,known-options,older-copy,web-locks}.test.ts',
-  'packages/lockd/test/cli/reservations.test.ts',
+  'packages/lockd/test/cli/{backup,guarded-command,reservations}.test.ts',
   'packages/lockd/test/{embed,embed/thread}/*.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
   'packages/lockd/test/testing/{scheduler-recipes,test-cluster}.test.ts',

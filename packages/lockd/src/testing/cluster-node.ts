@@ -97,6 +97,8 @@ export class ClusterNode {
         mayGather: false,
         onFatal: (reason) => time.fail(new Error(`node ${this.#name} of the test cluster has stopped: ${reason}`)),
       },
+      // The monotonic clock restarts with the process, but the wall clock must continue.
+      Math.floor(time.nowUs / 1000) - process.nowMs(),
     );
     if (!process.isAlive) return;
     this.#service = service;

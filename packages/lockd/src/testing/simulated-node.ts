@@ -17,13 +17,15 @@ export function addressesOf(hosts: readonly string[]): ReadonlyMap<string, strin
 
 /**
  * Opens the node of a simulated host. The node uses the clock of the host's process, and connects through the
- * simulated network `internet`. `name` defaults to the host's name.
+ * simulated network `internet`. `name` defaults to the host's name. The node's wall clock is `wallOffsetMs` ahead of
+ * its monotonic clock.
  */
 export function openNode(
   internet: Internet,
   party: Party,
   configuration: Omit<ServiceConfiguration, 'name' | 'dataDir'> & { readonly name?: string },
   environment: Omit<ServiceEnvironment, 'clock' | 'dialPeer'>,
+  wallOffsetMs = 0,
 ): Promise<NodeService> {
   const { clock } = party.process;
   return NodeService.open(
@@ -34,7 +36,7 @@ export function openNode(
         nowMs: () => clock.nowMs(),
         after: (delayMs, callback) => clock.after(delayMs, callback),
         endOfTurn: (callback) => clock.endOfTurn(callback),
-        wallMs: () => clock.nowMs(),
+        wallMs: () => wallOffsetMs + clock.nowMs(),
       },
       dialPeer: (address) => internet.dial(party, address.slice(0, address.indexOf(':')), address),
     },

@@ -149,6 +149,21 @@ describe('application code on a test cluster', () => {
     const again = await cluster.advanceUntil(client.acquire('invoice:7'));
     expect(again.token).toBeGreaterThan(lock.token);
   });
+
+  test('the wall clocks of a test cluster’s nodes keep running while the nodes are restarted', async () => {
+    const cluster = await start({ nodes: 1 });
+    const client = await cluster.connect();
+    const sinceOf = async (name: string): Promise<number> => {
+      await cluster.advanceUntil(client.acquire(name));
+      return Number((await client.inspect(name)).holders[0]?.since);
+    };
+    await cluster.advance('1m');
+    const before = await sinceOf('a');
+    await cluster.killLeader();
+    await cluster.advance('5s');
+    await cluster.restartNodes();
+    expect((await sinceOf('b')) - before).toBeGreaterThanOrEqual(5000);
+  });
 });
 
 describe('the virtual time of a test cluster', () => {
