@@ -151,7 +151,7 @@ describe('application code on a test cluster', () => {
   });
 
   test('the wall clocks of a test cluster’s nodes keep running while the nodes are restarted', async () => {
-    const cluster = await start({ nodes: 1 });
+    const cluster = await start();
     const client = await cluster.connect();
     const sinceOf = async (name: string): Promise<number> => {
       await cluster.advanceUntil(client.acquire(name));
@@ -159,8 +159,12 @@ describe('application code on a test cluster', () => {
     };
     await cluster.advance('1m');
     const before = await sinceOf('a');
+    // The first election after the outage favors the surviving node, so kill the leader once more.
+    await cluster.killLeader();
     await cluster.killLeader();
     await cluster.advance('5s');
+    await cluster.restartNodes();
+    await cluster.killLeader();
     await cluster.restartNodes();
     expect((await sinceOf('b')) - before).toBeGreaterThanOrEqual(5000);
   });
