@@ -1,8 +1,9 @@
+import { PEER_LIMITS } from '../../peers/limits.ts';
 import type { Clock } from '../../support/clock.ts';
 import { type FrameSocket, SOCKET_OPEN } from '../../support/frame-socket.ts';
 
-/** How long a peer connection may wait for the node to start: half of the dialing node's handshake timeout. */
-const HOLD_MS = 1000;
+/** How long a peer connection may wait for the node to start. The dialing node needs the rest for its handshake. */
+const HOLD_MS = PEER_LIMITS.handshakeTimeoutMs / 2;
 const MAX_HELD = 16;
 
 /**
