@@ -1,7 +1,7 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { LogStorage, NodeCondition, SnapshotSource } from '@lockd/raft/node';
 import { refused } from '../cluster/admin-operation.ts';
-import type { Clock } from '../support/clock.ts';
+import { type Clock, sleep } from '../support/clock.ts';
 
 /** Number of backups that may be open on one node at a time. */
 const MAX_OPEN = 4;
@@ -95,9 +95,7 @@ export class BackupService {
         driver.makeSnapshot();
         isAsked = true;
       }
-      await new Promise<void>((resolve) => {
-        clock.after(POLL_INTERVAL_MS, resolve);
-      });
+      await sleep(clock, POLL_INTERVAL_MS);
     }
     return refused('not-yet', `${self} has not finished its snapshot yet: check its free disk space, and try again`);
   }

@@ -9,7 +9,7 @@ import type { Arrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
 import type { Scraper } from '../gateway/http/pages.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
-import { within } from '../support/clock.ts';
+import { sleep, within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';
@@ -266,9 +266,7 @@ export class NodeService {
     const { clock } = this.#parts.environment;
     const deadlineMs = clock.nowMs() + timeoutMs;
     while (!condition() && clock.nowMs() < deadlineMs) {
-      await new Promise<void>((resolve) => {
-        clock.after(1, resolve);
-      });
+      await sleep(clock, 1);
     }
   }
 }

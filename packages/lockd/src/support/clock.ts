@@ -57,6 +57,11 @@ export function keptAlive<Value>(work: Promise<Value>): Promise<Value> {
   return work.finally(keepAlive());
 }
 
+/** Resolves after `delayMs` on `clock`. Unlike {@link pause}, it does not keep the process alive. */
+export function sleep(clock: Pick<Clock, 'after'>, delayMs: number): Promise<void> {
+  return new Promise((resolve) => clock.after(delayMs, resolve));
+}
+
 /** Waits for `work`, but at most `timeoutMs`. Resolves to undefined after that. */
 export async function within<Value>(
   clock: Pick<Clock, 'after'>,

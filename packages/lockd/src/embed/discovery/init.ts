@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { type AdminAnswer, withGrace } from '@lockd/client/protocol';
 import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../../backup/pause.ts';
-import { within } from '../../support/clock.ts';
+import { sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import type { RequestFailure } from '../../support/request-connection.ts';
 import { ControlConnection, type Dialer } from './control-connection.ts';
@@ -219,8 +219,7 @@ export class Init {
   async #wait(ms: number): Promise<void> {
     const { clock } = this.#environment;
     const endMs = clock.nowMs() + ms;
-    while (clock.nowMs() < endMs)
-      await new Promise<void>((resolve) => clock.after(Math.min(endMs - clock.nowMs(), RESERVATION_MS), resolve));
+    while (clock.nowMs() < endMs) await sleep(clock, Math.min(endMs - clock.nowMs(), RESERVATION_MS));
   }
 
   async #discover(): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
-import { within } from '../../support/clock.ts';
+import { sleep, within } from '../../support/clock.ts';
 import { RequestFailure } from '../../support/request-connection.ts';
 import { ControlConnection, type Dialer } from './control-connection.ts';
 import type { ControlOperation, Report } from './protocol.ts';
@@ -92,7 +92,7 @@ export class Prober {
     const unreachable: Unreachable[] = [];
     await Promise.all(
       clients.map(async (client, index) => {
-        if (index * spacingMs > 0) await new Promise<void>((resolve) => clock.after(index * spacingMs, resolve));
+        if (index * spacingMs > 0) await sleep(clock, index * spacingMs);
         if (this.#isStopped) return;
         const asked = this.#connectionTo(client).report({ caller });
         const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);

@@ -4,7 +4,7 @@
  * If a later pod list shows no other pod, no other instance can serve a cluster or create one.
  */
 
-import { type Clock, within } from '../../support/clock.ts';
+import { type Clock, sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { ControlConnection, type Dialer } from '../discovery/control-connection.ts';
 import { Init, type InitResult, type Reserved, sessionPauseMs } from '../discovery/init.ts';
@@ -257,7 +257,7 @@ export class AutoInit {
     const { clock } = this.#dependencies;
     while (clock.nowMs() < endMs) {
       this.#checkOwnReservation();
-      await new Promise<void>((resolve) => clock.after(Math.min(POLL_MS, endMs - clock.nowMs()), resolve));
+      await sleep(clock, Math.min(POLL_MS, endMs - clock.nowMs()));
     }
   }
 

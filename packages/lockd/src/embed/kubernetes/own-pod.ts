@@ -1,6 +1,6 @@
 import type { Random } from '@lockd/raft';
 import { ConfigurationError } from '../../config/config.ts';
-import type { Clock } from '../../support/clock.ts';
+import { type Clock, sleep } from '../../support/clock.ts';
 import { mayRun, type Pod, type PodApi, type PodIdentity } from './pod.ts';
 
 /** Delay between two watches of the pod. It doubles while watches fail or end at once. */
@@ -78,7 +78,7 @@ export async function watchOwnPod(
     cancelEstablished = undefined;
     if (watching.signal.aborted) break;
     if (problem !== undefined) onProblem(problem);
-    await new Promise<void>((resolve) => clock.after(random(delayMs), resolve));
+    await sleep(clock, random(delayMs));
     delayMs = Math.min(MAX_REWATCH_MS, 2 * delayMs);
   }
 }

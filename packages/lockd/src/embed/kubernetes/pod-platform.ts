@@ -1,5 +1,5 @@
 import type { Random } from '@lockd/raft';
-import { type Clock, isoTime } from '../../support/clock.ts';
+import { type Clock, isoTime, sleep } from '../../support/clock.ts';
 import type { Logger } from '../../support/log.ts';
 import { familyOf, Init } from '../discovery/init.ts';
 import type { Unreachable } from '../discovery/prober.ts';
@@ -238,7 +238,7 @@ class PodPlatform implements Platform {
   async #run(instance: Instance): Promise<void> {
     while (!this.#stopping.signal.aborted) {
       await this.#tick(instance.report());
-      await new Promise<void>((resolve) => this.#clock.after(TIMING.tickMs, resolve));
+      await sleep(this.#clock, TIMING.tickMs);
     }
   }
 

@@ -11,7 +11,7 @@ import { isCount } from '../../lock-table/commands/shape.ts';
 import { MetricsRegistry } from '../../metrics/registry.ts';
 import type { NodeService } from '../../node/node-service.ts';
 import { isFailureDomain } from '../../peers/node-version.ts';
-import { type Clock, within } from '../../support/clock.ts';
+import { type Clock, sleep, within } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import type { Logger } from '../../support/log.ts';
 import { VERSION } from '../../support/version.ts';
@@ -507,7 +507,7 @@ export class Controller {
       if (verdict?.cause === 'fork' && own.cluster !== null) this.#state = afterFork(this.#state, own.cluster);
       if (verdict !== undefined || !hasTwin || phase === 'stopped' || clock.nowMs() >= untilMs) return verdict;
       void this.#probe('recheck');
-      await new Promise<void>((resolve) => clock.after(TIMING.maxRepeatLeavingMs, resolve));
+      await sleep(clock, TIMING.maxRepeatLeavingMs);
     }
   }
 
