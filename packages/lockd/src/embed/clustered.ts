@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { type LockClient, type NodeStatus, type Transport, webSocketTransport } from '@lockd/client';
-import { secretTls } from '@lockd/client/node';
+import { secretTls, withSecureContext } from '@lockd/client/node';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../config/addresses.ts';
 import { ConfigurationError } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
@@ -87,7 +87,7 @@ export class Clustered implements Instance {
     this.#peers = peers;
     this.#clock = clock;
     this.#pod = peers.type === 'kubernetes' ? new InPod(settings, peers.selector, clock) : undefined;
-    const tls = secretTls(settings.secrets);
+    const tls = withSecureContext(secretTls(settings.secrets));
     // Control sockets are unreferenced, so that only pending calls keep the process alive.
     this.#dialer = {
       clock,
@@ -95,7 +95,7 @@ export class Clustered implements Instance {
     };
     this.#election = new HostElection({ dataDir: settings.dataDir, clock, start: () => this.#host() });
     this.#handover = new Handover(clock, () => this.#announce());
-    this.#sockets = webSocketTransport({ secret: settings.secrets });
+    this.#sockets = webSocketTransport({ tls });
   }
 
   /**
@@ -231,8 +231,9 @@ export class Clustered implements Instance {
         const url = endpoint === OWN_INSTANCE ? own : endpoint;
         const end = url === own ? this.#election.server?.connect() : undefined;
         if (end !== undefined) return openPort(end, handler);
-        if (url !== undefined) return this.#sockets.open(this.#routeTo(url), handler);
-        queueMicrotask(() => handler.onClose(this.#problem ?? ''));
+        if (url?.startsWith('wss://')) return this.#sockets.open(this.#routeTo(url), handler);
+        const refusal = url === undefined ? undefined : '`secret` needs TLS: use wss://';
+        queueMicrotask(() => handler.onClose(refusal ?? this.#problem ?? ''));
         return { send() {}, close() {} };
       },
     };
