@@ -1,8 +1,18 @@
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, freePorts } from '../../src/cluster/cluster.ts';
 import { NodeProcess } from '../../src/cluster/node-process.ts';
 import type { Random } from '../../src/random.ts';
+
+/**
+ * Copies the data directory of a running node. The marker file is read first, because it must not be newer than the
+ * log. Otherwise the copy counts as damaged, and its node never contacts the others.
+ */
+function copyRunning(from: string, to: string): void {
+  const marker = readFileSync(join(from, 'raft', 'marker'));
+  cpSync(from, to, { recursive: true });
+  writeFileSync(join(to, 'raft', 'marker'), marker);
+}
 
 /** Nodes that run on copies of a live cluster's data directories, with the same settings but different ports. */
 export class CopiedCluster {
@@ -23,7 +33,7 @@ export class CopiedCluster {
     const nodes = originals.map((original, position) => {
       const [clientPort, peerPort] = ports.slice(2 * position) as [number, number];
       const dataDir = join(directory, original.name);
-      cpSync(original.dataDir, dataDir, { recursive: true });
+      copyRunning(original.dataDir, dataDir);
       const changed: Readonly<Record<string, string>> = {
         '--data-dir': dataDir,
         '--listen-client': `127.0.0.1:${clientPort}`,
