@@ -1,3 +1,4 @@
+import { cpSync } from 'node:fs';
 import { cp, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -13,13 +14,14 @@ import { IDS, leaderOf, openNode, propose, type TestNode } from './harness.ts';
 
 const until = (condition: () => boolean) => poll(String(condition), condition, 25_000, 5);
 
-/** A long election timeout, because a slow write to the real disk that outlasts it would depose the leader. */
+/** A long election timeout, because time passes while a node opens its database or transfers a snapshot. */
 const RAFT = { electionTimeoutMs: 1000 };
 
 const TICK_MS = 20;
 
 let clock: Clock;
 let isTimeStopped: boolean;
+let pendingWrites = 0;
 let ticker: NodeJS.Timeout;
 let root: string;
 let network: MemoryNetwork;
@@ -27,7 +29,8 @@ let nodes: TestNode[];
 
 beforeEach(async () => {
   root = await mkdtemp(path.join(tmpdir(), 'lockd-raft-'));
-  // Advance the clock by a fixed amount per tick, so that a pause of the test process causes no election.
+  // Advance the clock by a fixed amount per tick, and not during a write, so that neither a pause of the test process
+  // nor a slow disk causes an election.
   const time = new ManualClock();
   clock = {
     nowMs: () => time.nowMs(),
@@ -37,7 +40,7 @@ beforeEach(async () => {
   isTimeStopped = false;
   let isAdvancing = false;
   ticker = setInterval(() => {
-    if (isTimeStopped || isAdvancing) return;
+    if (isTimeStopped || isAdvancing || pendingWrites > 0) return;
     isAdvancing = true;
     void time.advance(TICK_MS).finally(() => (isAdvancing = false));
   }, TICK_MS);
@@ -62,6 +65,11 @@ async function start(
   directory = id as string,
 ): Promise<TestNode> {
   const storage = levelStorage(path.join(root, directory), clock);
+  const persist = storage.persist.bind(storage);
+  storage.persist = (duty) => {
+    pendingWrites++;
+    return persist(duty).finally(() => pendingWrites--);
+  };
   const node = await openNode(id, { storage, clock, network }, { raft: RAFT, ...options });
   nodes.push(node);
   return node;
@@ -79,7 +87,8 @@ async function crash(node: TestNode): Promise<void> {
   nodes = nodes.filter((other) => other !== node);
   const directory = path.join(root, node.id);
   await rm(`${directory}-copy`, { recursive: true, force: true });
-  await cp(directory, `${directory}-copy`, { recursive: true });
+  // Copy synchronously. Otherwise the node could write in between, and leave a marker file that is newer than the log.
+  cpSync(directory, `${directory}-copy`, { recursive: true });
   await node.driver.stop();
   await rm(directory, { recursive: true });
   await cp(`${directory}-copy`, directory, { recursive: true });
