@@ -5,7 +5,7 @@ import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../config/addre
 import { ConfigurationError } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import { NodeStartError } from '../storage/node-error.ts';
-import { type Clock, keptAlive, within } from '../support/clock.ts';
+import { type Clock, keptAlive, pause, within } from '../support/clock.ts';
 import { instanceWarnings } from '../support/conditions.ts';
 import { ControlConnection, type Dialer } from './discovery/control-connection.ts';
 import { dialControl } from './discovery/dial.ts';
@@ -43,6 +43,9 @@ const OWN_INSTANCE = 'wss://this-instance.invalid';
 const CHECK_MS = 1000;
 const LOCATE_MS = 5000;
 const RESPONSE_MS = 2000;
+/** After `init`, wait at most this long for this machine's instance to find the new cluster. */
+const FIND_CLUSTER_MS = 3000;
+const POLL_MS = 20;
 /** At process exit, wait at most this long for the instance's thread to report whether it is still a voter. */
 const EXIT_CHECK_MS = 500;
 
@@ -154,9 +157,25 @@ export class Clustered implements Instance {
     };
   }
 
-  init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
+  async init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
     const discover = discoveryOf(this.#peers, this.#peersPort);
-    return keptAlive(initCluster(request, { ...this.#dialer, discover, notify }));
+    const result = await keptAlive(initCluster(request, { ...this.#dialer, discover, notify }));
+    await keptAlive(within(this.#clock, FIND_CLUSTER_MS, this.#untilClusterIsFound()));
+    return result;
+  }
+
+  /**
+   * The instance reports `uninitialized` until its next probe, even if it has created the cluster itself. A call of
+   * `settled()` right after `init()` must not return that.
+   */
+  async #untilClusterIsFound(): Promise<void> {
+    const endMs = this.#clock.nowMs() + FIND_CLUSTER_MS;
+    while (!this.#isStopped && this.#clock.nowMs() < endMs) {
+      await this.#check();
+      const report = this.#state;
+      if (typeof report === 'string' || (report.cluster !== null && report.state !== 'uninitialized')) return;
+      await pause(POLL_MS);
+    }
   }
 
   requestLeave(handoverMs: number, mayLeave: () => boolean): Promise<void> {

@@ -92,6 +92,17 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect((await returned.inspect('name')).holders).toHaveLength(1);
   });
 
+  test.each([0, 1])(
+    'settled() right after cluster.init() waits for the new cluster, whichever instance has created it (caller: %i)',
+    async (caller) => {
+      const clients = await Promise.all([embed(0), embed(1)]);
+      for (const { cluster } of clients) expect(await cluster.settled()).toBe('uninitialized');
+      const { cluster } = clients[caller] as EmbeddedClient;
+      await cluster.init();
+      expect(await cluster.settled()).toBe('ready');
+    },
+  );
+
   test("with onDisconnect: 'release', close() passes the instance's voter role on only after the held locks are released", async () => {
     const first = await embed(0, { onDisconnect: 'release', sessionTtl: '10m', releaseTimeout: '1m' });
     await first.cluster.init({ force: true });
