@@ -18,7 +18,7 @@ export const lacksKubernetes: boolean =
 /** The fields of API objects that tests read. */
 export interface ApiObject {
   readonly metadata: { readonly name: string; readonly uid: string };
-  readonly status: { readonly token: string };
+  readonly status: { readonly token: string; readonly allowed?: boolean };
 }
 
 /** A real API server with RBAC on loopback. It has no controllers and no kubelet, so tests write the status of pods. */

@@ -56,6 +56,13 @@ class Namespace {
       roleRef: { kind: 'Role', ...metadata },
       subjects: [{ kind: 'ServiceAccount', namespace: name, ...metadata }],
     });
+    // The API server's authorizer picks up a new Role and RoleBinding asynchronously.
+    const resourceAttributes = { namespace: name, resource: 'pods', verb: verbs[0] };
+    const spec = { user: `system:serviceaccount:${name}:default`, resourceAttributes };
+    await until('the role to apply', async () => {
+      const review = await server.request('POST', '/apis/authorization.k8s.io/v1/subjectaccessreviews', { spec });
+      return review.status.allowed;
+    });
     return namespace;
   }
 
