@@ -6,16 +6,17 @@ import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { main } from '../../src/cli/main.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
-import { pause } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { StoppableClock } from '../support/stoppable-clock.ts';
 
 const POLL = { timeout: 20_000 };
 
+const clock = new StoppableClock();
 let cluster: TestNodes;
 const clients: LockClient[] = [];
 
 beforeAll(async () => {
-  cluster = await TestNodes.start(3);
+  cluster = await TestNodes.start(3, {}, { clock });
   await until('the latest level', () =>
     [...cluster.nodes.values()].every((node) => node.status().level === LATEST_LEVEL),
   );
@@ -119,10 +120,9 @@ test('lockd history shows who held a lock at a given time, even after a failover
   const [ann, bob] = [await client('ann'), await client('bob')];
   await ann.withLock('report', () => {});
   const at = await ann.withLock('report', async () => {
-    await pause(700);
-    const middle = new Date().toISOString();
-    await pause(700);
-    return middle;
+    // The nodes record a hold only if it is long by their clock, which skips stalls. They count its start back from its end.
+    await new Promise<void>((resolve) => clock.after(1400, resolve));
+    return new Date(Date.now() - 700).toISOString();
   });
   await bob.acquire('report');
   await lockd('release', 'report', '--force', '--break', '0', '--reason', 'hangs');

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { Queries } from '../../src/requests/queries.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { StoppableClock } from '../support/stoppable-clock.ts';
 import { LACKS_CHROMIUM, SCREENSHOTS, type Tab, useBrowser } from './browser.ts';
 
 const TOKEN = 'planted-secret';
@@ -61,7 +62,8 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
   }
 
   beforeAll(async () => {
-    cluster = await TestNodes.start(3, { clientToken: TOKEN, electionTimeoutMs: 2000, heartbeatMs: 200 });
+    const clock = new StoppableClock();
+    cluster = await TestNodes.start(3, { clientToken: TOKEN, electionTimeoutMs: 2000, heartbeatMs: 200 }, { clock });
     const leaking = await connectAs('import.js', 'batch-1');
     await until('level 3', async () => (await leaking.status()).level === 3);
     await Promise.all(Array.from({ length: 10_000 }, (_, n) => leaking.acquire(`order:${10_000 + n}`)));
@@ -71,8 +73,8 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
       await connectAs('worker.js', 'jobs-1'),
     ];
     // Give the most contended lock three history entries: a long hold, a stolen one, and the current holder, which
-    // itself waits for another lock.
-    await web1.withLock(HOT, () => sleep(2500));
+    // itself waits for another lock. The hold must be long by the nodes' clock, which skips stalls.
+    await web1.withLock(HOT, () => new Promise<void>((resolve) => clock.after(2500, resolve)));
     await web2.acquire(HOT);
     await sleep(1500);
     await worker.acquire(HOT, { steal: true, metadata: { job: 'restock' } });

@@ -49,6 +49,8 @@ async function setUp(more: object = {}) {
   });
   const nodes = [...cluster.nodes.values()];
   await until('level 3', () => nodes.every((node) => node.status().level === 3));
+  // The followers may not be connected to each other yet, and a node's last report to its peers may be from its startup.
+  await until('a healthy cluster', () => nodes.every((node) => verdictOf(node.status()).headline === 'Healthy'));
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const services: NodeService[] = await Promise.all(opened.mock.results.map(({ value }) => value));
   const service = services.find(({ name }) => name === leader.name) as NodeService;
@@ -238,7 +240,6 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     async (_cause, text, headline, alert, refuse) => {
       const stage = await setUp();
       const { leader, follower, status } = stage;
-      await until('a healthy cluster', () => verdictOf(follower.status()).headline === 'Healthy');
       // Do not await the call, because the SDK retries some refused requests for a long time.
       refuse(stage).catch(() => {});
       const isRelayed = (): boolean =>
