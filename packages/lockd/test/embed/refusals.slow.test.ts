@@ -8,6 +8,9 @@ import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/ind
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
 
+/** Timeout for thousands of requests, which can take longer than the default of `until` on a busy machine. */
+const FILL_MS = 90_000;
+
 let options: EmbedOptions & { readonly dataDir: string };
 
 beforeEach(async () => {
@@ -57,10 +60,11 @@ describe("status() of 'this-machine'", () => {
     let names = 0;
     const acquire = (): Promise<unknown> =>
       client.keyed.acquire(`${names++}`.padEnd(500, 'x'), { lease: '1h', wait: 0 }).then((lock) => held.push(lock));
-    await until('the table to be full', async () => {
+    const fillTable = async (): Promise<boolean> => {
       const results = await Promise.allSettled(Array.from({ length: 200 }, acquire));
       return results.every(({ status }) => status === 'rejected');
-    });
+    };
+    await until('the table to be full', fillTable, FILL_MS);
     await pendingBecause(() => client.cluster.status(), /the lock table has no room.*--max-old-space-size/);
     await Promise.all(held.slice(0, 100).map(({ name, key }) => client.keyed.release(name, key)));
     expect(await client.cluster.settled()).toBe('ready');
@@ -75,10 +79,11 @@ describe("status() of 'this-machine'", () => {
     let recorded = 0;
     const run = (): Promise<unknown> =>
       client.once(`${jobs++}`.padEnd(500, 'x'), { key: 'k'.repeat(500) }, () => ran++).then(() => recorded++);
-    await until('jobs to be refused', async () => {
+    const fillRecords = async (): Promise<boolean> => {
       const results = await Promise.allSettled(Array.from({ length: 200 }, run));
       return results.every(({ status }) => status === 'rejected');
-    });
+    };
+    await until('jobs to be refused', fillRecords, FILL_MS);
     expect(recorded).toBe(ran);
     const refusal = expect.stringMatching(/refuses new jobs and latches.* shorter `keep`/);
     expect(await client.cluster.status()).toMatchObject({

@@ -11,6 +11,9 @@ import { builtPackage, PACKAGE } from '../support/embedded.ts';
 
 const NODE_OPTIONS = `--import=${new URL('windows.mjs', import.meta.url).href}`;
 
+/** Timeout for thousands of requests, which can take longer than the default of `until` on a busy machine. */
+const FILL_MS = 90_000;
+
 let home: string;
 let environment: Record<string, string>;
 
@@ -33,10 +36,11 @@ describe('lockd under the simulated restrictions of Windows', () => {
 
     const client = await (await builtPackage()).embed({ ...options, dataDir, releaseTimeout: 200 });
     onTestFinished(() => client.close());
-    await until('a snapshot', async () => {
+    const fillLog = async (): Promise<boolean> => {
       await Promise.all(Array.from({ length: 500 }, (_, at) => client.withLock(`${at}`.padEnd(500, 'x'), () => {})));
       return readdirSync(join(dataDir, 'raft')).some((name) => /^snapshot-(?!.*\.tmp$)/.test(name));
-    });
+    };
+    await until('a snapshot', fillLog, FILL_MS);
     await client.close();
 
     host.child.kill('SIGKILL');
