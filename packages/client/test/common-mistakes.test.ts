@@ -88,3 +88,12 @@ test.each(['minHold', 'maxHold'])(
     await expect(client.acquire('a', { [option]: '30d' })).rejects.toThrow(/at most 7 days.*not "30d".*cronJob/);
   },
 );
+
+test("withLock rejects with the callback's error even if that error's causes form a cycle", async () => {
+  const { world, client } = await connected();
+  const error = new Error('query failed');
+  error.cause = new Error('connection failed', { cause: error });
+  const result = outcome(client.withLock('a', () => Promise.reject(error)));
+  await world.advance(10);
+  expect(result.error).toBe(error);
+});

@@ -3,6 +3,8 @@
  * A promise that rejects with one counts as handled, so it does not crash the process.
  */
 const expected = new WeakSet<object>();
+/** The causes of an application's error may form a cycle. */
+const MAX_CAUSES = 100;
 
 export function markExpected<Failure extends object>(error: Failure): Failure {
   expected.add(error);
@@ -14,8 +16,12 @@ export function markExpected<Failure extends object>(error: Failure): Failure {
  * reason.
  */
 export function isExpected(error: unknown): boolean {
-  if (typeof error !== 'object' || error === null) return false;
-  return expected.has(error) || (error instanceof Error && isExpected(error.cause));
+  let cause = error;
+  for (let depth = 0; depth < MAX_CAUSES && typeof cause === 'object' && cause !== null; depth++) {
+    if (expected.has(cause)) return true;
+    cause = cause instanceof Error ? cause.cause : undefined;
+  }
+  return false;
 }
 
 export function countAsHandled(promise: Promise<unknown>): void {
