@@ -592,6 +592,35 @@ describe('EXPIRE and TTL', () => {
     expect(await now(Promise.all(commands))).toEqual([true, true, true, 9000]);
   });
 
+  test('a Redis adapter command that times out in the queue does not let later commands overtake earlier ones', async () => {
+    const { world, store, now, delay } = await open();
+    await now(store.acquire(JOB, VALUE, 1000));
+    await world.advance(1500);
+    const deliver = delay('redis-get');
+    outcome(store.expire('job', 0));
+    const extended = outcome(store.extend(JOB, VALUE, 1000));
+    await world.advance(1100);
+    expect(extended.value).toBe(false);
+    const acquired = outcome(store.acquire(JOB, 'next', 60_000));
+    await world.advance(10);
+    deliver();
+    await world.advance(10);
+    expect([await now(store.get('job')), acquired.value]).toEqual(['next', true]);
+  });
+
+  test('a Redis adapter command that exceeds `maxPending` does not let later commands overtake earlier ones', async () => {
+    const { world, store, now, delay } = await open({ maxPending: 1 });
+    const deliver = delay('redis-get');
+    outcome(store.expire('job', 1000));
+    outcome(store.release(JOB, null));
+    await expect(now(store.get('job'))).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED' });
+    // If this acquire were granted now, the earlier DEL would delete its lock.
+    await expect(now(store.acquire(JOB, VALUE, 60_000))).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED' });
+    deliver();
+    await world.advance(10);
+    expect(await now(store.acquire(JOB, VALUE, 60_000))).toBe(true);
+  });
+
   test("the Redis adapter's TTL returns a lower bound for its own locks, and an upper bound for others", async () => {
     const { world, client, store, rival, now } = await open();
     await now(

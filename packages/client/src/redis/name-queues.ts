@@ -8,7 +8,7 @@ import type { Port } from './port.ts';
  */
 export class NameQueues {
   readonly #port: Port;
-  /** For each key, a promise that resolves when its latest command has settled. */
+  /** For each key, a promise that resolves when all its commands have settled. */
   readonly #tails = new Map<string, Promise<unknown>>();
   #waitingCount = 0;
 
@@ -26,8 +26,13 @@ export class NameQueues {
     command: () => Promise<Value>,
     timeoutMs: number = this.#port.requestTimeoutMs,
   ): Promise<Value> {
-    const result = this.isEmpty(names) ? command() : this.#waitForTurn(names, timeoutMs).then(command);
-    this.#setTail(names, result);
+    const earlier = this.isEmpty(names) ? undefined : this.#earlier(names);
+    if (earlier !== undefined && this.#waitingCount >= (this.#port.maxPending ?? Number.POSITIVE_INFINITY))
+      return Promise.reject(
+        overloadedError(`${this.#waitingCount} Redis commands wait for earlier ones: raise \`maxPending\``),
+      );
+    const result = earlier === undefined ? command() : this.#waitForTurn(earlier, timeoutMs).then(command);
+    this.#setTail(names, result, earlier);
     return result;
   }
 
@@ -40,12 +45,10 @@ export class NameQueues {
     return Promise.all(names.flatMap((name) => this.#tails.get(name) ?? []));
   }
 
-  async #waitForTurn(names: readonly string[], timeoutMs: number): Promise<void> {
-    if (this.#waitingCount >= (this.#port.maxPending ?? Number.POSITIVE_INFINITY))
-      throw overloadedError(`${this.#waitingCount} Redis commands wait for earlier ones: raise \`maxPending\``);
+  async #waitForTurn(earlier: Promise<unknown>, timeoutMs: number): Promise<void> {
     this.#waitingCount++;
     try {
-      await this.#port.within(timeoutMs, this.#earlier(names), () =>
+      await this.#port.within(timeoutMs, earlier, () =>
         noQuorumError(`an earlier command on this lock had no response within ${timeoutMs} ms`, 'not-applied'),
       );
     } finally {
@@ -53,11 +56,12 @@ export class NameQueues {
     }
   }
 
-  #setTail(names: readonly string[], work: Promise<unknown>): void {
+  #setTail(names: readonly string[], work: Promise<unknown>, earlier?: Promise<unknown>): void {
     const remove = (): void => {
       for (const name of names) if (this.#tails.get(name) === tail) this.#tails.delete(name);
     };
-    const tail = work.then(remove, remove);
+    // A command that times out in the queue fails before the earlier ones have settled. Later ones must still wait.
+    const tail = work.then(remove, () => (earlier === undefined ? remove() : earlier.then(remove)));
     for (const name of names) this.#tails.set(name, tail);
   }
 }
