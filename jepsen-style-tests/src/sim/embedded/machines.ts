@@ -1,4 +1,3 @@
-import { Violation } from '../world/violation.ts';
 import { type Fleet, type Scenario, TOPOLOGIES, zoneOf } from './fleet.ts';
 import type { Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
@@ -105,33 +104,14 @@ class Machines {
       return fleet.pods.every((pod) => pod.isReadyIn(fleet.clusterId));
     };
     await fleet.until('all instances to be in one cluster', SPLIT_MS, isUnited);
-    const wasForked = judge.isForked;
-    if (wasForked) {
+    if (judge.isForked) {
       const leader = fleet.pods.find(({ leads }) => leads)?.controller?.service?.driver.status();
       if (leader !== undefined) judge.endFork(leader.configuration, leader.commitIndex);
       history.clear();
     }
     witness.reconnect();
-    if (!wasForked || !(await this.#waitOrRestartStaleHolder())) await fleet.expectGrants(fleet.pods);
+    await fleet.expectGrants(fleet.pods);
     dns.list = undefined;
-  }
-
-  /**
-   * Resolves to whether all instances get a lock after a split brain. If not, restarts those that are blocked by their
-   * own session, as the manual advises: the surviving side lacks a release that only the losing side has committed.
-   */
-  async #waitOrRestartStaleHolder(): Promise<boolean> {
-    const { fleet } = this;
-    const before = new Map(fleet.pods.map((pod) => [pod, pod.grants]));
-    if (await fleet.within(30_000, () => [...before].every(([pod, grants]) => pod.grants > grants))) return true;
-    const stale = fleet.pods.filter(({ isBlockedByOwnSession }) => isBlockedByOwnSession);
-    if (stale.length === 0) throw new Violation('no progress', 'some instances got no lock after a split brain');
-    for (const pod of stale) {
-      fleet.context.counters.add('release lost with one side of a fork');
-      pod.crash();
-      this.start(pod);
-    }
-    return false;
   }
 
   #isKnown(clusterId: string): boolean {

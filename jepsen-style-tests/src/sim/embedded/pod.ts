@@ -79,8 +79,6 @@ export class Pod {
   sawRollback = false;
   /** Whether the instance's SDK client has rejected the cluster because the client had a session in a newer cluster. */
   sawEarlierCluster = false;
-  /** Whether the SDK client's last error was a timeout behind a lock that its own session holds. */
-  isBlockedByOwnSession = false;
   /** The client URLs that the instance's last peer discovery returned. */
   discovered: readonly string[] = [];
   readonly #context: PodContext;
@@ -262,7 +260,6 @@ export class Pod {
       } catch (error) {
         if (!(error instanceof LockdError)) throw error;
         this.sawRollback = error.message.includes('runs with an older copy of its data');
-        this.isBlockedByOwnSession = error.message.includes('held by this client itself');
         this.sawEarlierCluster = error.message.includes('That cluster would reissue fencing tokens');
       }
       await time.sleep(chance.between(500, 2500));

@@ -77,7 +77,9 @@ export class IncomingMessages {
       case 'requests': {
         const session = sessions.find(message[REPLY.requests.session]);
         if (session === undefined) return;
-        for (const state of message[REPLY.requests.states]) session.updateRequest(state);
+        const states = message[REPLY.requests.states];
+        if (session.isGrantMissingIn(states)) sessions.diverged(session, timers.now());
+        for (const state of states) session.updateRequest(state);
         session.askAnswered();
         if (session.hasWork) this.#core.flushSoon();
         return;
@@ -96,6 +98,7 @@ export class IncomingMessages {
           message[REPLY.attached.session],
           message[REPLY.attached.epoch],
           message[REPLY.attached.index],
+          message[REPLY.attached.highestSeq],
         );
         return;
       case 'session-ended':
@@ -185,9 +188,9 @@ export class IncomingMessages {
     this.#core.arm(now);
   }
 
-  #attached(link: Link, id: number, epoch: number, index: number | undefined): void {
+  #attached(link: Link, id: number, epoch: number, index: number | undefined, highestSeq: number | undefined): void {
     const now = this.#core.timers.now();
-    if (!this.#core.sessions.attached(id, epoch, index, now)) return;
+    if (!this.#core.sessions.attached(id, epoch, index, highestSeq, now)) return;
     this.#core.connector.succeeded(link);
     if (id === this.#core.sessions.current.id) this.#emitConnected(link);
     this.#core.flushSoon();

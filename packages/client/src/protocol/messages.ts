@@ -597,7 +597,16 @@ export interface ErrorDetail {
 export type ServerMessage =
   | readonly ['welcome', Welcome]
   | readonly ['opened', id: number, session: number, ttlMs: number]
-  | readonly ['attached', id: number, session: number, epoch: number, ttlMs: number, index?: number]
+  /** The response to `attach`. `highestSeq` is the highest `seq` among the session's operations in the log. */
+  | readonly [
+      'attached',
+      id: number,
+      session: number,
+      epoch: number,
+      ttlMs: number,
+      index?: number,
+      highestSeq?: number,
+    ]
   /**
    * The response to `renew`. The leader confirmed its leadership with a quorum after the renewal with this `stamp` had
    * arrived.

@@ -68,8 +68,9 @@ export function parseServerMessage(raw: RawMessage): ServerMessage | undefined {
       uint(raw[2], 'session');
       uint(raw[3], 'epoch');
       uint(raw[4], 'ttl');
-      // Nodes of version 0.1 omit the log index.
+      // Nodes of version 0.1 omit the log index, and nodes before 0.4 omit `highestSeq`.
       if (raw[5] !== undefined) uint(raw[5], 'index');
+      if (raw[6] !== undefined) uint(raw[6], 'highestSeq');
       break;
     case 'leader':
       return ['leader', leader(raw[1])];

@@ -103,7 +103,7 @@ const REQUEST_FIELDS = {
 const REPLY_FIELDS = {
   welcome: ['type', 'welcome'],
   opened: ['type', 'id', 'session', 'ttlMs'],
-  attached: ['type', 'id', 'session', 'epoch', 'ttlMs', 'index'],
+  attached: ['type', 'id', 'session', 'epoch', 'ttlMs', 'index', 'highestSeq'],
   renewed: ['type', 'session', 'stamp'],
   ok: ['type', 'session', 'seq', 'value'],
   granted: ['type', 'session', 'handle', 'token', 'detail'],

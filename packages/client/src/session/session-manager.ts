@@ -291,7 +291,13 @@ export class SessionManager {
   }
 
   /** Handles the response to an attach. Returns false if it belongs to an earlier attach. */
-  attached(id: number, epoch: number, index: number | undefined, now: Instant): boolean {
+  attached(
+    id: number,
+    epoch: number,
+    index: number | undefined,
+    highestSeq: number | undefined,
+    now: Instant,
+  ): boolean {
     const session = this.find(id);
     if (session === undefined || epoch !== session.epoch) return false;
     if (index !== undefined && index < session.attachedAfter) {
@@ -303,11 +309,23 @@ export class SessionManager {
     }
     session.attached();
     this.#retries = 0;
+    if (highestSeq !== undefined && highestSeq < session.highestAppliedSeq) this.diverged(session, now);
     const { renewer } = session;
     // Renew immediately, because the current leader may not have seen the renewals that were sent on the old
     // connection.
     if (session === this.#current && renewer !== undefined) this.#host.send(['renew', session.id, renewer.renew(now)]);
     return true;
+  }
+
+  /**
+   * Called if the cluster lacks an operation or a grant that it has reported to this session, so it runs on a copy of
+   * its data. The two may then disagree about any lock, so the client gives the session up and closes it. The cluster
+   * stays usable: its log has passed every fencing token that the client has seen.
+   */
+  diverged(session: Session, now: Instant): void {
+    if (session !== this.#current || session.isOver || session.closing !== undefined) return;
+    session.isEndedByService = session.state(now) !== 'lost';
+    this.#lose('session-ended', now, false);
   }
 
   renewed(id: number, stamp: number): void {

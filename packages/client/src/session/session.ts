@@ -55,6 +55,11 @@ export class Session {
    * log was rolled back.
    */
   attachedAfter = 0;
+  /**
+   * The highest sequence number of an operation that is known to be in the log. Errors do not count, because a node can
+   * refuse an operation without a log entry.
+   */
+  highestAppliedSeq = 0;
   /** The request ID of the pending attach or open, or 0 for an attach that is part of the handshake. */
   attachId = 0;
   /** Why the session's locks were lost. Undefined until the session has ended. */
@@ -265,7 +270,7 @@ export class Session {
   }
 
   ok(seq: number, value: unknown): void {
-    const operation = this.#answer(seq);
+    const operation = this.#applied(seq);
     if (operation !== undefined) operation.succeeded(value);
     // The acquire was already queued: this is a waiting `once` whose job another client has finished meanwhile.
     else this.requests.get(seq)?.succeeded(value);
@@ -302,7 +307,7 @@ export class Session {
   }
 
   granted(handle: number, token: number, detail: GrantDetail | null, isLeader: boolean): void {
-    const operation = this.#answer(handle);
+    const operation = this.#applied(handle);
     const isAnswer = operation !== undefined;
     this.#acquireOf(handle, operation)?.granted(
       token,
@@ -315,11 +320,11 @@ export class Session {
   }
 
   waiting(handle: number): void {
-    this.#acquireOf(handle, this.#answer(handle))?.isWaiting();
+    this.#acquireOf(handle, this.#applied(handle))?.isWaiting();
   }
 
   ended(handle: number, reason: EndReason, forcedBy?: ForcedBy): void {
-    this.#acquireOf(handle, this.#answer(handle))?.ended(reason, forcedBy);
+    this.#acquireOf(handle, this.#applied(handle))?.ended(reason, forcedBy);
     this.#endingWithDelay.delete(handle);
   }
 
@@ -331,6 +336,17 @@ export class Session {
     if (operation === undefined) return this.requests.get(handle);
     if (operation instanceof Acquire) return operation;
     throw new ProtocolError('received an acquire response for an operation that is not an acquire');
+  }
+
+  /**
+   * Whether the server reports a request as waiting that was already granted. A node that has attached the session has
+   * applied every earlier grant, so its log must be a different one.
+   */
+  isGrantMissingIn(states: readonly RequestState[]): boolean {
+    return (
+      this.isAttached &&
+      states.some((state) => state[STATE] === 'waiting' && this.requests.get(state[REQUEST_STATE.handle])?.hasHold)
+    );
   }
 
   /** Applies the state that the server has reported for one lock request, unless that request has ended meanwhile. */
@@ -440,6 +456,13 @@ export class Session {
       const operation = this.#unanswered[seq & MASK];
       if (operation !== undefined) yield operation;
     }
+  }
+
+  /** Like `#answer`, for a response that only the lock table gives. */
+  #applied(seq: number): Operation | undefined {
+    const operation = this.#answer(seq);
+    if (operation !== undefined && seq > this.highestAppliedSeq) this.highestAppliedSeq = seq;
+    return operation;
   }
 
   #answer(seq: number): Operation | undefined {

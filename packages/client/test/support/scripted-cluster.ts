@@ -158,7 +158,8 @@ export class ScriptedCluster extends GatewayFixture {
     this.table = tableAt(LATEST_LEVEL);
     this.grants = [];
     this.#attached.clear();
-    this.#operations.clear();
+    // A session that the log lacks may get its ID again.
+    for (const session of this.#operations.keys()) if (session > this.lastIndex) this.#operations.delete(session);
     for (const name of this.names) this.start(name);
     this.breakConnections();
     this.turn();

@@ -458,6 +458,11 @@ export class LockTable {
     return liveSession(this.#state, session)?.epoch;
   }
 
+  /** The highest sequence number among the session's operations in the log. 0 if it has none, or has ended. */
+  highestSeqOf(session: number): number {
+    return liveSession(this.#state, session)?.highestSeq ?? 0;
+  }
+
   deadlineStands(kind: DeadlineKind, session: number, handle: number, key: string, generation: number): boolean {
     return deadlineStands(this.#state, kind, session, handle, key, generation);
   }

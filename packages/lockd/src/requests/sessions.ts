@@ -299,9 +299,9 @@ export class Sessions {
     this.#attached.set(session, local);
     local.responder.sessions.set(session, local);
     this.#identify(local);
-    const { index } = this.#dependencies.table;
-    local.responder.send(['attached', local.attachId, session, epoch, ttlMs, index]);
-    if (this.#dependencies.table.isEnding(session)) this.sessionEnding(session);
+    const { table } = this.#dependencies;
+    local.responder.send(['attached', local.attachId, session, epoch, ttlMs, table.index, table.highestSeqOf(session)]);
+    if (table.isEnding(session)) this.sessionEnding(session);
   }
 
   attachRefused(session: number, epoch: number, code: ErrorCode, message: string): void {
