@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { LockdProcess, neighbouringPorts, Release, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, Release, until, within } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { VERSION } from '../../src/support/version.ts';
@@ -25,6 +25,7 @@ let port: number;
 let dns: DnsServer;
 let hosts: number;
 let lastToken: number;
+let started: Pod[];
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'lockd-deploy-'));
@@ -34,6 +35,7 @@ beforeEach(async () => {
   dns = await startDnsServer();
   hosts = 1;
   lastToken = 0;
+  started = [];
 });
 
 afterEach(() => dns.close());
@@ -59,7 +61,9 @@ async function start(options: StartOptions = {}): Promise<Pod> {
     dns.nodeOptions,
     options.lockd,
   );
-  return { ...worker, host, dataDir };
+  const pod = { ...worker, host, dataDir };
+  started.push(pod);
+  return pod;
 }
 
 async function close(pod: Pod): Promise<void> {
@@ -85,6 +89,22 @@ async function init(...args: readonly string[]) {
 
 const statusOf = (pod: Pod): Promise<InstanceStatus> => pod.call('status');
 
+/** Expects that `settled()` resolves with 'ready'. If it does not, the error has the state and log of every instance. */
+async function expectReady(pod: Pod): Promise<void> {
+  const state = await pod.call<string>('settled');
+  if (state === 'ready') return;
+  const reports = await Promise.all(started.map(describePod));
+  throw new Error([`${pod.host} has settled as '${state}'`, ...reports].join('\n'));
+}
+
+async function describePod(pod: Pod): Promise<string> {
+  const { host, child } = pod;
+  if (!child.connected) return `${host} has ended with ${child.exitCode ?? child.signalCode}`;
+  const status = await within(statusOf(pod), 5000);
+  const log = status === undefined ? [] : await pod.call<string[]>('log');
+  return [`${host}: ${JSON.stringify(status) ?? 'no response'}`, ...log.slice(-12)].join('\n  ');
+}
+
 /** Waits until the voters are exactly these instances. */
 async function untilVoters(pods: readonly Pod[]): Promise<void> {
   const expected = pods.map(({ host }) => `wss://${host}:${port}`).sort();
@@ -109,7 +129,7 @@ async function deploy(old: readonly Pod[], options: StartOptions = {}): Promise<
   const fresh: Pod[] = [];
   for (const pod of old) {
     const next = await start(options);
-    expect(await next.call('settled')).toBe('ready');
+    await expectReady(next);
     await close(pod);
     await expectGrant(next);
     fresh.push(next);
@@ -142,7 +162,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     const old = await createCluster();
     const expectHeld = await hold();
     const pods = [...(await deploy(old)), await start()];
-    expect(await pods[3]!.call('settled')).toBe('ready');
+    await expectReady(pods[3]!);
     const { leader, members } = (await statusOf(pods[3]!)).node!;
     const leaderUrl = members.find(({ name }) => name === leader)?.client;
     const survivors = pods.filter(({ host }) => `wss://${host}:${port}` !== leaderUrl);
@@ -256,7 +276,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
         await (at === 1 ? kill(pod) : close(pod));
         unpublish(pod.host);
         pods[at] = await start({ ...options, dataDir: pod.dataDir });
-        expect(await pods[at].call('settled')).toBe('ready');
+        await expectReady(pods[at]);
         await untilVoters(pods);
         await expectGrant(pods[at]);
       }
@@ -281,7 +301,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     const original = await start({ dataDir: first.dataDir });
     await original.call('acquire', 'job');
     const copy = await start({ dataDir });
-    expect(await copy.call('settled')).toBe('ready');
+    await expectReady(copy);
     expect(await copy.call('isFree', 'job')).toBe(false);
     expect([first, copy].map((pod) => existsSync(join(pod.dataDir, 'member.previous')))).toEqual([false, true]);
     await expectGrant(copy);

@@ -1,7 +1,11 @@
 // A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
 const [lockd, options] = process.argv.slice(2);
 const { embed } = await import(lockd);
-const locks = await embed(JSON.parse(options)).catch(async (error) => {
+const logLines = [];
+const keep = (message, fields) =>
+  logLines.push(`${new Date().toISOString()} ${message} ${JSON.stringify(fields ?? {})}`);
+const log = { debug() {}, info: keep, warn: keep, error: keep };
+const locks = await embed({ ...JSON.parse(options), log }).catch(async (error) => {
   await new Promise((resolve) => process.send({ error: error.message }, resolve));
   process.exit(1);
 });
@@ -10,6 +14,7 @@ const held = new Map();
 const commands = {
   settled: () => locks.cluster.settled(),
   status: () => locks.cluster.status(),
+  log: () => logLines,
   async acquire(name) {
     held.set(name, await locks.acquire(name));
     return held.get(name).token;
