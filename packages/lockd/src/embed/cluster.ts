@@ -120,7 +120,8 @@ export function clusterOf(
     leave: async (options) => reference.leave(parseLeaveOptions(options)),
     async settled() {
       while (!isClosing()) {
-        const { state } = await status();
+        // Many instances may be joining at once, and their status requests would delay the leader's commits.
+        const { state } = await instance.status(client, true);
         if (state === 'ready') recovered();
         if (state !== 'pending') return state;
         // Start the warning timer here, because a connected client emits no event for a problem such as a full disk.

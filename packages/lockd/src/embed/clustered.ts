@@ -134,14 +134,15 @@ export class Clustered implements Instance {
     throw new NodeStartError('listen', message, undefined);
   }
 
-  async status(client: LockClient): Promise<InstanceStatus> {
+  async status(client: LockClient, isStateOnly = false): Promise<InstanceStatus> {
     await keptAlive(within(this.#clock, RESPONSE_MS, this.#check()));
     const report = typeof this.#state === 'string' ? undefined : this.#state;
     let problem = this.#problem;
     let node: NodeStatus | null = null;
+    const asksLeader = typeof report?.leader === 'string' && (report.state === 'ready' || !isStateOnly);
     try {
       if (client.session === 0) problem ??= 'the client has no session yet';
-      else if (typeof report?.leader === 'string') node = await client.status({ timeout: RESPONSE_MS });
+      else if (asksLeader) node = await client.status({ timeout: RESPONSE_MS });
     } catch (error) {
       problem ??= (error as Error).message;
     }

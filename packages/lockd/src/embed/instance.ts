@@ -35,8 +35,11 @@ export interface InstanceStatus {
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
   readonly target: Pick<ConnectOptions, 'clusterId'> & { readonly transport: Transport };
-  /** Implements `cluster.status()`. Resolves within a bounded time, and never rejects. */
-  status(client: LockClient): Promise<InstanceStatus>;
+  /**
+   * Implements `cluster.status()`. Resolves within a bounded time, and never rejects. With `isStateOnly`, the leader is
+   * asked for its status only if `state` depends on it.
+   */
+  status(client: LockClient, isStateOnly?: boolean): Promise<InstanceStatus>;
   /** Implements `cluster.init()`. Rejects with an `InitError`. */
   init(request: InitRequest, notify: (line: string) => void): Promise<InitResult>;
   /**

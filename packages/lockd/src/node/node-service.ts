@@ -130,6 +130,11 @@ export class NodeService {
     return leader === undefined ? undefined : this.#parts.addresses.clientAddressOf(leader);
   }
 
+  /** Returns the members of the cluster. It costs much less than `status`. */
+  members(): NodeStatus['members'] {
+    return this.#parts.gateway.members();
+  }
+
   /** Returns the other members, and whether this node has a link to each. */
   peers(): { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[] {
     const { gateway, transport } = this.#parts;

@@ -578,8 +578,8 @@ export class Controller {
     const seat = isLeader ? service.seats?.[op]({ ...request, isUnreached: check?.isReached === false }) : undefined;
     if (service === undefined || seat === undefined)
       return refused('not-leader', 'it is not the leader', { leader: view.leaderUrl });
-    const { term, members, lastIndex: index } = service.status();
-    const answer: MembershipAnswer = { seat, term, members, index, ...check };
+    const { term, lastIndex: index } = service.driver.status();
+    const answer: MembershipAnswer = { seat, term, members: service.members(), index, ...check };
     return { ok: true, ...answer };
   }
 
