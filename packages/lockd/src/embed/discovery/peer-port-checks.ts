@@ -10,6 +10,11 @@ const RETRY_MS = 500;
  */
 const RESULT_VALID_MS = 2000;
 const MAX_ADDRESSES = 256;
+/**
+ * New addresses are dialled one after another, because a burst of TLS handshakes, and of the joins that follow them,
+ * would delay the leader's commits. An address that does not respond holds up the next one for at most this long.
+ */
+const TURN_MS = 500;
 
 /** The result of dialing an instance's peer port. `portProblem` is absent until an attempt has failed. */
 export interface PortCheck {
@@ -26,24 +31,33 @@ export class PeerPortChecks {
   readonly #dial: (address: string) => FrameSocket;
   /** The checks by peer address. `endedMs` is infinite while an attempt is in progress. */
   readonly #checks = new Map<string, { readonly result: PortCheck; readonly endedMs: number }>();
+  /** The last address that was dialled for the first time. */
+  #newest: { readonly address: string; readonly atMs: number } | undefined;
 
   constructor(clock: Pick<Clock, 'nowMs' | 'after'>, dial: (address: string) => FrameSocket) {
     this.#clock = clock;
     this.#dial = dial;
   }
 
-  /** Returns the last result for this peer address, and starts an attempt if one is due. */
+  /** Returns the last result for this peer address, and starts an attempt if one is due. Call it until it succeeds. */
   check(address: string): PortCheck {
     const nowMs = this.#clock.nowMs();
     for (const [other, { endedMs }] of this.#checks) if (nowMs - endedMs >= RESULT_VALID_MS) this.#checks.delete(other);
     const last = this.#checks.get(address);
     const result = last?.result ?? { isReached: false };
-    const isDue = last === undefined ? this.#checks.size < MAX_ADDRESSES : nowMs - last.endedMs >= RETRY_MS;
+    const isDue = last === undefined ? this.#admitsNew(nowMs) : nowMs - last.endedMs >= RETRY_MS;
     if (isDue && !result.isReached) {
+      if (last === undefined) this.#newest = { address, atMs: nowMs };
       this.#checks.set(address, { result, endedMs: Number.POSITIVE_INFINITY });
       this.#attempt(address);
     }
     return result;
+  }
+
+  #admitsNew(nowMs: number): boolean {
+    if (this.#checks.size >= MAX_ADDRESSES) return false;
+    if (this.#newest === undefined || nowMs - this.#newest.atMs >= TURN_MS) return true;
+    return this.#checks.get(this.#newest.address)?.endedMs !== Number.POSITIVE_INFINITY;
   }
 
   #attempt(address: string): void {

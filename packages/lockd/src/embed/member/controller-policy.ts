@@ -36,6 +36,11 @@ export const TIMING = {
    * with dead members.
    */
   storeRetryMs: 30_000,
+  /**
+   * A member with a leader queries the instances that it cannot reach only after this time. Most of them are just
+   * starting or stopping.
+   */
+  missingMs: 3000,
 } as const;
 
 /**
@@ -103,6 +108,8 @@ export interface InstanceState {
   readonly isReached: boolean;
   /** When this instance last had a leader. */
   readonly ledMs: number;
+  /** Since when a member has been disconnected, or a probed address unreachable. Undefined if none is. */
+  readonly missingSinceMs: number | undefined;
   /** Why the last request to the leader failed. */
   readonly askFailure: string | undefined;
   /** Why the last change of the data directory failed. */
@@ -153,6 +160,7 @@ export function initialState(nowMs: number): InstanceState {
     contact: undefined,
     isReached: false,
     ledMs: nowMs,
+    missingSinceMs: undefined,
     askFailure: undefined,
     storeFailure: undefined,
     discovery: {
@@ -209,13 +217,15 @@ export function withLeaving(state: InstanceState, view: LocalView, isLeaving: bo
 
 /** Returns the instance's state, updated from its node's status. No change of the data directory may be in progress. */
 export function observe(state: InstanceState, view: LocalView): InstanceState {
-  const { nowMs, record, isRunning, hasLeader, leaderUrl: leader } = view;
-  const { phase, contact } = state;
+  const { nowMs, record, isRunning, hasLeader, leaderUrl: leader, peers } = view;
+  const { phase, contact, discovery } = state;
+  const isAnyMissing = discovery.unreachable.length > 0 || peers.some((peer) => !peer.isConnected);
   const hasLeft = !isRunning && joinStatusOf(state, view) !== 'waiting';
   return {
     ...state,
     phase: phase === 'staying' || phase === 'stopped' ? phase : hasLeft ? 'left' : 'leaving',
     ledMs: hasLeader ? nowMs : state.ledMs,
+    missingSinceMs: isAnyMissing ? (state.missingSinceMs ?? nowMs) : undefined,
     // A node without a leader no longer counts as caught up: it may have been removed, or have fallen behind.
     contact: !hasLeader && contact?.seat === 'caught-up' ? { ...contact, seat: 'member' } : contact,
     target: record === undefined || leader === undefined ? state.target : { cluster: record.cluster, leader },
@@ -235,16 +245,15 @@ export function nextAction(state: InstanceState, view: LocalView): Action {
   return { probe, request: { op: phase === 'staying' && canRun ? 'join' : 'leave', target } };
 }
 
-function dueProbe(state: InstanceState, { nowMs, isRunning, peers }: LocalView): ProbeKind | undefined {
-  const { target, askFailure, contact, ledMs, discovery } = state;
+function dueProbe(state: InstanceState, { nowMs, isRunning }: LocalView): ProbeKind | undefined {
+  const { target, askFailure, contact, ledMs, missingSinceMs = nowMs, discovery } = state;
   const ifDue = (kind: ProbeKind): ProbeKind | undefined =>
     discovery.isUrgent || nowMs - discovery.atMs >= PROBES[kind].intervalMs ? kind : undefined;
   if (target === undefined || askFailure !== undefined)
     return ifDue(contact !== undefined && nowMs - ledMs < TIMING.contactMs ? 'failover' : 'search');
   if (isRunning && nowMs - discovery.sampledMs >= PROBES.watch.intervalMs) return 'watch';
-  const hasGaps =
-    discovery.suspects.length + discovery.unreachable.length > 0 || peers.some((peer) => !peer.isConnected);
-  return discovery.isUrgent || (isRunning && hasGaps) ? ifDue('recheck') : undefined;
+  const needsRecheck = discovery.suspects.length > 0 || nowMs - missingSinceMs >= TIMING.missingMs;
+  return discovery.isUrgent || (isRunning && needsRecheck) ? ifDue('recheck') : undefined;
 }
 
 /** Returns the instances that a probe should query. `own` is this instance's status report. */

@@ -37,8 +37,38 @@ test('the leader keeps reporting the last error for an unreachable peer port whi
   expect(sockets).toHaveLength(2);
 });
 
-test('the leader checks the peer ports of at most 256 joining instances at a time', () => {
+test('the leader dials the peer ports of joining instances one after another', () => {
   const { sockets, checks } = fixture();
-  for (let port = 0; port < 1000; port++) checks.check(`a:${port}`);
+  const checkAll = () => ['a:1', 'b:1', 'c:1'].map((address) => checks.check(address).isReached);
+  checkAll();
+  expect(sockets).toHaveLength(1);
+  sockets[0]?.emit('open');
+  expect(checkAll()).toEqual([true, false, false]);
+  expect(sockets).toHaveLength(2);
+});
+
+test('a blocked peer port delays the check of another instance by at most 500 ms, and its retries delay none', () => {
+  const { clock, sockets, checks } = fixture();
+  checks.check('blocked:1');
+  clock.advance(499);
+  checks.check('a:1');
+  expect(sockets).toHaveLength(1);
+  clock.advance(1);
+  checks.check('a:1');
+  sockets[1]?.emit('open');
+  expect(checks.check('a:1')).toEqual({ isReached: true });
+  clock.advance(1500);
+  clock.advance(500);
+  checks.check('blocked:1');
+  checks.check('b:1');
+  expect(sockets).toHaveLength(4);
+});
+
+test('the leader keeps the peer port checks of at most 256 joining instances', () => {
+  const { sockets, checks } = fixture();
+  for (let port = 0; port < 1000; port++) {
+    checks.check(`a:${port}`);
+    sockets.at(-1)?.emit('open');
+  }
   expect(sockets).toHaveLength(256);
 });

@@ -47,6 +47,7 @@ const probed = (agoMs: number, more: Partial<InstanceState['discovery']> = {}): 
 const failed = (agoMs: number): Given => ({ storeFailure: { reason: 'EIO', atMs: NOW - agoMs } });
 const peer = (name: string, isConnected: boolean) => ({ name, client: name, isConnected });
 const silent = (client: string) => ({ unreachable: [{ client, reason: 'no response', isRefused: false }] });
+const missing = (forMs: number): Given => ({ missingSinceMs: NOW - forMs, peers: [peer('a', false)] });
 const NODE: Given = { record, isRunning: true };
 const MEMBER: Given = { ...NODE, hasLeader: true, leaderUrl: target.leader, ...answered('caught-up'), ...probed(0) };
 
@@ -60,9 +61,10 @@ test.each<[string, Given, string]>([
   ['is a member that has not checked for other clusters for 10 s', { ...MEMBER, ...probed(10_000) }, 'watch, wait 250'],
   ['is a member whose node has lost its leader', { ...MEMBER, hasLeader: false, leaderUrl: undefined }, 'join'],
   ['is connected to every member', { ...MEMBER, ...probed(1000), peers: [peer('a', true)] }, 'wait 250'],
-  ['is disconnected from one member', { ...MEMBER, ...probed(1000), peers: [peer('a', false)] }, 'recheck, wait 250'],
-  ['could not reach an address', { ...MEMBER, ...probed(1000, silent('a')) }, 'recheck, wait 250'],
-  ['has just retried an unreachable address', { ...MEMBER, ...probed(999, silent('a')) }, 'wait 250'],
+  ['has just lost contact with another instance', { ...MEMBER, ...probed(1000), ...missing(2999) }, 'wait 250'],
+  ['has not reached another instance for 3 s', { ...MEMBER, ...probed(1000), ...missing(3000) }, 'recheck, wait 250'],
+  ['has just retried an unreachable address', { ...MEMBER, ...probed(999), ...missing(3000) }, 'wait 250'],
+  ['has just heard of a second leader', { ...MEMBER, ...probed(1000, { suspects: ['a'] }) }, 'recheck, wait 250'],
   ['was contacted by a replacement cluster', { ...MEMBER, ...probed(0, { isUrgent: true }) }, 'recheck, wait 250'],
   ['is only a client', answered('full'), 'join'],
   ['has just lost its leader', { ...answered('full', 2999), target: undefined }, 'failover, wait 250'],
@@ -84,6 +86,15 @@ test.each<[string, Given, string]>([
     expect([action.probe, step].filter(Boolean).join(', ')).toBe(expected);
   },
 );
+
+test.each<[string, Given, number | undefined]>([
+  ['a member disconnects', { peers: [peer('a', true), peer('b', false)] }, NOW],
+  ['an address does not respond', probed(0, silent('a')), NOW],
+  ['a member stays disconnected', missing(500), NOW - 500],
+  ['all members are connected again', { ...missing(500), peers: [peer('a', true)] }, undefined],
+])('an instance tracks since when it has been unable to reach another one, if %s', (_, given, expected) => {
+  expect(observe(...instance({ ...MEMBER, ...given })).missingSinceMs).toBe(expected);
+});
 
 test.each([
   ['watch', ['missing', 'rival', 'replaced voter']],
