@@ -134,7 +134,9 @@ function isFork(own: Report, other: Report, secondLeader: SecondLeader | undefin
   // A copied member that has not applied its log may not know yet that it is the only voter, so for it, being absent
   // from the other leader's member list counts as proof too.
   const isUnlisted = other.members.length > 0 && !other.members.some(({ name }) => name === own.name);
-  return ours.isSoleVoter || (ours.isCopy && !ours.hasLeader && isUnlisted);
+  // While a node has no leader, its report may have the address and term of the last leader that answered the instance.
+  const isOwnTerm = ours.hasLeader || own.leader === null;
+  return (ours.isSoleVoter && isOwnTerm) || (ours.isCopy && !ours.hasLeader && isUnlisted);
 }
 
 /** Whether the member is in contact with a leader of a cluster that has other voters. */

@@ -108,6 +108,11 @@ describe('the split-brain check between two members of one cluster', () => {
     },
   );
 
+  test('a member that is taking over as the only voter does not stop because its report still has the term of an earlier leader', () => {
+    const own = { ...reportOf('1', 'a sole t=2'), leader: 'the leader of term 2' };
+    expect(verdictOn(cluster, own, evidenceOf(reportOf('2', 'b leads t=3')))).toBeUndefined();
+  });
+
   test('a leader does not declare a split brain just because it saw a second leader once before and once after its own process stalled', () => {
     expect(loser('a sole leads t=4', 'b leads t=3', [60_000])).toBe('neither');
   });
