@@ -44,7 +44,7 @@ const CHECK_MS = 1000;
 const LOCATE_MS = 5000;
 const RESPONSE_MS = 2000;
 /** After `init`, wait at most this long for this machine's instance to find the new cluster. */
-const FIND_CLUSTER_MS = 3000;
+const FIND_CLUSTER_MS = 10_000;
 const POLL_MS = 20;
 /** At process exit, wait at most this long for the instance's thread to report whether it is still a voter. */
 const EXIT_CHECK_MS = 500;
@@ -161,20 +161,21 @@ export class Clustered implements Instance {
   async init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
     const discover = discoveryOf(this.#peers, this.#peersPort);
     const result = await keptAlive(initCluster(request, { ...this.#dialer, discover, notify }));
-    await keptAlive(within(this.#clock, FIND_CLUSTER_MS, this.#untilClusterIsFound()));
+    await keptAlive(within(this.#clock, FIND_CLUSTER_MS, this.#untilClusterIsFound(result.clusterId)));
     return result;
   }
 
   /**
-   * The instance reports `uninitialized` until its next probe, even if it has created the cluster itself. A call of
-   * `settled()` right after `init()` must not return that.
+   * Until its next probe, the instance still reports `uninitialized` or `no-quorum`, even if it has created the cluster
+   * itself. A call of `settled()` right after `init()` must not return that.
    */
-  async #untilClusterIsFound(): Promise<void> {
+  async #untilClusterIsFound(clusterId: string): Promise<void> {
     const endMs = this.#clock.nowMs() + FIND_CLUSTER_MS;
     while (!this.#isStopped && this.#clock.nowMs() < endMs) {
       await this.#check();
       const report = this.#state;
-      if (typeof report === 'string' || (report.cluster !== null && report.state !== 'uninitialized')) return;
+      if (typeof report === 'string') return;
+      if (report.cluster?.id === clusterId && (report.state === 'ready' || report.state === 'pending')) return;
       await pause(POLL_MS);
     }
   }

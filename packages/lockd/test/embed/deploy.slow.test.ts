@@ -237,6 +237,22 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(survivor);
   });
 
+  test.each([0, 1])(
+    'an instance reports the new cluster as soon as its cluster.init({ replaces }) resolves, whichever survivor has created it (caller: %i)',
+    async (caller) => {
+      const [voter, ...lost] = await createCluster();
+      const survivors = [voter, await start()];
+      await expectReady(survivors[1]!);
+      const { clusterId } = await statusOf(voter);
+      await Promise.all(lost.map(kill));
+      unpublish(...lost.map(({ host }) => host));
+      for (const pod of survivors)
+        await until('the loss of the leader', async () => (await statusOf(pod)).reason?.includes('--replaces'));
+      const created = await survivors[caller]!.call<{ clusterId: string }>('replace', clusterId!);
+      expect((await statusOf(survivors[caller]!)).clusterId).toBe(created.clusterId);
+    },
+  );
+
   test('an embedded cluster keeps its locks while the secret is rotated in three rolling deploys', async () => {
     const [oldFirst, newFirst] = [`${SECRET},${OTHER_SECRET}`, `${OTHER_SECRET},${SECRET}`];
     let pods: Pod[] = await createCluster();

@@ -25,6 +25,7 @@ const commands = {
   hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
   unref: () => void locks.unref(),
   init: () => locks.cluster.init({ force: true }),
+  replace: (replaces) => locks.cluster.init({ force: true, replaces, pause: 0 }),
   leave: (handover) => locks.cluster.leave({ handover: handover ?? '1m' }),
   exit: () => process.exit(0),
   closeAndExit() {
