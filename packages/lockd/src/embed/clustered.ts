@@ -98,7 +98,7 @@ export class Clustered implements Instance {
     };
     this.#election = new HostElection({ dataDir: settings.dataDir, clock, start: () => this.#host() });
     this.#handover = new Handover(clock, () => this.#announce());
-    this.#sockets = webSocketTransport({ tls });
+    this.#sockets = webSocketTransport({ secret: settings.secrets });
   }
 
   /**
@@ -252,9 +252,8 @@ export class Clustered implements Instance {
         const url = endpoint === OWN_INSTANCE ? own : endpoint;
         const end = url === own ? this.#election.server?.connect() : undefined;
         if (end !== undefined) return openPort(end, handler);
-        if (url?.startsWith('wss://')) return this.#sockets.open(this.#routeTo(url), handler);
-        const refusal = url === undefined ? undefined : '`secret` needs TLS: use wss://';
-        queueMicrotask(() => handler.onClose(refusal ?? this.#problem ?? ''));
+        if (url !== undefined) return this.#sockets.open(this.#routeTo(url), handler);
+        queueMicrotask(() => handler.onClose(this.#problem ?? ''));
         return { send() {}, close() {} };
       },
     };
