@@ -6,6 +6,7 @@ import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { main } from '../../src/cli/main.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { sleep } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
 
@@ -121,7 +122,7 @@ test('lockd history shows who held a lock at a given time, even after a failover
   await ann.withLock('report', () => {});
   const at = await ann.withLock('report', async () => {
     // The nodes record a hold only if it is long by their clock, which skips stalls. They count its start back from its end.
-    await new Promise<void>((resolve) => clock.after(1400, resolve));
+    await sleep(clock, 1400);
     return new Date(Date.now() - 700).toISOString();
   });
   await bob.acquire('report');

@@ -6,6 +6,7 @@ import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { Queries } from '../../src/requests/queries.ts';
+import { sleep as sleepOn } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
 import { LACKS_CHROMIUM, SCREENSHOTS, type Tab, useBrowser } from './browser.ts';
@@ -74,7 +75,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     ];
     // Give the most contended lock three history entries: a long hold, a stolen one, and the current holder, which
     // itself waits for another lock. The hold must be long by the nodes' clock, which skips stalls.
-    await web1.withLock(HOT, () => new Promise<void>((resolve) => clock.after(2500, resolve)));
+    await web1.withLock(HOT, () => sleepOn(clock, 2500));
     await web2.acquire(HOT);
     await sleep(1500);
     await worker.acquire(HOT, { steal: true, metadata: { job: 'restock' } });

@@ -12,9 +12,9 @@ const RESULT_VALID_MS = 2000;
 const MAX_ADDRESSES = 256;
 /**
  * New addresses are dialled one after another, because a burst of TLS handshakes, and of the joins that follow them,
- * would delay the leader's commits. An address that does not respond holds up the next one for at most this long.
+ * would delay the leader's commits. An address that does not respond delays the next one by at most this long.
  */
-const TURN_MS = 500;
+const MAX_DELAY_MS = 500;
 
 /** The result of dialing an instance's peer port. `portProblem` is absent until an attempt has failed. */
 export interface PortCheck {
@@ -56,7 +56,7 @@ export class PeerPortChecks {
 
   #admitsNew(nowMs: number): boolean {
     if (this.#checks.size >= MAX_ADDRESSES) return false;
-    if (this.#newest === undefined || nowMs - this.#newest.atMs >= TURN_MS) return true;
+    if (this.#newest === undefined || nowMs - this.#newest.atMs >= MAX_DELAY_MS) return true;
     return this.#checks.get(this.#newest.address)?.endedMs !== Number.POSITIVE_INFINITY;
   }
 

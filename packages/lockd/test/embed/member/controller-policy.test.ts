@@ -64,7 +64,7 @@ test.each<[string, Given, string]>([
   ['has just lost contact with another instance', { ...MEMBER, ...probed(1000), ...missing(2999) }, 'wait 250'],
   ['has not reached another instance for 3 s', { ...MEMBER, ...probed(1000), ...missing(3000) }, 'recheck, wait 250'],
   ['has just retried an unreachable address', { ...MEMBER, ...probed(999), ...missing(3000) }, 'wait 250'],
-  ['has just heard of a second leader', { ...MEMBER, ...probed(1000, { suspects: ['a'] }) }, 'recheck, wait 250'],
+  ['has just found a second leader', { ...MEMBER, ...probed(1000, { suspects: ['a'] }) }, 'recheck, wait 250'],
   ['was contacted by a replacement cluster', { ...MEMBER, ...probed(0, { isUrgent: true }) }, 'recheck, wait 250'],
   ['is only a client', answered('full'), 'join'],
   ['has just lost its leader', { ...answered('full', 2999), target: undefined }, 'failover, wait 250'],
