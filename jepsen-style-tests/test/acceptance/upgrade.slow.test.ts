@@ -23,17 +23,19 @@ test('a rolling upgrade from 0.1.0, a rollback and a second upgrade lose no lock
   await checkRollingUpgrade(release, 1);
 }, 240_000);
 
-test('a rolling upgrade from 0.2.0, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
-  const second = new Release('2201029');
-  onTestFinished(() => second.remove());
-  await checkRollingUpgrade(second, 2);
-}, 240_000);
-
-test('a rolling upgrade from 0.3.0, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
-  const third = new Release('8708b40');
-  onTestFinished(() => third.remove());
-  await checkRollingUpgrade(third, 3);
-}, 240_000);
+test.for([
+  ['0.2.0', '2201029', 2],
+  ['0.3.0', '8708b40', 3],
+  ['0.4.0', '45778d6', 3],
+] as const)(
+  'a rolling upgrade from %s, a rollback and a second upgrade lose no lock under load from old and new clients',
+  { timeout: 240_000 },
+  async ([, commit, level]) => {
+    const earlier = new Release(commit);
+    onTestFinished(() => earlier.remove());
+    await checkRollingUpgrade(earlier, level);
+  },
+);
 
 describe('real processes of release 0.1.0', () => {
   test('a new cluster pinned to feature level 1 can be downgraded to 0.1.0, and its timestamp-based fencing tokens keep increasing', async () => {

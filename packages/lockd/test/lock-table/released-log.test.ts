@@ -27,6 +27,7 @@ test.each([
   [1, '2201029'],
   [2, '2201029'],
   [3, '8708b40'],
+  [3, '45778d6'],
 ])(
   'a log of cluster feature level %i gives the same responses and the same lock table as in the release at commit %s',
   async (level, commit) => {
