@@ -18,7 +18,8 @@ export class TestAuthority {
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockd-tls-'));
   #count = 0;
 
-  constructor(days = 3) {
+  /** With a `parent`, this is an intermediate CA. */
+  constructor(days = 3, parent?: TestAuthority) {
     this.ca = this.#path('ca.pem');
     this.#openssl(
       'req',
@@ -29,22 +30,30 @@ export class TestAuthority {
       '-out',
       this.ca,
       '-subj',
-      '/CN=test',
+      parent === undefined ? '/CN=test' : '/CN=intermediate',
       '-days',
       `${days}`,
     );
-    writeFileSync(this.#path('extensions'), 'subjectAltName=IP:127.0.0.1,DNS:localhost\n');
+    if (parent === undefined) return;
+    const request = this.#path('ca.csr');
+    this.#openssl('x509', '-x509toreq', '-in', this.ca, '-signkey', this.#path('ca.key'), '-out', request);
+    parent.#issue(request, this.ca, 'basicConstraints=critical,CA:TRUE');
   }
 
   /** Issues a new certificate on each call. */
-  sign(name: string): SignedFiles {
-    const base = this.#path(`${name}-${++this.#count}`);
+  sign(name: string, altNames = 'IP:127.0.0.1,DNS:localhost'): SignedFiles {
+    const base = this.#path(`${name}-${this.#count + 1}`);
     const [key, request, cert] = [`${base}.key`, `${base}.csr`, `${base}.pem`];
     this.#openssl('req', ...NEW_KEY, '-keyout', key, '-out', request, '-subj', `/CN=${name}`);
-    const authority = ['-CA', this.ca, '-CAkey', this.#path('ca.key'), '-set_serial', String(this.#count)];
+    this.#issue(request, cert, `subjectAltName=${altNames}`);
+    return { cert, key, ca: this.ca };
+  }
+
+  #issue(request: string, cert: string, extension: string): void {
+    writeFileSync(this.#path('extensions'), `${extension}\n`);
+    const authority = ['-CA', this.ca, '-CAkey', this.#path('ca.key'), '-set_serial', String(++this.#count)];
     const extensions = ['-extfile', this.#path('extensions')];
     this.#openssl('x509', '-req', '-in', request, '-out', cert, '-days', '2', ...authority, ...extensions);
-    return { cert, key, ca: this.ca };
   }
 
   remove(): void {

@@ -1,9 +1,11 @@
-import { randomInt } from 'node:crypto';
+import { randomInt, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
+import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { pipeline, type Readable } from 'node:stream';
+import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls';
 import { createGunzip } from 'node:zlib';
 import { printable } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
@@ -42,6 +44,12 @@ class StatusError extends Error {
     this.retryAfterMs = retryAfterMs;
   }
 }
+
+/** The server could not be reached, or did not respond. */
+class ConnectionError extends Error {}
+
+/** The server's certificate failed verification. */
+class CertificateError extends Error {}
 
 /**
  * Reads pods from the API server with the pod's service account. A missing permission rejects with a
@@ -143,13 +151,21 @@ export class ApiClient implements PodApi {
       agent: false,
       rejectUnauthorized: true,
       ca,
+      // `ca.crt` may hold an intermediate CA without its root, which kubectl accepts too.
+      allowPartialTrustChain: true,
+      checkServerIdentity: (_, certificate) => checkIdentity(server.host, certificate),
       signal,
     });
     let cancel = (): void => {};
     try {
       return await new Promise<Result>((resolve, reject) => {
-        cancel = this.#clock.after(timeoutMs, () => reject(new Error(`no response within ${durationText(timeoutMs)}`)));
-        sent.on('error', reject);
+        cancel = this.#clock.after(timeoutMs, () =>
+          reject(new ConnectionError(`no response within ${durationText(timeoutMs)}`)),
+        );
+        sent.on('error', (error) => {
+          const isUntrusted = Boolean((sent.socket as TLSSocket | null)?.authorizationError);
+          reject(new (isUntrusted ? CertificateError : ConnectionError)(error.message, { cause: error }));
+        });
         sent.on('socket', (socket) => socket.setKeepAlive(true, KEEP_ALIVE_MS));
         sent.on('response', (response) => void readResponse(response, read).then(resolve, reject));
         sent.end();
@@ -165,18 +181,12 @@ export class ApiClient implements PodApi {
     const { server, name, pod } = this.#account;
     const { status, retryAfterMs } = cause instanceof StatusError ? cause : { status: 0, retryAfterMs: 0 };
     const failure = `the request to the Kubernetes API server at ${formatHostPort(server)} failed (${cause.message})`;
-    const remedy =
-      status === 401
-        ? '. The service account token has expired, or its pod or service account was deleted'
-        : status === 0
-          ? '. If this lasts, check that no NetworkPolicy blocks that address'
-          : '';
     const error =
       status === 403
         ? new ConfigurationError(
             `the service account ${name} may not list and watch pods. Run: kubectl -n ${pod.namespace} create role lockd --verb=list,watch --resource=pods && kubectl -n ${pod.namespace} create rolebinding lockd-${name} --role=lockd --serviceaccount=${pod.namespace}:${name}`,
           )
-        : new Error(`${failure}${remedy}`, { cause });
+        : new Error(`${failure}${remedyFor(cause, this.#account)}`, { cause });
     const delayMs = Math.min(MAX_BACKOFF_MS, 2 * (this.#backoff?.delayMs ?? MIN_BACKOFF_MS / 2));
     const untilMs = this.#clock.nowMs() + Math.max(retryAfterMs, delayMs / 2) + this.#random(Math.ceil(delayMs / 2));
     this.#backoff = { error, delayMs, untilMs };
@@ -201,6 +211,22 @@ function selectorsOf({ selector, name }: PodQuery): Parameters {
   // Filter out completed pods, because a namespace may keep thousands of them.
   const fieldSelector = name === undefined ? 'status.phase!=Succeeded,status.phase!=Failed' : `metadata.name=${name}`;
   return { labelSelector: selector, fieldSelector };
+}
+
+/** Some releases of Node.js treat an IPv6 address as a DNS name, and so reject a certificate that lists it. */
+function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
+  if (isIPv6(host) && new X509Certificate(certificate.raw).checkIP(host.replace(/%.*/, '')) !== undefined)
+    return undefined;
+  return checkServerIdentity(host, certificate);
+}
+
+function remedyFor(cause: Error, { server, directory }: ServiceAccount): string {
+  if (cause instanceof ConnectionError) return '. If this lasts, check that no NetworkPolicy blocks that address';
+  if (cause instanceof CertificateError)
+    return `. Check that its certificate is valid at this time, lists ${server.host} (KUBERNETES_SERVICE_HOST), and is signed by a CA in ${join(directory, 'ca.crt')}`;
+  if (cause instanceof StatusError && cause.status === 401)
+    return '. The service account token has expired, or its pod or service account was deleted';
+  return '';
 }
 
 function isGone(error: unknown): boolean {

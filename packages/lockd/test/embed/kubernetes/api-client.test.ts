@@ -1,13 +1,15 @@
 import { once } from 'node:events';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
+import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
+import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import tls from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { until } from '@lockd/testkit';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ApiClient } from '../../../src/embed/kubernetes/api-client.ts';
 import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
 import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
@@ -16,6 +18,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 
 const CLAIMS = { namespace: 'shop', serviceaccount: { name: 'web' }, pod: { name: 'a', uid: 'uid-a' } };
 const OWN = { name: 'a', selector: 'app=shop' };
+const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
 
 function mount(claims: object = CLAIMS): string {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-account-'));
@@ -68,23 +71,22 @@ describe.skipIf(!canSign)('ApiClient', () => {
   });
   afterAll(() => authority.remove());
 
+  const serve = (...replies: Reply[]) => serveAt('127.0.0.1', pem, ...replies);
+
   /** Starts a fake API server that gives these replies in order, and then stops responding. */
-  async function serve(...replies: Reply[]) {
+  async function serveAt(host: string, { ca, ...identity }: typeof pem, ...replies: Reply[]) {
     const requests: { query: Record<string, string>; token: string | undefined }[] = [];
-    const server = createServer(pem, ({ url, headers }, response) => {
+    const server = createServer(identity, ({ url, headers }, response) => {
       const query = Object.fromEntries(new URL(url ?? '', 'https://api').searchParams);
       requests.push({ query, token: headers.authorization });
       replies.shift()?.(response);
-    }).listen(0, '127.0.0.1');
+    }).listen(0, host);
     onTestFinished(() => server.close().closeAllConnections());
     await once(server, 'listening');
     const directory = mount();
-    copyFileSync(authority.ca, join(directory, 'ca.crt'));
+    writeFileSync(join(directory, 'ca.crt'), ca);
     const port = String((server.address() as AddressInfo).port);
-    const account = readServiceAccount(
-      { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: port },
-      directory,
-    );
+    const account = readServiceAccount({ KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port }, directory);
     const clock = new FakeClock();
     return { api: new ApiClient(account, clock, () => 0), clock, requests, directory };
   }
@@ -134,13 +136,48 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(requests[1]?.token).toBe('Bearer rotated');
   });
 
-  it("the Kubernetes client sends no token to a server whose certificate the cluster's CA has not signed", async () => {
-    const { api, requests, directory } = await serve(page([]));
-    const other = new TestAuthority();
-    copyFileSync(other.ca, join(directory, 'ca.crt'));
-    other.remove();
-    await expect(api.list({})).rejects.toThrow(/certificate/);
+  function newAuthority(parent?: TestAuthority): TestAuthority {
+    const created = new TestAuthority(3, parent);
+    onTestFinished(() => created.remove());
+    return created;
+  }
+
+  async function expectUntrusted(host: string, files: typeof pem): Promise<void> {
+    const { api, requests } = await serveAt(host, files, page([]));
+    const message = await api.list({}).then(String, String);
+    expect(message).toContain(`its certificate is valid at this time, lists ${host}`);
+    expect(message).not.toContain('NetworkPolicy');
     expect(requests).toEqual([]);
+  }
+
+  it('the Kubernetes client sends no token to a server with a certificate from another CA, or for another name', async () => {
+    await expectUntrusted('127.0.0.1', { ...pem, ca: readFileSync(newAuthority().ca) });
+    await expectUntrusted('127.0.0.1', pemIn(authority.sign('api', 'IP:127.0.0.2,DNS:localhost')));
+  });
+
+  it('the Kubernetes client trusts an intermediate CA without its root, and no other CA of that root', async () => {
+    const files = pemIn(newAuthority(authority).sign('api'));
+    expect(await (await serveAt('127.0.0.1', files, page([]))).api.list({})).toEqual([]);
+    const chain = Buffer.concat([files.cert, files.ca, pem.ca]);
+    await expectUntrusted('127.0.0.1', { ...files, cert: chain, ca: readFileSync(newAuthority(authority).ca) });
+  });
+
+  it.runIf(hasIPv6)('the Kubernetes client verifies an IPv6 address, even if Node.js matches none', async () => {
+    const files = pemIn(authority.sign('api', 'IP:::1'));
+    await expectUntrusted('::1', pemIn(authority.sign('api', 'IP:::2')));
+    await expectUntrusted('::1', { ...files, ca: readFileSync(newAuthority().ca) });
+    const check = vi.spyOn(tls, 'checkServerIdentity').mockReturnValue(new Error('not in the altnames'));
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      check.mockRestore();
+      syncBuiltinESMExports();
+    });
+    expect(await (await serveAt('::1', files, page([]))).api.list({})).toEqual([]);
+  });
+
+  it('the Kubernetes client suggests a NetworkPolicy if the connection fails', async () => {
+    const { api } = await serve((response) => response.destroy());
+    await expect(api.list({})).rejects.toThrow('NetworkPolicy');
   });
 
   it('the Kubernetes client times out a list and a watch that get no response', async () => {
