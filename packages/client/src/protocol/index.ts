@@ -101,6 +101,15 @@ export {
   type TopRow,
 } from './reports.ts';
 export {
+  type ExistsNote,
+  HOLD_METADATA,
+  noteKey,
+  noteOf,
+  notesOf,
+  RETIRED_KEEP_MS,
+  type ScheduleNote,
+} from './schedule-notes.ts';
+export {
   isScheduleRecord,
   RECORDS_PER_RUN,
   type TickInfo,

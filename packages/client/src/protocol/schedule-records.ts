@@ -8,9 +8,11 @@
  *   record.
  * - `TICK failed`: the function threw. `TICK crashed`: too many runs ended without a record.
  * - `TICK`: the tick has ended. It follows `failed` and `crashed` too.
- * - `TICK skipped`: this tick, and those between it and the previous run, were due during that run.
- * - `TICK missed`: the tick was too late to start, which has been reported. An instance with a longer `catchUp` may
- *   still run it.
+ * - `TICK skipped next=TICK`: this tick, and those between it and the previous run, were due during that run.
+ * - `TICK missed next=TICK`: the tick was too late to start, which has been reported. An instance with a longer
+ *   `catchUp` may still run it.
+ *
+ * 0.4 writes `skipped` and `missed` without `next`. `schedule-notes.ts` has the records that 0.4 does not read.
  */
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import type { NameInfo } from './messages.ts';
@@ -29,7 +31,8 @@ export interface TickRun {
 export type TickRecord =
   | ({ readonly type: 'started' } & TickRun)
   | { readonly type: 'interrupted'; readonly attempt: number }
-  | { readonly type: 'finished' | 'failed' | 'crashed' | 'skipped' | 'missed' };
+  | { readonly type: 'finished' | 'failed' | 'crashed' }
+  | { readonly type: 'skipped' | 'missed'; readonly next?: number | undefined };
 
 /** The recorded state of one scheduled time (tick) of a schedule. Times are milliseconds since the Unix epoch. */
 export interface TickInfo {
@@ -46,10 +49,12 @@ export interface TickInfo {
   readonly runs: readonly (TickRun & { readonly startedAt: number | undefined; readonly isInterrupted: boolean })[];
   /** The approximate time of the newest record for this scheduled time. */
   readonly recordedAt: number | undefined;
+  /** The tick after this one, according to the newest record that names it. */
+  readonly next?: number | undefined;
 }
 
 const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|failed|crashed|skipped|missed)( .*)?)?$/s;
-const RUN = /^ attempt=(\d+)(?: next=(\S+))?(?: pid=(\d+))?(?: host=(.*))?/s;
+const RUN = /^(?: attempt=(\d+))?(?: next=(\S+))?(?: pid=(\d+))?(?: host=(.*))?/s;
 
 /**
  * The most records that one scheduled run writes: its start, a failure or interruption, its end, and a later run that
@@ -75,7 +80,7 @@ export function isScheduleRecord({ key }: { readonly key: string }): boolean {
 export function tickKey(scheduledAt: number, record: TickRecord): string {
   const tick = new Date(scheduledAt).toISOString();
   if (record.type === 'finished') return tick;
-  const { attempt, next, pid, host }: Partial<TickRun> = 'attempt' in record ? record : {};
+  const { attempt, next, pid, host }: Partial<TickRun> & Pick<TickRecord, 'type'> = record;
   const fields = Object.entries({ attempt, next: next && new Date(next).toISOString(), pid, host });
   return [tick, record.type, ...fields.flatMap(([name, value]) => (value ? `${name}=${value}` : []))].join(' ');
 }
@@ -95,20 +100,18 @@ export function ticksOf(info: Pick<NameInfo, 'completions' | 'completionCount'>)
     // cut off.
     const isUnclear = position === 0 && type === 'finished' && completionCount > completions.length;
     if (Number.isNaN(scheduledAt) || isUnclear) continue;
-    const [, attempt = '1', next, pid, host] = RUN.exec(fields) ?? [];
-    let { state, runs }: Pick<TickInfo, 'state' | 'runs'> = ticks.get(scheduledAt) ?? { state: type, runs: [] };
+    const [, attempt = '1', nextText = '', pid, host] = RUN.exec(fields) ?? [];
+    const next = Date.parse(nextText) || undefined;
+    const before = ticks.get(scheduledAt);
+    let { state, runs }: Pick<TickInfo, 'state' | 'runs'> = before ?? { state: type, runs: [] };
     if (type === 'started') {
-      const run = {
-        attempt: Number(attempt),
-        next: Date.parse(next ?? '') || undefined,
-        pid: Number(pid) || undefined,
-      };
-      runs = [{ ...run, host, startedAt: completedAt, isInterrupted: false }, ...runs];
+      const run = { attempt: Number(attempt), next, pid: Number(pid) || undefined, host };
+      runs = [{ ...run, startedAt: completedAt, isInterrupted: false }, ...runs];
     }
     if (type === 'interrupted')
       runs = runs.map((run) => (run.attempt === Number(attempt) ? { ...run, isInterrupted: true } : run));
     if (type !== 'finished' || (state !== 'failed' && state !== 'crashed')) state = type;
-    ticks.set(scheduledAt, { scheduledAt, state, runs, recordedAt: completedAt });
+    ticks.set(scheduledAt, { scheduledAt, state, runs, recordedAt: completedAt, next: next ?? before?.next });
   }
   return [...ticks.values()].sort((a, b) => b.scheduledAt - a.scheduledAt);
 }

@@ -1,0 +1,109 @@
+/**
+ * Notes are the records of a schedule beyond those of its ticks (`schedule-records.ts`). Their keys have the form
+ * `lockd:schedule TYPE field=value ...`, which 0.4 does not read. Later releases may add types and fields.
+ *
+ * Deleting a record takes an operator's rights. A writer therefore *retires* a note that it replaces: it writes the key
+ * again, to be kept for `RETIRED_KEEP_MS`.
+ */
+// oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
+import type { CompletionInfo, NameInfo } from './messages.ts';
+
+export const RETIRED_KEEP_MS = 1;
+
+/** The metadata keys of a request for a schedule's lock. Unlike a record, metadata lasts as long as the run. */
+export const HOLD_METADATA = {
+  /** `tick` for a regular run, `runNow`, or `notes` if the holder only writes notes. */
+  purpose: 'lockd.schedule',
+  /** The run's `maxHold`, in milliseconds. */
+  maxHold: 'lockd.maxHold',
+} as const;
+
+/** The schedule exists. Replaced after each tick. Times are milliseconds since the Unix epoch. */
+export interface ExistsNote {
+  readonly type: 'exists';
+  /** The first tick that has not ended, been skipped or been reported. */
+  readonly next: number;
+  /** The tick, attempt and duration of the latest regular run that has ended. */
+  readonly ended?: number | undefined;
+  readonly attempt?: number | undefined;
+  readonly ms?: number | undefined;
+  /** The latest tick that failed, crashed or was missed, unless a run has succeeded since. */
+  readonly failing?: number | undefined;
+  /** The pattern and the time zone, such as `0 3 * * * UTC`. */
+  readonly pattern: string;
+}
+
+export type ScheduleNote =
+  | ExistsNote
+  /** No instance ran the ticks from `first` to `last`. */
+  | { readonly type: 'gap'; readonly first: number; readonly last: number }
+  /** `runNow()` has succeeded for `tick`, in `ms` milliseconds. */
+  | {
+      readonly type: 'ran-now';
+      readonly tick: number;
+      readonly ms: number;
+      readonly pid?: number | undefined;
+      readonly host?: string | undefined;
+    }
+  /** Hides the schedule from the listing, until it has a newer record. */
+  | { readonly type: 'forgotten' };
+
+type Field = readonly [name: string, kind: 'time' | 'number' | 'text', presence?: 'required'];
+
+/** The fields of each note, in order. A text comes last, and extends to the end of the key. */
+const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
+  exists: [
+    ['next', 'time', 'required'],
+    ['ended', 'time'],
+    ['attempt', 'number'],
+    ['ms', 'number'],
+    ['failing', 'time'],
+    ['pattern', 'text', 'required'],
+  ],
+  gap: [
+    ['first', 'time', 'required'],
+    ['last', 'time', 'required'],
+  ],
+  'ran-now': [
+    ['tick', 'time', 'required'],
+    ['ms', 'number', 'required'],
+    ['pid', 'number'],
+    ['host', 'text'],
+  ],
+  forgotten: [],
+};
+
+const KEY = /^lockd:schedule (exists|gap|ran-now|forgotten)( .*)?$/s;
+const FIELD = / (pattern|host)=(.*)| (\w+)=(\S+)/gs;
+
+/** Returns the job key under which a schedule stores this note. */
+export function noteKey(note: ScheduleNote): string {
+  const fields = FIELDS[note.type].flatMap(([name, kind]) => {
+    const value = Reflect.get(note, name) as number | string | undefined;
+    return value === undefined ? [] : `${name}=${kind === 'time' ? new Date(value).toISOString() : value}`;
+  });
+  return ['lockd:schedule', note.type, ...fields].join(' ');
+}
+
+/** Parses a job key. Returns undefined unless it is a valid note. */
+export function noteOf(key: string): ScheduleNote | undefined {
+  const [, type, fields = ''] = KEY.exec(key) ?? [];
+  if (type === undefined) return undefined;
+  const texts = new Map(Array.from(fields.matchAll(FIELD), (match) => [match[1] ?? match[3], match[2] ?? match[4]]));
+  const note: Record<string, unknown> = { type };
+  for (const [name, kind, presence] of FIELDS[type as ScheduleNote['type']]) {
+    const text = texts.get(name);
+    const value = kind === 'text' ? text : kind === 'time' ? Date.parse(text ?? '') : Number(text);
+    if (typeof value === 'string' || Number.isFinite(value)) note[name] = value;
+    else if (presence === 'required') return undefined;
+  }
+  return note as ScheduleNote;
+}
+
+/** Returns a lock's notes that are not retired, newest first. */
+export function notesOf({ completions = [] }: Pick<NameInfo, 'completions'>): (ScheduleNote & CompletionInfo)[] {
+  return completions.flatMap((completion) => {
+    const note = completion.restMs > RETIRED_KEEP_MS ? noteOf(completion.key) : undefined;
+    return note === undefined ? [] : { ...note, ...completion };
+  });
+}
