@@ -26,6 +26,8 @@ export const CONDITION_EFFECTS = {
   connectivity: 'warning',
   'split-brain-risk': 'warning',
   membership: 'warning',
+  // Only a warning, because anyone who can reach the port can cause it.
+  unauthorized: 'warning',
 } as const;
 
 export type ConditionCode = keyof typeof CONDITION_EFFECTS;

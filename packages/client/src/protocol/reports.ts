@@ -62,7 +62,7 @@ export interface TopRow {
   /** Total time that requests have waited in the window, including those that still wait. */
   readonly waitMs: number;
   readonly grants: number;
-  /** The number of non-waiting requests that failed because the lock was busy. */
+  /** The number of non-waiting requests that failed because the lock was busy, including polls of the Redis adapter. */
   readonly busy: number;
   /** The number of requests that are waiting now. */
   readonly waiting: number;
@@ -146,6 +146,11 @@ export interface PastHold extends HoldInfo {
   readonly name?: string;
   readonly until: number;
   readonly cause: HoldCause;
+  /**
+   * For `lease-expired`: set for a key of the Redis adapter that no heartbeat kept alive, such as a cooldown. A search
+   * for lost locks omits it. Absent before 0.5.0.
+   */
+  readonly isKeyExpiry?: true;
   /**
    * The number of requests that were waiting when this holder's lock ended, and how long the first of them had waited.
    */

@@ -3,12 +3,14 @@ import type { RaftStatus } from '@lockd/raft';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { Force, LockObserver } from '../lock-table/state/sink.ts';
+import type { PollCounts } from '../peers/health-report.ts';
 import type { Clock } from '../support/clock.ts';
 import { EntryTimes } from '../support/entry-times.ts';
 import type { Logger } from '../support/log.ts';
 import { History } from './history.ts';
 import type { HistoryStore } from './history-lines.ts';
 import { HotNames } from './hot-names.ts';
+import { PollDetector } from './redis-traffic.ts';
 
 /** A node counts as caught up with the leader if a linearizable read takes no longer than this. */
 const MAX_LAG_MS = 500;
@@ -19,6 +21,7 @@ export interface ActivityDependencies {
   readonly table: LockTable;
   readonly electionTimeoutMs: number;
   readonly store: HistoryStore | undefined;
+  readonly peerPolls: () => readonly PollCounts[];
 }
 
 interface Reads {
@@ -33,6 +36,7 @@ export class Activity implements LockObserver {
   readonly times: EntryTimes = new EntryTimes();
   readonly hotNames: HotNames;
   readonly history: History;
+  readonly polls: PollDetector = new PollDetector();
   readonly #clock: Clock;
   readonly #table: LockTable;
   readonly #electionTimeoutMs: number;
@@ -40,11 +44,11 @@ export class Activity implements LockObserver {
   #lastTurnMs = 0;
   #isProbing = false;
 
-  constructor({ clock, log, table, electionTimeoutMs, store }: ActivityDependencies) {
+  constructor({ clock, log, table, electionTimeoutMs, store, peerPolls }: ActivityDependencies) {
     this.#clock = clock;
     this.#table = table;
     this.#electionTimeoutMs = electionTimeoutMs;
-    this.hotNames = new HotNames(clock, this.times, table);
+    this.hotNames = new HotNames(clock, this.times, table, peerPolls);
     this.history = new History({ clock, log, table, store, times: this.times });
   }
 
@@ -125,5 +129,10 @@ export class Activity implements LockObserver {
 
   foundBusy(name: string): void {
     if (this.times.isLive) this.hotNames.foundBusy(name);
+  }
+
+  /** Call this when a Redis read has found the name taken. `reader` is the client's identity. */
+  foundTaken(name: string, reader: readonly string[]): void {
+    if (this.polls.isPoll(this.#table.holdsOf(name, 1)[0]?.session, reader)) this.hotNames.polled(name);
   }
 }

@@ -52,7 +52,11 @@ export class ClusterHistory {
     this.#collections--;
     const received = answers.filter((answer) => answer !== undefined);
     return {
-      ...merged(received, query, clock.wallMs()),
+      ...merged(
+        query.search?.isLostOnly === true ? withoutKeyExpiries(received, query.limit) : received,
+        query,
+        clock.wallMs(),
+      ),
       nodes: nodes.filter((_, place) => answers[place] !== undefined).sort(),
       missingNodes: nodes.filter((_, place) => answers[place] === undefined).sort(),
     };
@@ -104,6 +108,25 @@ function isSearch(value: unknown): value is NonNullable<HistoryQuery['search']> 
   const { prefixes = [], isLostOnly } = (value ?? {}) as Readonly<Record<string, unknown>>;
   const isList = Array.isArray(prefixes) && prefixes.length <= MAX_SEARCH_PREFIXES;
   return typeof isLostOnly === 'boolean' && isList && prefixes.every((each) => typeof each === 'string');
+}
+
+/**
+ * Version 0.4 lists key expiries as losses. This removes its expired keyed locks from the periods that a later version
+ * has recorded, whose answer has the real losses among them.
+ */
+function withoutKeyExpiries(answers: readonly NodeHistory[], limit: number): NodeHistory[] {
+  const marked = union(answers.flatMap(({ marksKeyExpiries, covered }) => (marksKeyExpiries === true ? covered : [])));
+  const isSuperseded = ({ isKeyed, cause, until }: PastHold): boolean =>
+    isKeyed === true && cause === 'lease-expired' && marked.some((each) => each.since <= until && until <= each.until);
+  return answers.map((answer) => {
+    if (answer.marksKeyExpiries === true) return answer;
+    // An answer that was cut at the limit is complete only from its last hold on.
+    const cutAt = answer.holds[limit]?.until ?? 0;
+    const covered = answer.covered.flatMap(({ since, until }) =>
+      until < cutAt ? [] : { since: Math.max(since, cutAt), until },
+    );
+    return { ...answer, covered, holds: answer.holds.filter((hold) => !isSuperseded(hold)) };
+  });
 }
 
 type Hold = HoldInfo & Partial<PastHold>;

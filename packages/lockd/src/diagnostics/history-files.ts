@@ -19,13 +19,13 @@ interface Numbers {
 
 interface HistoryFile extends Numbers {
   bytes: number;
-  /** Bytes that each credential's records take in this file. Computed only when the history must shrink. */
+  /** Bytes that each share's records take in this file. Computed only when the history must shrink. */
   sizes?: ReadonlyMap<string, number>;
 }
 
 /**
  * Stores the lock history in `DIR/history`, as numbered files of JSON lines. The files are not synced, and may be
- * deleted at any time. At the size limit, the oldest records of the credential that uses the most space are removed.
+ * deleted at any time. At the size limit, the oldest records of the largest share (see `shareOf`) are removed.
  *
  * Compacted files precede all others. Version 0.3 ignores them, and so sees only the later part of the history.
  */
@@ -71,10 +71,10 @@ export class HistoryFiles implements HistoryStore {
 
   /** Deletes or compacts one file, but never the newest. */
   async #shrink(files: HistoryFile[]): Promise<void> {
-    const largest = await this.#largestCredential(files.slice(0, -1));
+    const largest = await this.#largestShare(files.slice(0, -1));
     const place = files.findIndex((file) => !file.isCompacted || largest === undefined || file.sizes?.has(largest));
     const file = files[place] as HistoryFile;
-    const hasOthers = [...(file.sizes?.keys() ?? [])].some((credential) => credential !== largest);
+    const hasOthers = [...(file.sizes?.keys() ?? [])].some((share) => share !== largest);
     // Delete the whole oldest file only if a later history search can detect that it is missing. A search cannot detect
     // that if the next file is a compacted one.
     if (place === 0 && !hasOthers && (largest === undefined || files[1]?.isCompacted === false)) {
@@ -97,12 +97,12 @@ export class HistoryFiles implements HistoryStore {
       if (this.#pathOf(replaced) !== this.#pathOf(compacted)) await rm(this.#pathOf(replaced), { force: true });
   }
 
-  /** Returns the credential whose records take the most space, or undefined if the files have no records. */
-  async #largestCredential(files: readonly HistoryFile[]): Promise<string | undefined> {
+  /** Returns the share whose records take the most space, or undefined if the files have no records. */
+  async #largestShare(files: readonly HistoryFile[]): Promise<string | undefined> {
     const totals = new Map<string, number>();
     for (const file of files) {
       file.sizes ??= sizesIn(await readFile(this.#pathOf(file)));
-      for (const [credential, size] of file.sizes) totals.set(credential, (totals.get(credential) ?? 0) + size);
+      for (const [share, size] of file.sizes) totals.set(share, (totals.get(share) ?? 0) + size);
     }
     return [...totals].sort(([, a], [, b]) => b - a)[0]?.[0];
   }

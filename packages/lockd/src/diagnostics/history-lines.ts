@@ -2,7 +2,7 @@
  * The format of a node's lock history, and the search in it. A line is either a hold (the period in which one client
  * held a lock) or a span (a period in which the node recorded every notable hold). A span is written after its holds.
  * Any time that no span covers is a gap, so crashes, failed writes and deleted files need no record of their own. Only
- * the removal of one credential's holds is recorded, in a third kind of line.
+ * the removal of one share's holds is recorded, in a third kind of line.
  */
 import { type HoldInfo, isLossCause, type PastHold, type Period, printableJson } from '@lockd/client/protocol';
 import { covers } from '../security/credential.ts';
@@ -17,17 +17,29 @@ export interface HistoryStore {
 }
 
 /** A period for which the node's history is complete, except for the lock names in `Exceptions`. */
-export interface Span extends Period, Exceptions {}
+export interface Span extends Period, Exceptions {
+  /** Set if only key expiries are missing. */
+  readonly hasAllLosses?: true;
+}
 
 /** Notes that records were removed: those of the listed lock names that ended up to `until` may be missing. */
 interface Removal extends Exceptions {
-  /** The credential whose records were removed, or `EARLIER_FILES` or `RATE_LIMIT`. */
+  /** The share whose records were removed, or `EARLIER_FILES` or `RATE_LIMIT`. */
   readonly of: string;
   readonly until: number;
 }
 
 /** Values of `Removal.of` for other causes. No credential can have such a name, because of the parentheses. */
 const [EARLIER_FILES, RATE_LIMIT] = ['(earlier files)', '(rate limit)'];
+const KEY_EXPIRIES = '(key expiries)';
+
+/**
+ * Returns the share of the rate limit and of the disk space that a record uses. Each credential has one for its locks,
+ * and one for its key expiries. Clients without a credential count as one credential.
+ */
+export function shareOf(credential = '', isKeyExpiry = false): string {
+  return isKeyExpiry ? credential + KEY_EXPIRIES : credential;
+}
 
 interface Line {
   readonly name?: string;
@@ -60,8 +72,8 @@ export interface Records {
 const NAME_START = '{"name":';
 /** The text that follows the lock name in a line. It cannot occur inside the name, where quotes are escaped. */
 const HOLD_START = Buffer.from('","hold":{');
-const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":"([a-z-]+)"/;
-const HOLD_HEAD_BYTES = 112;
+const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":"([a-z-]+)"(,"isKeyExpiry")?/;
+const HOLD_HEAD_BYTES = 128;
 const NEWLINE = 10;
 /** Maximum number of covered periods to keep. The time before them is reported as one gap. */
 const MAX_PERIODS = 1000;
@@ -94,12 +106,14 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
   // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
   let removedUntil = -1;
+  const isLostOnly = query.search?.isLostOnly === true;
   for await (const { bytes, isCut } of store.chunks()) {
     holds.push(...holdsIn(bytes, query, query.limit + 1 - holds.length));
     const own = spansIn(bytes);
     spans = spans.concat(own.toReversed());
     for (const removal of removalsIn(bytes))
-      if (concerns(removal, query)) removedUntil = Math.max(removedUntil, removal.until);
+      if (concerns(removal, query) && !(isLostOnly && removal.of.endsWith(KEY_EXPIRIES)))
+        removedUntil = Math.max(removedUntil, removal.until);
     // The lines before this chunk are lost. A span line (which marks a period as completely recorded) is written
     // shortly after its period ends. So the two oldest spans may have had records among the lost lines, and are
     // dropped.
@@ -107,7 +121,9 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
     if (holds.length > query.limit || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
   }
   const complete = spans
-    .filter((span) => span.until > removedUntil && !concerns(span, query))
+    .filter(
+      (span) => span.until > removedUntil && (!concerns(span, query) || (isLostOnly && span.hasAllLosses === true)),
+    )
     .map(({ since, until }) => ({ since: Math.max(since, removedUntil + 1), until }));
   return { holds, covered: union(complete).slice(-MAX_PERIODS) };
 }
@@ -140,9 +156,10 @@ function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] 
     const nameEnd = bytes.indexOf(HOLD_START, from) + 1;
     if (nameEnd <= from || nameEnd > to) continue;
     const headAt = nameEnd - 1 + HOLD_START.length;
-    const [, since, approximate, until, cause] =
+    const [, since, approximate, until, cause, keyExpiry] =
       HOLD_HEAD.exec(bytes.toString('latin1', headAt, headAt + HOLD_HEAD_BYTES)) ?? [];
-    if (cause === undefined || Number(until) < query.since || (isLostOnly && !isLossCause(cause))) continue;
+    if (cause === undefined || Number(until) < query.since) continue;
+    if (isLostOnly && (!isLossCause(cause) || keyExpiry !== undefined)) continue;
     const began = { since: Number(since), ...(approximate !== undefined && { isApproximate: true as const }) };
     if (!beganBy(began, query.until, Number(until))) continue;
     if (prefixes !== undefined && !covers(prefixes, parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? ''))
@@ -153,25 +170,25 @@ function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] 
   return holds;
 }
 
-/** Returns the bytes that each credential's records take. Records without a credential count under the empty string. */
+/** Returns the bytes that the records of each share take. */
 export function sizesIn(bytes: Buffer): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>();
   for (const [from, to] of rangesIn(bytes, NAME_START)) {
     const { hold } = parse(bytes.toString('utf8', from, to));
-    if (hold !== undefined) sizes.set(credentialOf(hold), (sizes.get(credentialOf(hold)) ?? 0) + to - from);
+    if (hold !== undefined) sizes.set(shareOfHold(hold), (sizes.get(shareOfHold(hold)) ?? 0) + to - from);
   }
   return sizes;
 }
 
-function credentialOf({ identity }: PastHold): string {
-  return identity?.credential ?? '';
+function shareOfHold({ identity, isKeyExpiry }: PastHold): string {
+  return shareOf(identity?.credential, isKeyExpiry);
 }
 
 /**
- * Removes the records of `credential` from history lines, and merges the span and removal lines. `isCut` means that the
+ * Removes the records of `share` from history lines, and merges the span and removal lines. `isCut` means that the
  * lines before `bytes` are lost.
  */
-export function compact(bytes: Buffer, credential: string | undefined, isCut: boolean): Buffer {
+export function compact(bytes: Buffer, share: string | undefined, isCut: boolean): Buffer {
   const removals = new Map<string, { until: number; readonly names: NameCover }>();
   const remove = (of: string, until: number, exceptions: Exceptions): void => {
     const removal = removals.get(of) ?? { until, names: new NameCover() };
@@ -182,14 +199,15 @@ export function compact(bytes: Buffer, credential: string | undefined, isCut: bo
   for (const removal of removalsIn(bytes)) remove(removal.of, removal.until, removal);
   const spans = spansIn(bytes);
   for (const span of spans)
-    if ((span.except ?? span.exceptPrefixes) !== undefined) remove(RATE_LIMIT, span.until, span);
+    if ((span.except ?? span.exceptPrefixes) !== undefined)
+      remove(shareOf(RATE_LIMIT, span.hasAllLosses), span.until, span);
   const kept: Buffer[] = [];
   let firstEnd: number | undefined;
   for (const [from, to] of rangesIn(bytes, NAME_START)) {
     const { name, hold } = parse(bytes.toString('utf8', from, to));
     if (name === undefined || hold === undefined) continue;
     firstEnd ??= hold.until;
-    if (credentialOf(hold) === credential) remove(credential, hold.until, { except: [name] });
+    if (shareOfHold(hold) === share) remove(share, hold.until, { except: [name] });
     else kept.push(bytes.subarray(from, to + 1));
   }
   if (isCut) remove(EARLIER_FILES, firstEnd ?? spans.at(-1)?.until ?? 0, { exceptPrefixes: [''] });

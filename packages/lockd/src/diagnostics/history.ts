@@ -25,13 +25,15 @@ import {
   type Records,
   type Span,
   search,
+  shareOf,
   spanLine,
 } from './history-lines.ts';
 import { NameCover } from './name-cover.ts';
+import { isKeyExpiry } from './redis-traffic.ts';
 
 /**
- * The rate limit for history records. It applies to each credential and kind of record, so that frequent events cannot
- * displace rare ones.
+ * The rate limit for history records. It applies to each share (see `shareOf`) and kind of record, so that frequent
+ * events cannot displace rare ones.
  */
 const LINES_PER_SECOND = 10;
 const BURST_LINES = 2000;
@@ -47,7 +49,7 @@ const FLUSH_MS = 1000;
  */
 const BUSY_SPAN_MS = 60_000;
 const IDLE_SPAN_MS = 600_000;
-/** Maximum length of the lines that wait for a slow disk, in UTF-16 code units. One credential may use a quarter. */
+/** Maximum length of the lines that wait for a slow disk, in UTF-16 code units. One share may use a quarter. */
 const MAX_PENDING_LENGTH = 16_777_216;
 /** Maximum length of the metadata keys and values in one line, in UTF-16 code units. */
 const MAX_METADATA_LENGTH = 600;
@@ -57,7 +59,7 @@ const MAX_WAITING_SEARCHES = 16;
 
 type Kind = 'lost' | 'long' | 'contended';
 
-/** A credential's rate limit state: for each kind of record, the time at which its token bucket will be full again. */
+/** A share's rate limit state: for each kind of record, the time at which its token bucket will be full again. */
 type Budget = Record<Kind, number> & { pendingLength: number };
 
 /** One node's answer to a history query. `current` is null if the node has not caught up with the leader. */
@@ -66,6 +68,8 @@ export interface NodeHistory extends Records {
   /** `currentCount` and `index` are absent before 0.4.0. `index` is the last log entry that the node had applied. */
   readonly currentCount?: number;
   readonly index?: number;
+  /** Whether the node separates key expiries from losses. Absent before 0.5.0. */
+  readonly marksKeyExpiries?: true;
 }
 
 export interface HistoryDependencies {
@@ -94,7 +98,7 @@ interface OpenSpan {
  */
 export class History {
   readonly #dependencies: HistoryDependencies;
-  /** The rate limit state of each credential. Clients without a credential share one entry. */
+  /** The rate limit state of each share. */
   readonly #budgets = new Map<string, Budget>();
   /**
    * For each holder, the log index at which it got its current lock mode, if the lock table does not store that index.
@@ -103,6 +107,8 @@ export class History {
   readonly #periods = new WeakMap<LockRequest, { readonly index: number; readonly isSequel: boolean }>();
   readonly #expired = new WeakSet<Session>();
   #span: OpenSpan | undefined;
+  /** When the rate limit last dropped a record other than a key expiry. */
+  #lockDroppedAt = -1;
   #pending = '';
   #flushAtMs = 0;
   #writing: Promise<void> | undefined;
@@ -200,9 +206,11 @@ export class History {
     const waitedMs = waiter === undefined ? 0 : until - this.#startOf(Math.abs(waiter.order), until).since;
     if (!isDue && heldMs <= LONG_MS && waitedMs <= LONG_MS) return false;
     const kind = isLost || heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
-    const budget = this.#budgetOf(valueIn(part.session.identity, 'credential') ?? '');
+    const isExpiry = cause === 'lease-expired' && isKeyExpiry(part, cause);
+    const budget = this.#budgetOf(shareOf(valueIn(part.session.identity, 'credential'), isExpiry));
     if (!spend(budget, kind, times.nowMs)) {
       this.#drop(part.name, until);
+      if (!isExpiry) this.#lockDroppedAt = Math.max(until, this.#span?.since ?? 0);
       return true;
     }
     const { ending } = part.session;
@@ -211,6 +219,7 @@ export class History {
       ...start,
       until,
       cause,
+      ...(isExpiry && { isKeyExpiry: true }),
       waiters: (queue?.count ?? 0) - (stealer === undefined ? 0 : 1),
       waitedMs,
       ...(force && forceOf(force, stealer)),
@@ -236,9 +245,9 @@ export class History {
     return { since: Math.min(since, table.timeOf(index) ?? since), isApproximate: true };
   }
 
-  #budgetOf(credential: string): Budget {
-    const budget = this.#budgets.get(credential) ?? { lost: 0, long: 0, contended: 0, pendingLength: 0 };
-    this.#budgets.set(credential, budget);
+  #budgetOf(share: string): Budget {
+    const budget = this.#budgets.get(share) ?? { lost: 0, long: 0, contended: 0, pendingLength: 0 };
+    this.#budgets.set(share, budget);
     return budget;
   }
 
@@ -246,10 +255,10 @@ export class History {
   #takePending(): string {
     const lines = this.#pending;
     this.#pending = '';
-    for (const [credential, budget] of this.#budgets) {
+    for (const [share, budget] of this.#budgets) {
       budget.pendingLength = 0;
       if (Math.max(budget.lost, budget.long, budget.contended) <= this.#dependencies.times.nowMs)
-        this.#budgets.delete(credential);
+        this.#budgets.delete(share);
     }
     return lines;
   }
@@ -314,7 +323,8 @@ export class History {
   #closed(): Span | undefined {
     if (this.#span === undefined) return undefined;
     const { since, until, dropped } = this.#span;
-    return { since, until, ...dropped.toJSON() };
+    const hasAllLosses = !dropped.isEmpty && this.#lockDroppedAt < since;
+    return { since, until, ...dropped.toJSON(), ...(hasAllLosses && { hasAllLosses }) };
   }
 
   /** Discards the unwritten lines and the current span, so that their period is reported as a gap. */
@@ -371,6 +381,7 @@ export class History {
     // instead of in neither.
     const now = {
       index: table.index,
+      marksKeyExpiries: true as const,
       ...(times.isLive && query.search === undefined ? this.#current(query) : { current: null }),
     };
     if (store === undefined) return { ...now, holds: [], covered: [] };

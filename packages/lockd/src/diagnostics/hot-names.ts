@@ -3,6 +3,7 @@ import { MODE } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { type LockRequest, partsOf } from '../lock-table/state/lock-request.ts';
 import type { WaitQueue } from '../lock-table/state/name-record.ts';
+import type { PollCounts } from '../peers/health-report.ts';
 import type { Clock } from '../support/clock.ts';
 import type { EntryTimes } from '../support/entry-times.ts';
 
@@ -10,7 +11,7 @@ import type { EntryTimes } from '../support/entry-times.ts';
 const INTERVAL_MS = 10_000;
 const INTERVALS = 6;
 /**
- * When a `Tally` (per-lock statistics) is trimmed, it keeps this many top lock names for each of its three statistics.
+ * When a `Tally` (per-lock statistics) is trimmed, it keeps this many top lock names for each of its statistics.
  * It is trimmed when it has twice as many names as it would keep.
  */
 const KEPT_PER_SUM = 64;
@@ -40,14 +41,19 @@ const SHORT_QUEUE_WEIGHT = 61;
 const STANDBYS_PASSED = 16;
 /** Number of name hashes that `RecentNames` keeps. Must be a power of two. */
 const RECENT_NAMES = 16_384;
+/** Polls bypass the log, so a node sends its peers the counts of this many names and prefixes, at most this often. */
+const SHARED_POLLS = 32;
+const SHARE_INTERVAL_MS = 1000;
 
 interface Sums {
   waitMs: number;
   grants: number;
   busy: number;
+  polls: number;
 }
 
-const SUMS = ['waitMs', 'grants', 'busy'] as const;
+const SUMS = ['waitMs', 'grants', 'busy', 'polls'] as const;
+const NO_SUMS: Readonly<Sums> = { waitMs: 0, grants: 0, busy: 0, polls: 0 };
 
 const ORDERS: Readonly<Record<TopOrder, (a: TopRow, b: TopRow) => number>> = {
   wait: (a, b) => b.waitMs - a.waitMs || b.waiting - a.waiting || b.busy - a.busy || b.grants - a.grants,
@@ -106,7 +112,7 @@ class Tally {
     let sums = this.sums.get(name);
     if (sums === undefined) {
       if (this.sums.size >= 2 * SUMS.length * KEPT_PER_SUM) this.#trim();
-      sums = { waitMs: 0, grants: 0, busy: 0, recurs: this.#recent.add(name), isPartial: this.isTrimmed };
+      sums = { waitMs: 0, grants: 0, busy: 0, polls: 0, recurs: this.#recent.add(name), isPartial: this.isTrimmed };
       this.sums.set(name, sums);
     }
     sums[sum] += sums[sum] > 0 ? weight * amount : amount;
@@ -162,6 +168,7 @@ class Interval {
   readonly grants: Sampler;
   readonly waits: Sampler;
   readonly busy: Sampler;
+  hasPolls = false;
 
   constructor(number: number, recent: RecentNames) {
     this.number = number;
@@ -209,8 +216,11 @@ export class HotNames {
   readonly #recent = new RecentNames();
   #current = new Interval(0, this.#recent);
   #intervals: readonly Interval[] = [this.#current];
+  readonly #peerPolls: () => readonly PollCounts[];
+  #shared: { readonly atMs: number; readonly counts: PollCounts } | undefined;
 
-  constructor(clock: Clock, times: EntryTimes, table: LockTable) {
+  constructor(clock: Clock, times: EntryTimes, table: LockTable, peerPolls: () => readonly PollCounts[]) {
+    this.#peerPolls = peerPolls;
     this.#clock = clock;
     this.#times = times;
     this.#table = table;
@@ -245,6 +255,39 @@ export class HotNames {
     if (weight > 0) this.#current.add(name, 'busy', 1, weight);
   }
 
+  polled(name: string): void {
+    this.advance(this.#clock.nowMs());
+    this.#current.hasPolls = true;
+    const weight = this.#current.busy.next(1);
+    if (weight > 0) this.#current.add(name, 'polls', 1, weight);
+  }
+
+  /** Returns the polls of a name at all members. */
+  pollCount(name: string): number {
+    this.advance(this.#clock.nowMs());
+    let count = 0;
+    for (const { names } of this.#intervals) count += names.sums.get(name)?.polls ?? 0;
+    for (const { names } of this.#peerPolls()) count += names.find(([each]) => each === name)?.[1] ?? 0;
+    return count;
+  }
+
+  /** Returns what was polled most at this node, or undefined if nothing was. */
+  ownPolls(): PollCounts | undefined {
+    const nowMs = this.#clock.nowMs();
+    this.advance(nowMs);
+    if (!this.#intervals.some(({ hasPolls }) => hasPolls)) return undefined;
+    const most = (tally: keyof PollCounts): [string, number][] => {
+      const counts = new Map<string, number>();
+      for (const interval of this.#intervals)
+        for (const [name, { polls }] of interval[tally].sums)
+          if (polls > 0) counts.set(name, (counts.get(name) ?? 0) + polls);
+      return [...counts].sort(([, a], [, b]) => b - a).slice(0, SHARED_POLLS);
+    };
+    if (this.#shared === undefined || nowMs - this.#shared.atMs >= SHARE_INTERVAL_MS)
+      this.#shared = { atMs: nowMs, counts: { names: most('names'), prefixes: most('prefixes') } };
+    return this.#shared.counts;
+  }
+
   /**
    * Returns the report for `lockd top`, for the locks under `prefix`. Each of its three lists has at most `limit` rows.
    */
@@ -261,13 +304,19 @@ export class HotNames {
         name,
         waitMs: (row?.waitMs ?? 0) + Math.round(sums.waitMs),
         grants: (row?.grants ?? 0) + sums.grants,
-        busy: (row?.busy ?? 0) + sums.busy,
+        busy: (row?.busy ?? 0) + sums.busy + sums.polls,
         waiting: (row?.waiting ?? 0) + waiting,
+        // Concurrent attempts share one read, and Redlock reads twice for each attempt.
+        ...((sums.polls > 0 || row?.estimates !== undefined) && { estimates: ['busy'] }),
       });
     };
     for (const interval of this.#intervals) {
       for (const [name, sums] of interval.names.sums) add(names, name, sums);
       for (const [name, sums] of interval.prefixes.sums) add(prefixes, name, sums);
+    }
+    for (const peer of this.#peerPolls()) {
+      for (const [name, polls] of peer.names) add(names, name, { ...NO_SUMS, polls });
+      for (const [name, polls] of peer.prefixes) add(prefixes, name, { ...NO_SUMS, polls });
     }
     const waitedMs = (waiter: LockRequest | undefined): number =>
       waiter === undefined ? windowMs : Math.min(this.#times.ageOf(Math.abs(waiter.order), nowMs), windowMs);
@@ -297,7 +346,7 @@ export class HotNames {
       // one.
       const [oldest, newest] = [endOf(queue, 'head'), endOf(queue, 'tail')];
       const waitMs = (count * (waitedMs(oldest ?? newest) + waitedMs(newest ?? oldest))) / 2;
-      const [sums, ownPrefix] = [{ waitMs, grants: 0, busy: 0 }, prefixOf(name)];
+      const [sums, ownPrefix] = [{ ...NO_SUMS, waitMs }, prefixOf(name)];
       if (!isShort) add(names, name, sums, count);
       add(prefixes, ownPrefix, sums, count);
       if (length <= 2 && oldest !== undefined && newest !== undefined) continue;
@@ -315,6 +364,7 @@ export class HotNames {
           if (!isCounted || areQueuesSkipped || averaged[tally].has(row.name)) estimates.push('waitMs');
           if (areQueuesSkipped) estimates.push('waiting');
           if (!isCounted) estimates.push('grants', 'busy');
+          else estimates.push(...(row.estimates ?? []));
           return estimates.length === 0 ? row : { ...row, estimates };
         });
     const withHolder = <Row extends StandbyRow>(row: Row): Row => {

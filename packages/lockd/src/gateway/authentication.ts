@@ -2,7 +2,7 @@
  * Decides who may use the client port, for WebSocket and HTTP alike. `ClientPolicy` checks the certificate and the
  * origin of a connection. `Authenticator` then checks the auth token or the access file, and returns the `Caller` of all requests.
  */
-import type { Member } from '@lockd/client/protocol';
+import { type Member, printableJson } from '@lockd/client/protocol';
 import { asksForToken, siteOf, type TokenSettings } from '../config/config.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
@@ -12,7 +12,16 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { hostProblem, type KnownOrigins, originProblem } from './browser-origin.ts';
 import type { ClientTokens } from './credentials.ts';
-import { RefusalLog } from './refusal-log.ts';
+import { type AuthFailure, RefusalLog } from './refusal-log.ts';
+
+/** A client certificate that has failed verification. It explains a refusal, and proves nothing. */
+export interface InvalidCertificate {
+  readonly subject: string;
+  /** OpenSSL's reason, such as `CERT_HAS_EXPIRED`. It may concern any certificate of the chain. */
+  readonly code: string;
+  readonly validFrom: string;
+  readonly validTo: string;
+}
 
 /** What the listener knows about the sender of an HTTP request or a WebSocket handshake. */
 export interface SocketRequest {
@@ -20,6 +29,7 @@ export interface SocketRequest {
   readonly isCertified: boolean;
   /** Subject of the certificate that the client has presented. */
   readonly certificate: string | undefined;
+  readonly invalidCertificate?: InvalidCertificate | undefined;
   /** IP address of the other end. */
   readonly address: string | undefined;
   /** Whether the connection was accepted beyond the listener's connection limit. */
@@ -34,6 +44,8 @@ export interface SocketRequest {
 export interface Arrival extends Pick<Caller, 'address' | 'certificate' | 'isForeignPage'> {
   /** Why the connection is refused. It is sent to the client. Undefined if it is not refused. */
   readonly refusal?: string | undefined;
+  /** The cause of `refusal`, for the log and the status. */
+  readonly failure?: { readonly cause: AuthFailure; readonly subject?: string };
   /**
    * Whether the connection was accepted beyond the connection limit. Such a connection cannot open a session or acquire
    * a lock. Default: false.
@@ -51,11 +63,33 @@ const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by 
 export const NO_SECRET =
   "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's secrets";
 
+type Refusal = Pick<Arrival, 'refusal' | 'failure'>;
+
+function certificateRefusal(certificate: InvalidCertificate | undefined, wallMs: number): Refusal {
+  if (certificate === undefined) return { refusal: NOT_CERTIFIED, failure: { cause: 'no-certificate' } };
+  const { subject, code, validFrom, validTo } = certificate;
+  const refused = (cause: AuthFailure, problem: string): Refusal => ({
+    refusal: `the TLS client certificate ${printableJson(subject)} ${problem}`,
+    failure: { cause, subject },
+  });
+  if (code === 'CERT_HAS_EXPIRED')
+    // oxlint-disable-next-line no-restricted-globals -- only parses a time
+    return Date.parse(validTo) <= wallMs
+      ? refused('expired-certificate', `expired on ${validTo}: renew it (\`tls.cert\`, --tls-cert)`)
+      : refused('expired-certificate', 'is signed by a CA whose certificate has expired: renew that');
+  if (code === 'CERT_NOT_YET_VALID')
+    return refused('early-certificate', `(valid from ${validFrom}) or its CA is not valid yet: check the clocks`);
+  if (code === 'INVALID_PURPOSE')
+    return refused('untrusted-certificate', 'is not issued for clients: it needs the extended key usage clientAuth');
+  return refused('untrusted-certificate', `is not trusted (${code}): ${NOT_CERTIFIED}`);
+}
+
 export type PolicySettings = TokenSettings & Pick<NodeConfiguration, 'clientTls' | 'secret' | 'allowOrigins'>;
 
 export class ClientPolicy {
-  /** The error message for a client without a trusted certificate. Undefined if clients need no certificate. */
-  readonly #uncertified: string | undefined;
+  readonly #hasSecret: boolean;
+  readonly #hasCa: boolean;
+  readonly #clock: Clock;
   /**
    * Whether the Origin and Host headers are checked. With auth tokens they are not, because a foreign web page has no
    * auth token.
@@ -64,9 +98,11 @@ export class ClientPolicy {
   readonly #allowed: readonly string[];
   readonly #members: () => readonly Member[];
 
-  constructor(settings: PolicySettings, members: () => readonly Member[]) {
+  constructor(settings: PolicySettings, members: () => readonly Member[], clock: Clock) {
     const { secret, clientTls, allowOrigins = [] } = settings;
-    this.#uncertified = secret !== undefined ? NO_SECRET : clientTls?.ca === undefined ? undefined : NOT_CERTIFIED;
+    this.#hasSecret = secret !== undefined;
+    this.#hasCa = clientTls?.ca !== undefined;
+    this.#clock = clock;
     this.#checksPages = !asksForToken(settings);
     this.#allowed = allowOrigins.flatMap((site) => siteOf(site) ?? []);
     this.#members = members;
@@ -78,7 +114,7 @@ export class ClientPolicy {
       address,
       certificate,
       isVisitor: isOverflow,
-      refusal: this.#refusal(sender, false),
+      ...this.#refusal(sender, false),
       isForeignPage: this.#isForeignPage(sender),
     };
   }
@@ -91,7 +127,7 @@ export class ClientPolicy {
       address,
       certificate,
       isVisitor: isOverflow,
-      refusal,
+      ...refusal,
       allowedOrigin,
       isForeignPage: this.#isForeignPage(sender),
     };
@@ -106,11 +142,16 @@ export class ClientPolicy {
    * Returns why the request is refused, or undefined. `mayOmitOrigin` is true if a browser could have sent this request
    * without an origin.
    */
-  #refusal({ isCertified, origin, host }: SocketRequest, mayOmitOrigin: boolean): string | undefined {
-    if (!isCertified && this.#uncertified !== undefined) return this.#uncertified;
+  #refusal(
+    { isCertified, invalidCertificate, origin, host }: SocketRequest,
+    mayOmitOrigin: boolean,
+  ): Refusal | undefined {
+    if (!isCertified && this.#hasSecret) return { refusal: NO_SECRET, failure: { cause: 'secret' } };
+    if (!isCertified && this.#hasCa) return certificateRefusal(invalidCertificate, this.#clock.wallMs());
     if (!this.#checksPages || (origin === undefined && !mayOmitOrigin)) return undefined;
     const known: KnownOrigins = { host, members: this.#members(), allowed: this.#allowed };
-    return origin === undefined ? hostProblem(known) : originProblem(origin, known);
+    const refusal = origin === undefined ? hostProblem(known) : originProblem(origin, known);
+    return refusal === undefined ? undefined : { refusal, failure: { cause: 'origin' } };
   }
 }
 
@@ -124,15 +165,15 @@ export interface AuthenticatorDependencies {
 }
 
 export class Authenticator {
+  readonly refusedClients: RefusalLog;
   readonly #tokens: ClientTokens | undefined;
   readonly #accessFile: AccessFile | undefined;
-  readonly #log: RefusalLog;
   readonly #refused: Counter;
 
   constructor({ clock, log, metrics, clientTokens, accessFile }: AuthenticatorDependencies) {
     this.#accessFile = accessFile;
     this.#tokens = clientTokens;
-    this.#log = new RefusalLog(log, clock);
+    this.refusedClients = new RefusalLog(log, clock);
     this.#refused = metrics.counter(
       'lockd_refused_unauthorized_total',
       'Connections and HTTP requests refused because of their auth token, certificate or origin.',
@@ -184,9 +225,17 @@ export class Authenticator {
     return undefined;
   }
 
-  /** Counts and logs a refused client. */
-  noteRefused({ address }: Pick<Caller, 'address'>): void {
+  /** Counts and logs a refused client. `credentials` is empty if it sent no auth token. */
+  noteRefused(arrival: Arrival, credentials = ''): void {
+    const { address, certificate, failure } = arrival;
     this.#refused.add();
-    this.#log.refused(address);
+    this.refusedClients.refused(this.#causeOf(arrival, credentials), address, failure?.subject ?? certificate);
+  }
+
+  #causeOf(arrival: Arrival, credentials: string): AuthFailure {
+    if (arrival.failure !== undefined) return arrival.failure.cause;
+    if (credentials !== '') return 'wrong-token';
+    if (this.certificateProblem(arrival) === undefined) return 'no-token';
+    return arrival.isForeignPage === true ? 'origin' : 'unlisted-certificate';
   }
 }

@@ -43,6 +43,7 @@ import { ClusterView } from './cluster-view.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
 import type { ClientTokens } from './credentials.ts';
 import { HttpApi } from './http/api.ts';
+import type { RefusalLog } from './refusal-log.ts';
 
 /** Number of messages between two readings of the clock. */
 const MESSAGES_PER_CLOCK_CHECK = 16;
@@ -115,6 +116,7 @@ export class Gateway {
   readonly memory: MemoryGuard;
   readonly records: RecordAdmission;
   readonly refusals: Refusals;
+  readonly refusedClients: RefusalLog;
   readonly http: HttpApi;
   readonly #dependencies: GatewayDependencies;
   readonly #reads: Reads;
@@ -153,6 +155,7 @@ export class Gateway {
     this.#framesSent = metrics.counter('lockd_frames_sent_total', 'WebSocket frames sent to clients.');
     this.#requests = metrics.counter('lockd_requests_total', 'Messages and HTTP API requests received from clients.');
     this.#authenticator = new Authenticator(dependencies);
+    this.refusedClients = this.#authenticator.refusedClients;
     this.#announcedLevel = table.level;
     const common = { self, clock, turns, driver, peers };
     this.route = new CommandRoute({
@@ -344,8 +347,8 @@ export class Gateway {
     connection.reject(TOO_MANY);
   }
 
-  #refuse(connection: Connection, reason: string): void {
-    this.#authenticator.noteRefused(connection.caller);
+  #refuse(connection: Connection, reason: string, credentials?: string): void {
+    this.#authenticator.noteRefused(connection.caller, credentials);
     connection.fail('LOCKD_UNAUTHORIZED', reason);
   }
 
@@ -553,7 +556,7 @@ export class Gateway {
       // as a refusal.
       if (credentials === '' && hello.client === PAGE_CLIENT)
         connection.fail('LOCKD_UNAUTHORIZED', 'Enter an auth token.');
-      else if (credentials !== '') this.#refuse(connection, WRONG_CREDENTIALS);
+      else if (credentials !== '') this.#refuse(connection, WRONG_CREDENTIALS, credentials);
       else this.#refuse(connection, this.#authenticator.certificateProblem(connection.caller) ?? NO_CREDENTIALS);
       return;
     }

@@ -4,14 +4,17 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { SecretTls } from '@lockd/client/node';
+import { shortened } from '@lockd/client/protocol';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../security/certificates.ts';
-import type { SocketRequest } from './authentication.ts';
+import type { InvalidCertificate, SocketRequest } from './authentication.ts';
 
 /** Idle time after which TCP keep-alive probes a connection, and closes it if there is no response. */
 const KEEP_ALIVE_AFTER_MS = 60_000;
+/** Anyone can present an invalid certificate, and its subject is logged. */
+const MAX_INVALID_SUBJECT_LENGTH = 200;
 
 /** Thrown if a port cannot be listened on. */
 export class ListenError extends Error {
@@ -168,18 +171,23 @@ export class Listener {
 }
 
 /** Caches each connection's client certificate, because reading it for every request would be slow. */
-const identities = new WeakMap<Socket, Pick<SocketRequest, 'isCertified' | 'certificate'>>();
+const identities = new WeakMap<Socket, Pick<SocketRequest, 'isCertified' | 'certificate' | 'invalidCertificate'>>();
 
 function senderOf({ headers, socket }: IncomingMessage, streams: Streams): SocketRequest {
   let identity = identities.get(socket);
   if (identity === undefined) {
     const certificate = certificateOf(socket as Partial<TLSSocket>);
-    identity = { isCertified: certificate !== undefined, certificate: subjectOf(certificate) };
+    identity = {
+      isCertified: certificate !== undefined,
+      certificate: subjectOf(certificate),
+      invalidCertificate: invalidCertificateOf(socket as Partial<TLSSocket>),
+    };
     identities.set(socket, identity);
   }
   return {
     isCertified: identity.isCertified,
     certificate: identity.certificate,
+    invalidCertificate: identity.invalidCertificate,
     address: socket.remoteAddress,
     isOverflow: streams.isOverflow(socket),
     origin: headers.origin,
@@ -223,6 +231,18 @@ function normalizeTarget(request: IncomingMessage): void {
  */
 function certificateOf(stream: Partial<TLSSocket>): X509Certificate | undefined {
   return stream.authorized === true ? stream.getPeerX509Certificate?.() : undefined;
+}
+
+function invalidCertificateOf(stream: Partial<TLSSocket>): InvalidCertificate | undefined {
+  const certificate = stream.authorized === false ? stream.getPeerX509Certificate?.() : undefined;
+  return (
+    certificate && {
+      subject: shortened(subjectOf(certificate) ?? '', MAX_INVALID_SUBJECT_LENGTH),
+      code: String(stream.authorizationError),
+      validFrom: certificate.validFrom,
+      validTo: certificate.validTo,
+    }
+  );
 }
 
 /** Returns the subject in one line. It may be missing, because a certificate can have other names instead. */

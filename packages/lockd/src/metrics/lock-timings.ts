@@ -20,6 +20,7 @@ export class LockTimings {
   readonly #waits: Histogram;
   readonly #holds: Histogram;
   readonly #released: Counter;
+  readonly #keyExpiries: Counter;
   readonly #lost: ReadonlyMap<EndReason, Counter>;
 
   constructor(metrics: MetricsRegistry, clock: Clock, table: LockTable, times: EntryTimes) {
@@ -44,6 +45,10 @@ export class LockTimings {
       );
     this.#released = ended('released');
     this.#lost = new Map(LOSS_CAUSES.map((cause) => [cause, ended(cause)]));
+    this.#keyExpiries = metrics.counter(
+      'lockd_redis_key_expiries_total',
+      'Keys of the Redis adapter that expired without a heartbeat, such as cooldowns. lockd_holds_ended_total includes them in the cause lease-expired.',
+    );
     metrics.gauge(
       'lockd_oldest_waiter_seconds',
       'Age of the oldest waiting request, or 0 if there is none. Only the leader exports it.',
@@ -60,6 +65,10 @@ export class LockTimings {
     // If a client closes its session cleanly, count its locks as released, not as lost.
     (reason === undefined || !isUnclean ? this.#released : this.#lost.get(reason))?.add();
     this.#observe(this.#holds, request.grantIndex);
+  }
+
+  keyExpired(): void {
+    if (this.isLeader) this.#keyExpiries.add();
   }
 
   #observe(histogram: Histogram, beganIndex: number): void {

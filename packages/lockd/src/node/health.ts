@@ -2,9 +2,10 @@ import type { Condition, ConditionCode, Member, NodeStatus } from '@lockd/client
 import { membersOf, type NodeId, type RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
 import type { Autopilot } from '../cluster/autopilot.ts';
+import type { RefusalLog } from '../gateway/refusal-log.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
-import { encodeHealthReport } from '../peers/health-report.ts';
+import { encodeHealthReport, type PollCounts } from '../peers/health-report.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
@@ -38,14 +39,16 @@ export interface HealthDependencies {
   readonly addresses: PeerAddresses;
   readonly guard: Pick<SplitBrainGuard, 'alarms' | 'bootstrapWarning'>;
   readonly software: NodeVersion;
-  readonly vitals: Pick<Vitals, 'status'>;
+  readonly vitals: Pick<Vitals, 'status' | 'latencies'>;
+  readonly polls: () => PollCounts | undefined;
   /** Returns the parts of the client gateway that report health. A function, because the gateway is created later. */
   readonly gateway: () => {
     readonly memory: Pick<MemoryGuard, 'whyFull'>;
     readonly records: Pick<RecordAdmission, 'conditions' | 'usage'>;
     readonly refusals: Pick<Refusals, 'conditions' | 'count'>;
+    readonly refusedClients: Pick<RefusalLog, 'conditions'>;
   };
-  readonly sink: { readonly lostCount: number };
+  readonly sink: { readonly lostCount: number; readonly keyExpiryCount: number };
   /** Returns the problems with the certificate and auth token files (see `ServiceEnvironment`). */
   readonly fileConditions?: ((isAsked: boolean) => readonly Condition[]) | undefined;
   /** Process id to report in the status. */
@@ -168,7 +171,7 @@ export class Health implements StatusSource {
   /** Returns everything that is wrong with this node, the worst first. With `isAsked`, files are checked now instead of at their next reload. */
   conditions(isAsked = false): Condition[] {
     const { gateway, accessFile, fileConditions } = this.#dependencies;
-    const { records, refusals } = gateway();
+    const { records, refusals, refusedClients } = gateway();
     const noLocks = this.#whyNoLocks();
     const lasting = [
       ...(noLocks === undefined ? [] : [noLocks]),
@@ -179,20 +182,25 @@ export class Health implements StatusSource {
     ];
     const isExplained = ({ code, credential }: Condition): boolean =>
       lasting.some((each) => each.code === (LASTING_FORMS[code] ?? code) && each.credential === credential);
-    return [...lasting, ...refusals.conditions().filter((each) => !isExplained(each))];
+    return [...lasting, ...refusals.conditions().filter((each) => !isExplained(each)), ...refusedClients.conditions()];
   }
 
   /** Returns the encoded `HealthReport` for the peers. */
   report(): string {
-    const { driver, gateway, accessFile } = this.#dependencies;
+    const { driver, gateway, accessFile, vitals, polls } = this.#dependencies;
     // Do not report an election or a normal startup as a problem: either ends before the next report reaches the peers.
     const isStarting =
       driver.condition() === 'joining' && !driver.isFounding() && !driver.isDisowned() && !driver.isApart();
     const isBrief = ({ code }: Condition): boolean => code === 'no-leader' || (code === 'not-serving' && isStarting);
+    const { syncMs, eventLoopDelayMs } = vitals.latencies();
     return encodeHealthReport({
       conditions: this.conditions().filter((each) => !isBrief(each)),
       refusedCount: gateway().refusals.count,
       accessFileHash: accessFile?.status.hash ?? null,
+      // Rounded, because every change sends the whole report again.
+      syncMs: syncMs === null ? undefined : Number(syncMs.toFixed(syncMs < 10 ? 1 : 0)),
+      eventLoopDelayMs: 5 * Math.round((eventLoopDelayMs ?? 0) / 5),
+      polls: polls(),
     });
   }
 

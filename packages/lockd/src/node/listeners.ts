@@ -65,7 +65,7 @@ export function listenForClients(
   otherProtocol?: string,
 ): Promise<Listener> {
   const { listenClient, secret } = configuration;
-  const policy = new ClientPolicy(configuration, () => served.status().members);
+  const policy = new ClientPolicy(configuration, () => served.status().members, clock);
   const shares = connectionShares(openFilesLimit());
   return Listener.open({
     address: listenClient,

@@ -1,5 +1,5 @@
 import type { Condition, NodeStatus } from '@lockd/client/protocol';
-import { type NodeId, nodeId, type Random } from '@lockd/raft';
+import { membersOf, type NodeId, nodeId, type Random } from '@lockd/raft';
 import {
   bootstrapHash,
   type DriverOptions,
@@ -293,6 +293,7 @@ export async function openParts(
       refusedCount: (): number => gateway.refusals.count,
     }),
     gateway: (): Gateway => gateway,
+    polls: () => activity.hotNames.ownPolls(),
     sink,
     fileConditions: environment.fileConditions,
     pid,
@@ -317,7 +318,15 @@ export async function openParts(
     'Unix time at which a backup was last taken from this node, or 0 if none was since it started.',
     () => backups.lastBackupMs / 1000,
   );
-  const activity = new Activity({ clock, log, table, electionTimeoutMs, store: environment.historyStore });
+  const activity = new Activity({
+    clock,
+    log,
+    table,
+    electionTimeoutMs,
+    store: environment.historyStore,
+    peerPolls: () =>
+      [...membersOf(driver.status().configuration)].flatMap((member) => transport.healthOf(member)?.polls ?? []),
+  });
   const histories = new ClusterHistory({ self, clock, own: activity.history, peers: transport });
   const operations = new Operations({
     clock,
@@ -345,6 +354,8 @@ export async function openParts(
     reports: {
       top: (prefix, order, limit, isVisible) => activity.hotNames.report(prefix, order, limit, isVisible),
       history: (members, query) => histories.collect(members, query),
+      foundTaken: (name, reader) => activity.foundTaken(name, reader),
+      pollCount: (name) => activity.hotNames.pollCount(name),
     },
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,

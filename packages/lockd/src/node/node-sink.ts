@@ -1,5 +1,6 @@
 import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import type { Activity } from '../diagnostics/activity.ts';
+import { isKeyExpiry } from '../diagnostics/redis-traffic.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
@@ -26,6 +27,8 @@ export class NodeSink implements TableSink, StateMachineEvents {
   nowMs = 0;
   /** Number of locks that their holder lost without releasing them. */
   lostCount = 0;
+  /** The key expiries among `lostCount`. */
+  keyExpiryCount = 0;
   readonly #grants: Counter;
   readonly #leases: LeaseManager;
   readonly #clock: Pick<Clock, 'nowMs'>;
@@ -56,6 +59,10 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
     if (reason !== undefined && isUnclean) this.lostCount++;
+    if (isKeyExpiry(request, reason)) {
+      this.keyExpiryCount++;
+      this.timings?.keyExpired();
+    }
     this.activity?.holdEnded(request, reason, isUnclean, force);
     this.timings?.holdEnded(request, reason, isUnclean);
   }
@@ -75,6 +82,14 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   foundBusy(name: string): void {
     this.activity?.foundBusy(name);
+  }
+
+  redisExtended(lock: Session, by: Session): void {
+    this.activity?.polls.extended(lock, by);
+  }
+
+  redisRefused(lock: Session, to: Session): void {
+    this.activity?.polls.refused(lock, to);
   }
 
   sessionOpened(session: number, nonce: string, ttlMs: number): void {

@@ -47,6 +47,14 @@ export class Vitals {
   }
 
   status(members: readonly Member[]): Pick<NodeStatus, 'syncMs' | 'eventLoopDelayMs' | 'freeBytes' | 'memberViews'> {
+    return {
+      ...this.latencies(),
+      freeBytes: this.#dependencies.driver.freeBytes ?? null,
+      memberViews: members.map(({ name }) => this.#viewOf(name as NodeId)),
+    };
+  }
+
+  latencies(): { readonly syncMs: number | null; readonly eventLoopDelayMs: number | null } {
     const { driver, timings } = this.#dependencies;
     const { recentMs } = timings.sync;
     // A hung write has no measured duration yet, so report how long it has been pending.
@@ -54,8 +62,6 @@ export class Vitals {
     return {
       syncMs: pendingWriteMs > (recentMs ?? 0) + 1 ? pendingWriteMs : recentMs,
       eventLoopDelayMs: timings.eventLoop.recentMs,
-      freeBytes: driver.freeBytes ?? null,
-      memberViews: members.map(({ name }) => this.#viewOf(name as NodeId)),
     };
   }
 
@@ -70,6 +76,7 @@ export class Vitals {
       roundTripMs: transport.roundTripMs(name),
       ...(name === self && { refusedCount: refusedCount() }),
       ...(report && { conditions: report.conditions, refusedCount: report.refusedCount }),
+      ...(report?.syncMs !== undefined && { syncMs: report.syncMs, eventLoopDelayMs: report.eventLoopDelayMs }),
     };
   }
 

@@ -2,6 +2,9 @@ import { type Condition, shortened } from '@lockd/client/protocol';
 import { isCount } from '../lock-table/commands/shape.ts';
 import { payloadContent } from './app-payload.ts';
 
+/** How often callers of the Redis adapter have polled taken names at one node in the last minute. */
+export type PollCounts = Readonly<Record<'names' | 'prefixes', readonly (readonly [name: string, count: number])[]>>;
+
 /** A node's health, as it sends it to its peers. */
 export interface HealthReport {
   readonly conditions: readonly Condition[];
@@ -9,6 +12,10 @@ export interface HealthReport {
   readonly refusedCount: number;
   /** Null if the node has no access file. */
   readonly accessFileHash: string | null;
+  /** This and the following fields are absent before 0.5.0. */
+  readonly syncMs?: number | undefined;
+  readonly eventLoopDelayMs?: number | undefined;
+  readonly polls?: PollCounts | undefined;
 }
 
 const MAX_CONDITIONS = 64;
@@ -28,10 +35,23 @@ export function encodeHealthReport(report: HealthReport): string {
  * bad one must not close the peer connection.
  */
 export function decodeHealthReport(json: string): HealthReport | undefined {
-  const { conditions, refusedCount, accessFileHash } = (payloadContent(json) ?? {}) as Record<string, unknown>;
+  const content = (payloadContent(json) ?? {}) as Record<string, unknown>;
+  const { conditions, refusedCount, accessFileHash, syncMs, eventLoopDelayMs, polls } = content;
   if (!Array.isArray(conditions) || !isCount(refusedCount)) return undefined;
   if (accessFileHash !== null && typeof accessFileHash !== 'string') return undefined;
-  return { conditions: conditions.slice(0, MAX_CONDITIONS).filter(isCondition), refusedCount, accessFileHash };
+  return {
+    conditions: conditions.slice(0, MAX_CONDITIONS).filter(isCondition),
+    refusedCount,
+    accessFileHash,
+    ...(typeof syncMs === 'number' && typeof eventLoopDelayMs === 'number' && { syncMs, eventLoopDelayMs }),
+    ...(isPollCounts(polls) && { polls }),
+  };
+}
+
+function isPollCounts(value: unknown): value is PollCounts {
+  const { names, prefixes } = (value ?? {}) as Record<string, unknown>;
+  const isRow = (row: unknown): boolean => Array.isArray(row) && typeof row[0] === 'string' && isCount(row[1]);
+  return [names, prefixes].every((rows) => Array.isArray(rows) && rows.every(isRow));
 }
 
 function isCondition(value: unknown): value is Condition {

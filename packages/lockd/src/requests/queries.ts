@@ -50,6 +50,9 @@ export interface Reports {
   top(prefix: string, order: TopOrder, limit: number, isVisible?: NameFilter): TopReport;
   /** Resolves to undefined if too many such requests are in progress. Never rejects. */
   history(members: readonly string[], query: HistoryQuery): Promise<LockHistory | undefined>;
+  /** Called when a Redis read has found the name taken. `reader` is the client's identity. */
+  foundTaken(name: string, reader: readonly string[]): void;
+  pollCount(name: string): number;
 }
 
 export interface StatusSource {
@@ -194,17 +197,24 @@ export class Queries {
 
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#inspect(responder: Responder, id: number, name: string): Answering {
-    const { table, clock } = this.#dependencies;
+    const { table, clock, reports } = this.#dependencies;
     const { info, rows } = inspection(table, storedName(name), clock.wallMs(), 'all');
-    responder.send(['result', id, redacted(info, this.#visibleTo(responder))]);
+    const pollCount = reports.pollCount(info.name);
+    responder.send([
+      'result',
+      id,
+      redacted({ ...info, ...(pollCount > 0 && { pollCount }) }, this.#visibleTo(responder)),
+    ]);
     return rows;
   }
 
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#redisGet(responder: Responder, id: number, name: string): Answering {
-    const { table } = this.#dependencies;
+    const { table, reports } = this.#dependencies;
     const { credential } = responder.caller;
     const entry = table.redisEntry(storedName(name));
+    const [session = 0] = responder.sessions.keys();
+    if (entry !== null) reports.foundTaken(storedName(name), table.identityOf(session));
     // Hide the value from other credentials, because it would let them extend and release the lock.
     const isHidden = entry !== null && credential !== undefined && credentialHolding(table, name) !== credential.name;
     responder.send(['result', id, isHidden ? { ...entry, value: null } : entry]);

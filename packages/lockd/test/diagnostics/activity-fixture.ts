@@ -31,7 +31,14 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
     endOfTurn: () => {},
   };
   const table = tableAt(level);
-  const activity = new Activity({ clock, log: silentLogger, table, electionTimeoutMs: 1e9, store });
+  const activity = new Activity({
+    clock,
+    log: silentLogger,
+    table,
+    electionTimeoutMs: 1e9,
+    store,
+    peerPolls: () => [],
+  });
   const sink = {
     ...SILENT_SINK,
     holdBegan: activity.holdBegan.bind(activity),
@@ -39,6 +46,8 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
     modeChanging: activity.history.modeChanging.bind(activity.history),
     sessionExpiring: activity.history.sessionExpiring.bind(activity.history),
     waitEnded: activity.waitEnded.bind(activity),
+    redisExtended: activity.polls.extended.bind(activity.polls),
+    redisRefused: activity.polls.refused.bind(activity.polls),
   };
   const apply = (command: Command): number => {
     const index = table.index + 1;

@@ -24,7 +24,8 @@ test('a wrong auth token is counted and logged with the client’s address, but 
   await page.next('error', ([, , , code]) => code === 'LOCKD_UNAUTHORIZED');
   await RawClient.connect(clientUrl, { credentials: 'planted-secret' });
   expect(lines.filter((line) => line.includes('refused a client')).map((line) => JSON.parse(line) as unknown)).toEqual([
-    expect.objectContaining({ level: 'warn', address: '127.0.0.1' }),
+    expect.objectContaining({ level: 'warn', address: '127.0.0.1', message: 'refused a client: a wrong auth token' }),
+    expect.objectContaining({ message: 'refused a client: a missing auth token' }),
   ]);
   const metrics = await (await fetch(`${clientUrl.replace('ws:', 'http:')}/metrics`)).text();
   expect(metrics).toContain('\nlockd_refused_unauthorized_total 3\n');
@@ -43,7 +44,7 @@ test('a WebSocket from a web page of an unknown origin is logged and counted as 
   expect(metrics).toContain('\nlockd_refused_unauthorized_total 1\n');
 });
 
-test('a node logs at most ten unauthorized clients a minute, however many it refuses', () => {
+test('a node logs ten unauthorized clients a minute and the first of each other cause, and warns of a cause for a minute', () => {
   const lines: string[] = [];
   const clock = new FakeClock();
   const log = new RefusalLog(
@@ -51,7 +52,8 @@ test('a node logs at most ten unauthorized clients a minute, however many it ref
     clock,
   );
   const guess = (): void => {
-    for (let host = 0; host < 100; host++) for (let times = 0; times < 3; times++) log.refused(`10.0.0.${host}`);
+    for (let host = 0; host < 100; host++)
+      for (let times = 0; times < 3; times++) log.refused('wrong-token', `10.0.0.${host}`);
   };
   guess();
   clock.advance(59_999);
@@ -60,4 +62,13 @@ test('a node logs at most ten unauthorized clients a minute, however many it ref
   clock.advance(1);
   guess();
   expect(lines).toHaveLength(20);
+  clock.advance(30_000);
+  for (const address of ['10.0.1.1', '10.0.1.2']) log.refused('expired-certificate', address, 'CN=a\n\u001b[2J');
+  expect(lines.slice(20)).toEqual([expect.stringContaining(String.raw`10.0.1.1 certificate="CN=a\n\u001b[2J"`)]);
+  const warning = (causes: string) => [{ effect: 'warning', message: expect.stringContaining(`: ${causes}. `) }];
+  expect(log.conditions()).toMatchObject(warning('an expired certificate, a wrong auth token'));
+  clock.advance(30_000);
+  expect(log.conditions()).toMatchObject(warning('an expired certificate'));
+  clock.advance(30_000);
+  expect(log.conditions()).toEqual([]);
 });

@@ -9,6 +9,7 @@ const quiet = (full?: unknown) => ({
     memory: { whyFull: () => full },
     records: { conditions: () => [], usage: () => undefined },
     refusals: { conditions: () => [] },
+    refusedClients: { conditions: () => [] },
   }),
   sink: {},
   guard: { alarms: () => [], bootstrapWarning: () => undefined },

@@ -110,6 +110,8 @@ export class FixtureNode {
       reports: {
         top: () => ({ windowMs: 0, isStale: true, names: [], prefixes: [] }),
         history: async () => undefined,
+        foundTaken: () => {},
+        pollCount: () => 0,
       },
       ...{ self: name, clock, table, leases, turns, driver },
       log,

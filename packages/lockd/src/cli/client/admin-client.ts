@@ -40,6 +40,7 @@ export async function askCluster(
   const stated = { ...statementOf(settings), ...args };
   let request: Readonly<Record<string, unknown>> = stated;
   let noLeader: AdminAnswer | undefined;
+  let isUnauthorized = false;
   const nodes = await knownNodesOf(settings);
   for (const [url, access] of nodes) {
     const connection = new NodeConnection(url, access, realClock);
@@ -48,6 +49,7 @@ export async function askCluster(
       answer = await connection.admin(op, request);
     } catch (error) {
       throwIfDenied(error);
+      isUnauthorized ||= detailsOf(error).code === 'LOCKD_UNAUTHORIZED';
       reasons.push(`${withoutSecrets(url)}: ${reasonOf(error)}`);
       // Mark the next attempt as a retry, because the request may have succeeded. For example, a leader that removes
       // itself can stop before it answers.
@@ -65,6 +67,7 @@ export async function askCluster(
   const isEmbedded = peersOf(settings) !== undefined;
   const remedy = isEmbedded ? EMBEDDED_REMEDY : QUORUM_LOSS_REMEDY;
   if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${remedy}` };
+  if (isUnauthorized) throw new CommandFailure(`authentication has failed (${reasons.join('; ')})`, EXIT.unavailable);
   throw new CommandFailure(
     `no node responds (${reasons.join('; ')}): check ${isEmbedded ? '--peers and --port' : '--endpoints and LOCKD_CREDENTIALS'}`,
     EXIT.unavailable,

@@ -148,6 +148,7 @@ function describeHistory(found: LockHistory, selection: Selection, wallMs: numbe
     lines.push('Current holders are not shown: use lockd ls. For lost locks only, add --lost.');
   if (!isLostOnly)
     lines.push('A hold is not recorded if it lasted at most 1 s, ended normally, and made nobody wait more than 1 s.');
+  else lines.push('Redis keys that expired without a heartbeat, such as cooldowns, are listed only without --lost.');
   for (const gap of gaps.slice(0, GAPS_SHOWN)) {
     if (gap.since > 0) lines.push(`Gap: holds that ended from ${periodText(gap)} may be missing.`);
     else if (holds.some(({ until }) => until < gap.until))
@@ -188,7 +189,8 @@ function holdText(hold: HoldInfo & Pick<PastHold, 'name'>, end: string, endMs: n
 
 function causeText(hold: PastHold): string {
   const { cause, takenBy, ending, forcedBy, isCompleted, waiters, waitedMs } = hold;
-  const known = Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : cause;
+  const general = Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : cause;
+  const known = hold.isKeyExpiry === true ? 'the Redis key expired' : general;
   const what = hold.isOtherNameStolen === true ? 'lost: another lock of the same request was taken by force' : known;
   const statement = metadataWords(ending ?? ({ ...forcedBy } as Record<string, string>)).join(', ');
   const who = takenBy !== undefined ? ` by ${ownerText(takenBy)}` : statement === '' ? '' : ` (${statement})`;

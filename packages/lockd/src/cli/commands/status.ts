@@ -58,13 +58,16 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
   const clusters = clustersIn(status);
   const reachable = status.nodes.filter((node) => node.reachable).length;
   const settingsToCheck = usesPeers ? '--peers and --port' : '--endpoints, and the auth token in LOCKD_CREDENTIALS';
+  const advice = status.nodes.some(({ errorCode }) => errorCode === 'LOCKD_UNAUTHORIZED')
+    ? 'Authentication has failed'
+    : `Check ${settingsToCheck}`;
   const verdict =
     clusters.size > 1
       ? `Error: ${describeClusters(clusters)}.`
       : status.leader !== null
         ? `${status.leader} is the leader in term ${status.term}.`
         : reachable === 0
-          ? `No node returned its status; see the NOTE column. Check ${settingsToCheck}.`
+          ? `No node returned its status; see the NOTE column. ${advice}.`
           : reachable * 2 > status.nodes.length
             ? 'No leader: locks cannot be granted or renewed.'
             : 'The reachable nodes know of no leader. The unreachable nodes may have one.';

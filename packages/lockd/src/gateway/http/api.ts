@@ -137,7 +137,7 @@ export class HttpApi {
   /** Answers a CORS preflight. It is not authenticated, because browsers send no credentials with it. */
   #preflight(exchange: Exchange, arrival: HttpArrival): void {
     if (arrival.allowedOrigin === undefined) {
-      this.#dependencies.authenticator.noteRefused(arrival);
+      this.#dependencies.authenticator.noteRefused({ ...arrival, failure: { cause: 'origin' } });
       exchange.refuse(403, 'LOCKD_UNAUTHORIZED', 'a page of another origin must be listed in --allow-origin');
       return;
     }
@@ -154,7 +154,7 @@ export class HttpApi {
     const credentials = bearerToken(authorization);
     const caller =
       arrival.refusal === undefined ? authenticator.authenticate(arrival, credentials, HTTP_CLIENT) : undefined;
-    if (caller === undefined && credentials !== '') authenticator.noteRefused(arrival);
+    if (caller === undefined && credentials !== '') authenticator.noteRefused(arrival, credentials);
     return (credential) => caller !== undefined && mayKnow(caller.credential, credential);
   }
 
@@ -168,7 +168,7 @@ export class HttpApi {
       exchange.caller = caller;
       return true;
     }
-    authenticator.noteRefused(arrival);
+    authenticator.noteRefused(arrival, credentials);
     if (arrival.refusal === undefined) {
       exchange.response.setHeader('www-authenticate', 'Bearer');
       exchange.refuse(

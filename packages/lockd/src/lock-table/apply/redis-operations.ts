@@ -6,7 +6,7 @@
 import type { RedisEntry } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
 import { forcedBy, valueIn } from '../state/identity.ts';
-import { KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
+import { adapterLockOf, KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
 import { LockRequest, partsOf, type RequestExtra } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
@@ -30,8 +30,13 @@ export function redisAcquire(
     },
   );
   if (result instanceof LockRequest) state.done(session, seq, { token: result.token });
-  else if (result.code === 'LOCKD_BUSY') state.done(session, seq, { token: 0 });
-  else state.refuse(session, seq, result.code, result.message);
+  else if (result.code === 'LOCKD_BUSY') {
+    for (const name of command[at.names]) {
+      const lock = adapterLockOf(state.recordOf(name)?.holder?.session);
+      if (lock !== undefined) state.sink.redisRefused?.(lock, session);
+    }
+    state.done(session, seq, { token: 0 });
+  } else state.refuse(session, seq, result.code, result.message);
 }
 
 /**
@@ -49,7 +54,10 @@ export function redisExtend(state: TableState, session: Session, seq: number, co
     return;
   }
   if (!areWhole(state, session, seq, held, names)) return;
-  for (const lock of new Set(held)) restartLease(state, lock, lock.request as LockRequest, leaseMs);
+  for (const lock of new Set(held)) {
+    restartLease(state, lock, lock.request as LockRequest, leaseMs);
+    state.sink.redisExtended?.(lock, session);
+  }
   state.done(session, seq, { count: names.size });
 }
 
@@ -158,10 +166,6 @@ function matchingLock(state: TableState, name: string, value: string, token: num
   if (holder === undefined || (token !== 0 && holder.token !== token)) return undefined;
   const lock = adapterLockOf(holder.isReservation ? state.ownerOf(holder.extra?.revokedFrom ?? 0) : holder.session);
   return lock?.value === value ? lock : undefined;
-}
-
-function adapterLockOf(owner: Session | undefined): KeyedLock | undefined {
-  return owner instanceof KeyedLock && owner.key === '' ? owner : undefined;
 }
 
 /** Returns what holds or reserves the name, or null if it is free. */

@@ -36,6 +36,11 @@ export class KeyedLock extends Session {
   }
 }
 
+/** Returns `owner` if it is a lock of the Redis adapter. */
+export function adapterLockOf(owner: Session | undefined): KeyedLock | undefined {
+  return owner instanceof KeyedLock && owner.key === '' ? owner : undefined;
+}
+
 /** The key of a lock that has ended. Keys are numbered in the order in which they ended. */
 export interface EndedKey {
   readonly key: string;

@@ -30,6 +30,9 @@ export interface LockObserver {
   waitEnded(request: LockRequest): void;
   /** Called when an acquire that does not wait is refused because the lock is taken. */
   foundBusy(name: string): void;
+  /** Called when a lock of the Redis adapter is extended, or makes an acquire of the adapter fail. */
+  redisExtended?(lock: Session, by: Session): void;
+  redisRefused?(lock: Session, to: Session): void;
 }
 
 /** Gets the names whose state may have changed. It must not read the table during a call, because the change may still be in progress. */
