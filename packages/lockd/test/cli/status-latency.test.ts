@@ -7,8 +7,8 @@ import { freePorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ClusterStatus, StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
-import { describeSlowness } from '../../src/cli/commands/status-latency.ts';
 import { main } from '../../src/cli/main.ts';
+import { describeSlowness } from '../../src/support/slowness.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { TestNodes } from '../support/nodes.ts';
 

@@ -4,6 +4,7 @@ import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { realClock } from '../../support/clock.ts';
 import { conditionText, sharedConditions } from '../../support/conditions.ts';
 import { latencyText } from '../../support/duration-text.ts';
+import { describeSlowness } from '../../support/slowness.ts';
 import { VERSION } from '../../support/version.ts';
 import { accessOf } from '../client/access.ts';
 import { describeClusters } from '../client/admin-client.ts';
@@ -19,7 +20,6 @@ import { endpointsOf, peersOf } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { accessWarnings, describeUsage } from './status-access.ts';
-import { describeSlowness } from './status-latency.ts';
 
 const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS VERSION LAG DISK RTT NOTE'.split(' ');
 
