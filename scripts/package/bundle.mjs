@@ -140,7 +140,8 @@ const nativeLevel = {
 
 /**
  * The webpack build of Next.js leaves worker threads out of its standalone output. So if webpack has bundled lockd,
- * `embed` imports the installed package instead, which Next.js then copies with all its files.
+ * `embed` imports the installed package instead, which Next.js then copies with all its files. Other tools that
+ * use webpack, such as ncc, do not copy it.
  */
 const embedOutsideWebpack = {
   name: 'embed-outside-webpack',
@@ -153,11 +154,16 @@ const embedOutsideWebpack = {
     onLoad({ filter: /./, namespace: 'entry' }, () => ({
       resolveDir: root,
       contents: `
-        import { embed as bundled } from ${JSON.stringify(index)};
+        import { embed as bundled, NodeStartError } from ${JSON.stringify(index)};
         export * from ${JSON.stringify(index)};
         export async function embed(options) {
           if (typeof __webpack_require__ !== 'function') return bundled(options);
-          return (await import(/* webpackIgnore: true */ 'lockd')).embed(options);
+          const installed = await import(/* webpackIgnore: true */ 'lockd').catch((error) => {
+            if (!/MODULE_NOT_FOUND$/.test(error?.code)) throw error;
+            const message = 'lockd cannot find its own package: if the application is bundled, mark lockd as external (with ncc: --external lockd) and deploy all of node_modules/lockd';
+            throw new NodeStartError('configuration', message, error);
+          });
+          return installed.embed(options);
         }`,
     }));
   },

@@ -33,8 +33,9 @@ export function loadBinding(prebuilds) {
   } catch (error) {
     cause ??= error;
   }
+  // A bundler either omits the binaries or moves them, and ncc damages them as it does so.
   const message =
-    names.length > 0 && files.length === 0
+    names.length > 0 && !files.some((file) => file.includes('prebuilds'))
       ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external (in Next.js: serverExternalPackages), and deploy all of node_modules/lockd`
       : 'lockd has no LevelDB binary for this platform: install the package "classic-level" beside it, which compiles one';
   throw new Error(message, { cause });

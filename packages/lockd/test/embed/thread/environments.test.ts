@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -89,6 +89,26 @@ describe('environments in which embed() cannot run', () => {
       expect(await linesOf([outfile])).toEqual([advice, advice]);
     },
   );
+
+  test('embed() in a webpack bundle, as ncc makes it, advises deploying node_modules/lockd, and then starts', async () => {
+    await build({
+      absWorkingDir: directory,
+      entryPoints: [writeProgram(['this-machine'])],
+      outfile: 'bundle.mjs',
+      format: 'esm',
+      bundle: true,
+      platform: 'node',
+      external: ['lockd'],
+      banner: { js: 'function __webpack_require__() {}' },
+      logLevel: 'error',
+    });
+    expect(await linesOf(['bundle.mjs'])).toEqual([expect.stringContaining('deploy all of node_modules/lockd')]);
+    const installed = join(directory, 'node_modules', 'lockd');
+    mkdirSync(installed, { recursive: true });
+    writeFileSync(join(installed, 'package.json'), '{ "exports": "./index.mjs" }');
+    writeFileSync(join(installed, 'index.mjs'), `export * from ${JSON.stringify(PACKAGE)};`);
+    expect(await linesOf(['bundle.mjs'])).toEqual(['started']);
+  });
 
   test.each([[[]], [['--allow-fs-write=*']], [['--allow-fs-write=*', '--allow-worker']]])(
     'embed() under the Node.js permission model with the flags %j fails with an error that names that model',
