@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { resolve } from 'node:path';
+import { isAbsolute, resolve } from 'node:path';
 import type { ConnectOptions } from '@lockd/client';
 import { readSecrets } from '@lockd/client/node';
 import { hostProblem, printableJson } from '@lockd/client/protocol';
@@ -68,7 +68,7 @@ export interface EmbedOptions extends SessionOptions {
    */
   readonly secret?: string | readonly string[] | undefined;
   /**
-   * Data directory. It must be the same after a restart.
+   * Data directory. It must be the same after a restart, so a relative path causes a warning.
    *
    * @default a directory under `lockd/` in the user's state directory
    */
@@ -255,7 +255,12 @@ function parseDataDir(given: unknown): string | undefined {
   if (path === undefined) return undefined;
   const problem = newPathProblem(path, 'directory');
   if (problem !== undefined) throw new ConfigurationError(`\`dataDir\` ${problem}`);
-  return resolve(path);
+  const absolute = resolve(path);
+  if (!isAbsolute(path))
+    warn(
+      `\`dataDir\` ${printableJson(path)} is relative, so a process with another working directory, as under cron or systemd, does not find its locks and \`once\` records. Use the absolute path ${absolute}`,
+    );
+  return absolute;
 }
 
 /** Validates an optional string. Returns undefined for an empty string, as from an empty environment variable. */

@@ -81,6 +81,18 @@ describe('the options of embed', () => {
     expect(domains).toEqual(['10.0.0.5', 'web-1', undefined, undefined]);
   });
 
+  test.each(['this-machine', 'a'])(
+    'with the peers %s, a relative dataDir warns, and the advised path does not',
+    (peers) => {
+      const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+      const { dataDir } = settingsOf({ peers, dataDir: './locks' });
+      const advised = /is relative.* Use the absolute path (.*)/.exec(String(warn.mock.calls[0]?.[0]))?.[1];
+      vi.spyOn(process, 'cwd').mockReturnValue('/elsewhere');
+      expect(settingsOf({ peers, dataDir: advised }).dataDir).toBe(dataDir);
+      expect(warn).toHaveBeenCalledOnce();
+    },
+  );
+
   test('embed() warns about an option that is a synonym of `advertise` or `failureDomain`, and suggests the correct name', () => {
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     const options = { peers: 'a', secret, advertiseHost: 'a', zone: 'b', sessionTtl: '5s' };
