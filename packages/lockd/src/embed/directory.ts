@@ -1,6 +1,16 @@
 /** The data directory of `embed`: its default location, and the small files beside the node's log. */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { closeSync, existsSync, fsyncSync, linkSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { homedir, userInfo } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import { ConfigurationError } from '../config/config.ts';
@@ -65,11 +75,26 @@ export function hasIdentity(dataDir: string): boolean {
   return existsSync(join(dataDir, FILES.clusterId));
 }
 
-/** Returns the directory's auth token and cluster ID, or undefined if either is missing. Throws file system errors. */
+/** Returns the directory's auth token and cluster ID, or undefined if it has neither. Throws if one is unreadable. */
 export function readIdentity(dataDir: string): LocalIdentity | undefined {
   const token = readRecord(dataDir, FILES.token);
   const clusterId = readRecord(dataDir, FILES.clusterId);
-  return token === undefined || clusterId === undefined ? undefined : { token, clusterId };
+  if (token !== undefined && clusterId !== undefined) return { token, clusterId };
+  if (token === undefined && clusterId === undefined) return undefined;
+  const name = token === undefined ? FILES.token : FILES.clusterId;
+  throw new Error(`the file ${name} is missing until the application is restarted`);
+}
+
+/** Whether `identity` came from this directory. One of its files may be lost since. Throws file system errors. */
+export function isDirectoryOf(dataDir: string, { token, clusterId }: LocalIdentity): boolean {
+  return readRecord(dataDir, FILES.clusterId) === clusterId || readRecord(dataDir, FILES.token) === token;
+}
+
+/** Replaces the stored cluster ID atomically, and returns the path of its file. Throws file system errors. */
+export function replaceClusterId(dataDir: string, clusterId: string): string {
+  const path = join(dataDir, FILES.clusterId);
+  writeWhole(path, clusterId, renameSync);
+  return path;
 }
 
 /** Returns the directory's auth token and cluster ID, and generates them if necessary. Throws file system errors. */
@@ -87,21 +112,31 @@ export function ensureIdentity(dataDir: string): LocalIdentity {
 export function recordOnce(dataDir: string, name: string, value: string): string {
   const recorded = readRecord(dataDir, name);
   if (recorded !== undefined) return recorded;
-  const temporary = join(dataDir, `${name}.${randomUUID()}.tmp`);
-  const file = openSync(temporary, 'wx', 0o600);
   try {
-    writeSync(file, `${value}\n`);
-    fsyncSync(file);
     // Unlike a rename, a link never replaces a file.
-    linkSync(temporary, join(dataDir, name));
+    writeWhole(join(dataDir, name), value, linkSync);
     return value;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     const winner = readRecord(dataDir, name);
     if (winner === undefined) throw error;
     return winner;
+  }
+}
+
+/** Writes a private temporary file, and lets `publish` give it its path once it is durable. */
+function writeWhole(path: string, value: string, publish: (from: string, to: string) => void): void {
+  const temporary = `${path}.${randomUUID()}.tmp`;
+  const file = openSync(temporary, 'wx', 0o600);
+  try {
+    try {
+      writeSync(file, `${value}\n`);
+      fsyncSync(file);
+    } finally {
+      closeSync(file);
+    }
+    publish(temporary, path);
   } finally {
-    closeSync(file);
     rmSync(temporary, { force: true });
   }
 }

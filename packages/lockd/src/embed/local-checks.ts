@@ -11,52 +11,71 @@ import { recordOnce } from './directory.ts';
 import type { InstanceSettings } from './options.ts';
 import { THIS_MACHINE_PORT } from './peers.ts';
 
-/** Variables that Kubernetes, ECS, Cloud Run and Heroku set. */
-const ORCHESTRATORS = ['KUBERNETES_SERVICE_HOST', 'ECS_CONTAINER_METADATA_URI_V4', 'K_SERVICE', 'DYNO'];
-/** Variables of other platforms with replicas. These cause only a warning, because one replica works there. */
-const PLATFORMS = {
-  FLY_MACHINE_ID: 'Fly.io',
-  RAILWAY_REPLICA_ID: 'Railway',
-  RENDER: 'Render',
+const USE_CONNECT = "run a standalone cluster, and call connect from 'lockd/client' instead of embed";
+const USE_DNS = `use peers: 'dns:NAME', or ${USE_CONNECT}`;
+
+interface Platform {
+  /** An environment variable that the platform sets. */
+  readonly variable: string;
+  readonly name: string;
+  /** How replicas share locks. They can embed a cluster only if they run continuously and reach each other. */
+  readonly remedy: string;
+  /** Whether `embed` rejects without `dataDir`, instead of only warning. */
+  readonly isRefused?: true;
+}
+
+/** The first match counts. */
+const PLATFORMS: readonly Platform[] = [
+  { variable: 'FLY_MACHINE_ID', name: 'Fly.io', remedy: USE_DNS },
+  { variable: 'RAILWAY_REPLICA_ID', name: 'Railway', remedy: USE_CONNECT },
+  { variable: 'RENDER', name: 'Render', remedy: USE_CONNECT },
   // Unlike VERCEL, VERCEL_REGION is set only at run time, not during the build.
-  VERCEL_REGION: 'Vercel',
-  AWS_LAMBDA_FUNCTION_NAME: 'AWS Lambda',
-  WEBSITE_INSTANCE_ID: 'Azure App Service',
-  CONTAINER_APP_REPLICA_NAME: 'Azure Container Apps',
+  { variable: 'VERCEL_REGION', name: 'Vercel', remedy: USE_CONNECT },
+  { variable: 'AWS_LAMBDA_FUNCTION_NAME', name: 'AWS Lambda', remedy: USE_CONNECT },
+  { variable: 'WEBSITE_INSTANCE_ID', name: 'Azure App Service', remedy: USE_CONNECT },
+  { variable: 'CONTAINER_APP_REPLICA_NAME', name: 'Azure Container Apps', remedy: USE_CONNECT },
   // A Cloud Run job does not set K_SERVICE, unlike a Cloud Run service.
-  CLOUD_RUN_JOB: 'Cloud Run',
-} as const;
+  { variable: 'CLOUD_RUN_JOB', name: 'Cloud Run', remedy: USE_CONNECT },
+  { variable: 'K_SERVICE', name: 'Cloud Run or Knative', remedy: USE_CONNECT, isRefused: true },
+  { variable: 'DYNO', name: 'Heroku', remedy: USE_CONNECT, isRefused: true },
+  { variable: 'ECS_CONTAINER_METADATA_URI_V4', name: 'ECS', remedy: USE_DNS, isRefused: true },
+  // Last, because a platform that is built on Kubernetes may set this variable without giving access to the API.
+  {
+    variable: 'KUBERNETES_SERVICE_HOST',
+    name: 'Kubernetes',
+    remedy: "use peers: 'kubernetes:SELECTOR'",
+    isRefused: true,
+  },
+];
 /** Files that Docker and Podman create. */
 const CONTAINER_FILES = ['/.dockerenv', '/run/.containerenv'];
 const SEPARATE = "with peers: 'this-machine', each container has its own locks, so two replicas can hold the same lock";
 
 /** Throws a {@link ConfigurationError} under an orchestrator, unless the application has chosen its data directory. */
 export function refuseOrchestrator({ isDataDirGiven }: InstanceSettings): void {
-  const variable = orchestratorVariable();
-  if (variable !== undefined && !isDataDirGiven)
+  const platforms = PLATFORMS.filter(isCurrent);
+  const [platform] = platforms;
+  if (platform !== undefined && !isDataDirGiven && platforms.some(({ isRefused }) => isRefused))
     throw new ConfigurationError(
-      `${variable} is set, so this application runs under an orchestrator, and ${SEPARATE}. Use peers: 'kubernetes:SELECTOR' or 'dns:NAME', or set \`dataDir\` to confirm that there is only one replica`,
+      `${describePlatform(platform)}. Otherwise set \`dataDir\` to confirm that there is only one replica. \`once\` records last only as long as its disk`,
     );
 }
 
 /** Warns if the process runs in a container or on a hosting platform, where replicas would not share their locks. */
 export function warnOfContainer(): void {
-  const [variable, platform] = Object.entries(PLATFORMS).find(([name]) => Boolean(process.env[name])) ?? [];
-  if (variable !== undefined) {
-    warn(
-      `${variable} is set, so this process runs on ${platform}, and ${SEPARATE}. Run only one replica, also during a deploy, or use a cluster of several machines`,
-    );
-    return;
-  }
-  const isContainer =
-    orchestratorVariable() !== undefined ||
-    Boolean(process.env['container']) ||
-    CONTAINER_FILES.some((file) => existsSync(file));
-  if (isContainer) warn(`this process runs in a container, and ${SEPARATE}. For replicas, use peers: 'dns:NAME'`);
+  const platform = PLATFORMS.find(isCurrent);
+  if (platform !== undefined)
+    warn(`${describePlatform(platform)}. Otherwise run only one replica, also during a deploy`);
+  else if (process.env['container'] || CONTAINER_FILES.some((file) => existsSync(file)))
+    warn(`this process runs in a container, and ${SEPARATE}. For replicas, ${USE_DNS}`);
 }
 
-function orchestratorVariable(): string | undefined {
-  return ORCHESTRATORS.find((name) => Boolean(process.env[name]));
+function isCurrent({ variable }: Platform): boolean {
+  return Boolean(process.env[variable]);
+}
+
+function describePlatform({ variable, name, remedy }: Platform): string {
+  return `${variable} is set, so this process runs on ${name}, and ${SEPARATE}. For replicas, ${remedy}`;
 }
 
 /** Records the first application that uses the default port, and warns any other one. Throws file system errors. */

@@ -13,8 +13,9 @@ import { logDirectory } from '../storage/data-directory.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, within } from '../support/clock.ts';
 import { instanceWarnings } from '../support/conditions.ts';
+import { warn } from '../support/log.ts';
 import type { NodeAnswer } from '../support/node-connection.ts';
-import { ensureIdentity, type LocalIdentity, readIdentity } from './directory.ts';
+import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from './directory.ts';
 import { InitError } from './discovery/init-error.ts';
 import { HostElection, isDirectoryLocked } from './host-election.ts';
 import type { Instance, InstanceStatus } from './instance.ts';
@@ -41,9 +42,8 @@ const SNAPSHOT_MIN_BYTES = 4 * 1024 * 1024;
  * keeps both, so no other process can take over.
  */
 export class ThisMachine implements Instance {
-  readonly target: Instance['target'];
   readonly #settings: InstanceSettings;
-  readonly #identity: LocalIdentity;
+  #identity: LocalIdentity;
   readonly #clock: Clock;
   readonly #url: string;
   readonly #election: HostElection<EmbeddedNode>;
@@ -65,11 +65,14 @@ export class ThisMachine implements Instance {
       checkDirectory: () => this.#refuseOtherDirectory(),
       start: () => this.#startNode(),
     });
-    this.target = {
-      clusterId: identity.clusterId,
+  }
+
+  get target(): Instance['target'] {
+    return {
+      clusterId: this.#identity.clusterId,
       transport: {
         takesUrls: true,
-        defaults: { endpoints: [this.#url], credentials: identity.token },
+        defaults: { endpoints: [this.#url], credentials: this.#identity.token },
         open: (_endpoint, handler) => this.#open(handler),
       },
     };
@@ -90,14 +93,31 @@ export class ThisMachine implements Instance {
     try {
       // An open port is not enough, because another program may listen on it. Starting the node then reports the
       // conflict.
-      await instance.#findOrHost(
-        async () => (await isListening(settings.port)) && (await instance.#askNode()).isReachable,
-      );
+      await instance.#findOrHost(async () => {
+        const answer = (await isListening(settings.port)) ? await instance.#askNode() : undefined;
+        if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
+        return answer?.isReachable === true;
+      });
+      const hosted = await instance.#election.server?.status().catch(() => undefined);
+      if (hosted !== undefined) instance.#adoptClusterId(hosted);
     } catch (error) {
       // A locked directory is not an error: another process hosts the node, although it may be frozen or stopping.
       if (!isDirectoryLocked(error)) throw error;
     }
     return instance;
+  }
+
+  /** The log has the true cluster ID. The file has another one if it was lost and generated again. */
+  #adoptClusterId({ clusterId }: NodeStatus): void {
+    if (!clusterId || clusterId === this.#identity.clusterId) return;
+    this.#identity = { ...this.#identity, clusterId };
+    try {
+      warn(
+        `${replaceClusterId(this.#settings.dataDir, clusterId)} was missing or wrong, and was restored from the log`,
+      );
+    } catch (error) {
+      warn(`cannot restore the cluster ID in ${this.#settings.dataDir}: ${(error as Error).message}`);
+    }
   }
 
   async status(client: LockClient): Promise<InstanceStatus> {
@@ -111,7 +131,8 @@ export class ThisMachine implements Instance {
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       const remedy = `Check whether the process that listens on port ${this.#settings.port} is frozen`;
-      problem = code === 'LOCKD_CLOSED' ? message : (this.#election.failure?.message ?? `${message}. ${remedy}`);
+      const isExplained = code === 'LOCKD_CLOSED' || error instanceof NodeStartError;
+      problem = isExplained ? message : (this.#election.failure?.message ?? `${message}. ${remedy}`);
     }
     const nowMs = this.#clock.nowMs();
     this.#leaderlessSinceMs = node?.leader === null ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
@@ -136,7 +157,23 @@ export class ThisMachine implements Instance {
     const prompt = await within(this.#clock, PROMPT_MS, throughClient);
     if (prompt !== undefined) return prompt;
     const direct = await this.#askNode();
+    this.#refuseOtherIdentity(direct);
     return direct.isReachable && refusalOf(direct.status) !== undefined ? direct.status : throughClient;
+  }
+
+  /** Throws if the node responds, but can never accept this process's client. */
+  #refuseOtherIdentity(answer: NodeAnswer): void {
+    const { dataDir, port } = this.#settings;
+    const { clusterId } = this.#identity;
+    const isOther = answer.isReachable
+      ? (answer.status.clusterId || clusterId) !== clusterId
+      : answer.code === 'LOCKD_UNAUTHORIZED';
+    if (!isOther) return;
+    throw new NodeStartError(
+      'data-directory',
+      `the node on port ${port} has another ${answer.isReachable ? 'cluster ID' : 'auth token'} than this process, because a file in ${dataDir} was deleted or replaced, or the node has another \`dataDir\`: restart all processes that use this port, with the same \`dataDir\``,
+      undefined,
+    );
   }
 
   async init(): Promise<never> {
@@ -192,7 +229,7 @@ export class ThisMachine implements Instance {
    */
   #refuseOtherDirectory(): void {
     const { dataDir } = this.#settings;
-    const isSame = readIdentity(dataDir)?.clusterId === this.#identity.clusterId;
+    const isSame = isDirectoryOf(dataDir, this.#identity);
     if (isSame && (!this.#hasSeenCluster || existsSync(logDirectory(dataDir)))) return;
     throw new NodeStartError(
       'data-directory',
@@ -219,7 +256,9 @@ export class ThisMachine implements Instance {
     try {
       return await startNodeThread(configuration, { log, onFatal }, { singleNode: { clusterId } });
     } catch (error) {
-      throw explained(error, this.#settings);
+      throw isDirectoryLocked(error)
+        ? await explainedLock(error as NodeStartError, this.#settings)
+        : explained(error, this.#settings);
     }
   }
 
@@ -236,8 +275,11 @@ export class ThisMachine implements Instance {
   async #askNode(): Promise<NodeAnswer> {
     // Imported on demand, because a script that runs alone never queries another process's node.
     const { askNode } = await import('../support/node-connection.ts');
-    const { token, clusterId } = this.#identity;
-    return askNode(this.#url, { credentials: token, clusterId, tls: undefined }, RESPONSE_MS, this.#clock);
+    const access = { credentials: this.#identity.token, tls: undefined };
+    const answer = await askNode(this.#url, access, RESPONSE_MS, this.#clock);
+    // The auth token proves the directory, except to a standalone node that requires none.
+    if (!answer.isReachable || answer.status.name === NODE_NAME) return answer;
+    return { isReachable: false, reason: 'a standalone node uses the port' };
   }
 }
 
@@ -264,15 +306,17 @@ function isListening(port: number): Promise<boolean> {
   });
 }
 
+/** Explains a locked data directory. A frozen host still listens, whereas another container has its own loopback. */
+async function explainedLock({ code, cause }: NodeStartError, { dataDir, port }: InstanceSettings): Promise<Error> {
+  const problem = (await isListening(port))
+    ? `does not respond on port ${port}: it is frozen, or has another \`port\``
+    : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container, or has another \`port\`. Stop it, or give both the same \`port\` and network (in Compose: network_mode: service:NAME)`;
+  return new NodeStartError(code, `another process uses ${dataDir}, but ${problem}`, cause);
+}
+
 /** Rewrites a start error for users of `embed`. The original advice is meant for the operator of a standalone node. */
-function explained(error: unknown, { dataDir, port }: InstanceSettings): unknown {
+function explained(error: unknown, { dataDir }: InstanceSettings): unknown {
   if (!(error instanceof NodeStartError)) return error;
-  if (isDirectoryLocked(error))
-    return new NodeStartError(
-      error.code,
-      `another process uses ${dataDir}, but does not respond on port ${port}: it is frozen, or has another \`port\``,
-      error.cause,
-    );
   const { code, message } = (error.cause ?? {}) as Partial<NodeJS.ErrnoException>;
   if (code === 'STORAGE_FULL' || code === 'ENOSPC' || code === 'EDQUOT')
     return new NodeStartError(

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -243,6 +243,71 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(reason).toMatch(/was removed or replaced.*Stop all processes of the application/);
   });
 
+  test('a missing or wrong cluster-id file is restored from the log, with or without a running node', async () => {
+    const file = join(options.dataDir, 'cluster-id');
+    const host = await startWorker();
+    await host.call('isFree', 'name');
+    const content = readFileSync(file, 'utf8');
+    const job = vi.fn<() => void>();
+    for (const damage of [() => rmSync(file), () => {}, () => writeFileSync(file, 'other\n')]) {
+      damage();
+      const client = await embed();
+      await client.once('job', { key: 'a' }, job);
+      expect(readFileSync(file, 'utf8')).toBe(content);
+      // A process that is running takes over without the file.
+      rmSync(file);
+      host.child.kill('SIGKILL');
+      await until('a takeover', async () => (await client.cluster.status()).isHost);
+      await client.close();
+    }
+    expect(job).toHaveBeenCalledOnce();
+    expect(warnings.filter((warning) => warning.includes('cluster-id was missing or wrong'))).toHaveLength(3);
+  });
+
+  test.each([
+    ['token', 'auth token'],
+    ['cluster-id', 'cluster ID'],
+  ])(
+    'if the file %s is lost while the host is frozen, the reason advises a restart, which helps',
+    async (file, name) => {
+      const host = await startWorker();
+      await host.call('isFree', 'name');
+      host.child.kill('SIGSTOP');
+      rmSync(join(options.dataDir, file));
+      const client = await embed();
+      host.child.kill('SIGCONT');
+      const reason = new RegExp(`has another ${name}.*restart all processes`);
+      await until('the reason', async () => reason.test((await client.cluster.status()).reason ?? ''));
+      await client.close();
+      host.child.kill('SIGKILL');
+      await once(host.child, 'exit');
+      expect(await (await embed()).cluster.settled()).toBe('ready');
+    },
+  );
+
+  test('if the directory is locked and nothing listens, the reason names another container, and stopping it helps', async () => {
+    const host = await startWorker();
+    // Like the loopback of another container, another port hides the host.
+    const client = await embed({ port: options.port + 1 });
+    const { reason } = await client.cluster.status();
+    expect(reason).toMatch(/runs in another container.*Stop it/);
+    expect(reason).not.toContain('frozen');
+    host.child.kill('SIGKILL');
+    expect(await client.cluster.settled()).toBe('ready');
+  });
+
+  test('embed() does not adopt the cluster of a standalone node on its port', async () => {
+    const node = await (await builtPackage()).createNode({
+      name: 'n1',
+      dataDir: `${options.dataDir}2`,
+      listenClient: { host: '127.0.0.1', port: options.port },
+      listenPeer: { host: '127.0.0.1', port: options.port + 100 },
+      initialCluster: new Map([['n1', `127.0.0.1:${options.port + 100}`]]),
+    });
+    cleanups.push(() => node.stop());
+    await expect(embed()).rejects.toMatchObject({ code: 'listen' });
+  });
+
   test("under Kubernetes, embed() with peers: 'this-machine' requires an explicit dataDir, and then still warns about replicas", async () => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', 'set');
     await expect(embed({ dataDir: undefined })).rejects.toMatchObject({
@@ -250,7 +315,23 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
       message: expect.stringContaining('KUBERNETES_SERVICE_HOST is set'),
     });
     await embed();
-    expect(warnings).toEqual([expect.stringContaining('runs in a container')]);
+    expect(warnings).toEqual([expect.stringContaining('runs on Kubernetes')]);
+  });
+
+  test.each([
+    [['DYNO'], 'run a standalone cluster, and call connect'],
+    [['K_SERVICE'], 'run a standalone cluster, and call connect'],
+    [['RENDER', 'KUBERNETES_SERVICE_HOST'], 'run a standalone cluster, and call connect'],
+    [['ECS_CONTAINER_METADATA_URI_V4'], "use peers: 'dns:NAME'"],
+    [['KUBERNETES_SERVICE_HOST'], "use peers: 'kubernetes:SELECTOR'"],
+  ])('with %j set, the refusal and the warning advise replicas to %s', (variables, remedy) => {
+    for (const variable of variables) vi.stubEnv(variable, 'set');
+    expect(() => refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings)).toThrow(
+      `For replicas, ${remedy}`,
+    );
+    refuseOrchestrator(parseOptions(options).settings);
+    warnOfContainer();
+    expect(warnings).toEqual([expect.stringContaining(`For replicas, ${remedy}`)]);
   });
 
   test.each([
