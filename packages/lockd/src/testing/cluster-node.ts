@@ -20,6 +20,8 @@ export interface ClusterParts {
   readonly autopilot?: boolean;
   /** Whether the nodes record the lock history, in memory. */
   readonly hasHistory?: boolean;
+  /** The nodes' wall clock. Default: the virtual time. */
+  readonly wallMs?: () => number;
 }
 
 /** One node of a test cluster: its disk, and its process while that is alive. */
@@ -77,7 +79,7 @@ export class ClusterNode {
   }
 
   async #open(process: SimulatedProcess): Promise<void> {
-    const { time, internet, names, clusterLevel, autopilot } = this.#parts;
+    const { time, internet, names, clusterLevel, autopilot, wallMs } = this.#parts;
     const chance = this.#chance;
     const party: Party = { host: this.#name, process, usesPromises: false };
     const service = await openNode(
@@ -98,7 +100,7 @@ export class ClusterNode {
         onFatal: (reason) => time.fail(new Error(`node ${this.#name} of the test cluster has stopped: ${reason}`)),
       },
       // The monotonic clock restarts with the process, but the wall clock must continue.
-      Math.floor(time.nowUs / 1000) - process.nowMs(),
+      wallMs === undefined ? Math.floor(time.nowUs / 1000) - process.nowMs() : () => wallMs() - process.nowMs(),
     );
     if (!process.isAlive) return;
     this.#service = service;

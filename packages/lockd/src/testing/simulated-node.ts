@@ -25,7 +25,7 @@ export function openNode(
   party: Party,
   configuration: Omit<ServiceConfiguration, 'name' | 'dataDir'> & { readonly name?: string },
   environment: Omit<ServiceEnvironment, 'clock' | 'dialPeer'>,
-  wallOffsetMs = 0,
+  wallOffsetMs: number | (() => number) = 0,
 ): Promise<NodeService> {
   const { clock } = party.process;
   return NodeService.open(
@@ -36,7 +36,7 @@ export function openNode(
         nowMs: () => clock.nowMs(),
         after: (delayMs, callback) => clock.after(delayMs, callback),
         endOfTurn: (callback) => clock.endOfTurn(callback),
-        wallMs: () => wallOffsetMs + clock.nowMs(),
+        wallMs: () => (typeof wallOffsetMs === 'number' ? wallOffsetMs : wallOffsetMs()) + clock.nowMs(),
       },
       dialPeer: (address) => internet.dial(party, address.slice(0, address.indexOf(':')), address),
     },

@@ -52,6 +52,8 @@ export interface OpenTestCluster {
   readonly nowMs: () => number;
   /** Reads the lock history through the leader. Resolves to undefined if there is no leader. */
   readonly history?: (query: HistoryQuery) => Promise<LockHistory | undefined>;
+  /** Returns the `/metrics` of each node, which is empty while the node is down. */
+  readonly metrics?: () => readonly string[];
 }
 
 const NODES: readonly string[] = ['n1', 'n2', 'n3'];
@@ -95,8 +97,9 @@ export class TestCluster {
     this.#internet = internet;
     this.#application = new SimulatedProcess('application', time, { originMs: 0, ratePpm: 0 });
     this.#clock = new ClientClock(time, this.#application);
+    const wallMs = (): number => this.#clock.now().wallMs;
     this.#nodes = NODES.map(
-      (name) => new ClusterNode(name, { time, internet, seed, names: NODES, clusterLevel, hasHistory }),
+      (name) => new ClusterNode(name, { time, internet, seed, names: NODES, clusterLevel, hasHistory, wallMs }),
     );
   }
 
@@ -146,6 +149,7 @@ export class TestCluster {
       internet: cluster.#internet,
       nodes: NODES,
       history: async (query) => cluster.#nodes.find((node) => node.isServing)?.service?.history(query),
+      metrics: () => cluster.#nodes.map((node) => node.service?.metrics() ?? ''),
       hostOf: (client) => cluster.#clients.get(client)?.host as string,
       nowMs: () => cluster.#application.nowMs(),
     };
@@ -185,7 +189,7 @@ export class TestCluster {
   }
 
   /**
-   * Sets the wall clocks of all clients, without advancing the virtual clock. Use it to reach the next tick of a
+   * Sets the wall clocks of all clients and nodes, without advancing the virtual clock. Use it to reach the next tick of a
    * schedule. As after a suspension of its machine, a client loses its locks if its clock jumps past its session TTL.
    */
   async setDate(date: Date | string | number): Promise<void> {

@@ -28,13 +28,19 @@ export class HistoryCheck {
   constructor(observer: Observer, opened: Required<OpenTestCluster>, originMs: number) {
     this.#observer = observer;
     this.#opened = opened;
-    this.#originMs = originMs;
+    // The history has wall-clock times.
+    this.#originMs = originMs + opened.cluster.date.getTime() - opened.nowMs();
   }
 
   sample(): void {
     for (const { name, grant } of this.#observer.certainHolds())
       if (grant.lock !== undefined)
-        this.#samples.push({ name, session: grant.lock.session, mode: grant.mode, atMs: this.#opened.nowMs() });
+        this.#samples.push({
+          name,
+          session: grant.lock.session,
+          mode: grant.mode,
+          atMs: this.#opened.cluster.date.getTime(),
+        });
   }
 
   /** Rejects with a `Violation` if the cluster's lock history lists a grant that cannot have happened. */
