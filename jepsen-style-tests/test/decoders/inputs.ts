@@ -96,6 +96,20 @@ export const message: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   fc.tuple(fc.constant('hello'), fc.record({ version: uint, client: text, sessions: few(fc.tuple(uint, text, uint)) })),
   fc.tuple(fc.constantFrom('watch', 'unwatch'), uint, text, fc.option(text), fc.constantFrom('all', 'holder', null)),
   fc.tuple(fc.constantFrom('inspect', 'list', 'admin'), uint, text, uint, fc.option(text)),
+  fc.tuple(
+    fc.constant('list'),
+    uint,
+    text,
+    uint,
+    fc.option(text),
+    fc.constant(null),
+    fc.record({
+      limit: uint,
+      order: fc.constantFrom('name', 'state'),
+      contains: text,
+      state: fc.constantFrom('failed', null),
+    }),
+  ),
   fc.tuple(fc.constantFrom('sessions', 'end-session'), uint, uint, fc.option(metadata)),
   fc.tuple(fc.constant('top'), uint, text, fc.constantFrom('wait', 'grants'), uint),
   fc.tuple(

@@ -38,7 +38,11 @@ export type {
   NameInfo,
   NodeStatus,
   Outcome,
+  ScheduleInfo,
+  ScheduleRun,
+  ScheduleState,
   SemaphoreInfo,
+  TickOutcome,
 } from './protocol/index.ts';
 export type { ClientEvents } from './session/events.ts';
 export type { Clock, Instant } from './time/clock.ts';

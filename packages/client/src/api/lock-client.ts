@@ -3,12 +3,15 @@ import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
 import { finalError, invalid, LockdError } from '../errors/errors.ts';
 import {
+  byState,
   DEFAULT_SESSION_TTL_MS,
   type Duration,
   type HolderInfo,
   LIMITS,
   type NameInfo,
   type NodeStatus,
+  type ScheduleInfo,
+  type SchedulePage,
   type WatchScope,
   withGrace,
 } from '../protocol/index.ts';
@@ -520,6 +523,35 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
+   * Lists the schedules of all clients whose names start with `prefix`: problems first, and otherwise by name. They are
+   * read in pages of 200, and `timeout` applies to each page. Rejects with LOCKD_UNSUPPORTED if the node is older than
+   * 0.5.0.
+   *
+   * @example
+   * ```ts
+   * for (const { name, state } of await client.listSchedules()) if (state !== 'ok') console.warn(name, state);
+   * ```
+   */
+  async listSchedules(prefix = '', options: CallOptions = {}): Promise<ScheduleInfo[]> {
+    if (typeof prefix !== 'string')
+      throw invalid(
+        "listSchedules(prefix, options?) needs a string as its first argument: use '' to list all schedules",
+      );
+    checkIsObject(options, "{ timeout: '5s' }");
+    const bounds = checkCallOptions(options, true);
+    const wirePrefix = this.#names.wireBeginning(prefix);
+    const query = { limit: LIMITS.maxRowsPerReport, order: 'name' } as const;
+    const rows: ScheduleInfo[] = [];
+    for (let isMore = true; isMore; ) {
+      const after = rows.at(-1)?.name ?? null;
+      const page = schedulePage(await this.#core.calls.call('list', [wirePrefix, 0, after, null, query], bounds));
+      rows.push(...page.schedules);
+      isMore = page.isMore;
+    }
+    return rows.sort(byState).map((row) => ({ ...row, name: this.#names.own(row.name) }));
+  }
+
+  /**
    * Removes the reservations of a name, and resolves with how many it removed. A reservation keeps a lock unavailable
    * for a time after its holder has released or lost it, because of the `minHold` or `lockDelay` option. Current
    * holders keep the lock. If a reservation came from `lockDelay`, the former holder may still be running.
@@ -608,4 +640,15 @@ export class LockClient implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function schedulePage(response: unknown): SchedulePage {
+  if (Array.isArray(response))
+    throw finalError(
+      'LOCKD_UNSUPPORTED',
+      'listing schedules needs lockd 0.5.0 or later on the node: upgrade all nodes',
+    );
+  if (!Array.isArray((response as SchedulePage | null)?.schedules))
+    throw finalError('LOCKD_PROTOCOL', 'the response to `listSchedules` has no schedules');
+  return response as SchedulePage;
 }

@@ -101,6 +101,19 @@ export {
   type TopRow,
 } from './reports.ts';
 export {
+  byState,
+  SCHEDULE_STATES,
+  type ScheduleCounts,
+  type ScheduleInfo,
+  type SchedulePage,
+  type ScheduleQuery,
+  type ScheduleRun,
+  type ScheduleState,
+  showsSchedule,
+  type TickOutcome,
+  tickTimeOf,
+} from './schedule-list.ts';
+export {
   type ExistsNote,
   HOLD_METADATA,
   noteKey,

@@ -12,7 +12,7 @@ export const LIMITS = {
    * truncated.
    */
   maxIdentityLength: 100,
-  /** The maximum number of rows in a response to `top` or `history`. */
+  /** The maximum number of rows in a response to `top` or `history`, and in a page of schedules. */
   maxRowsPerReport: 200,
   /** The maximum number of names in one `acquireAll`, and the lower maximum at cluster level 1. */
   maxNamesPerAcquire: 1000,

@@ -15,6 +15,7 @@
  */
 import type { Condition, CredentialUsage } from './conditions.ts';
 import type { ErrorCode, Outcome } from './error-codes.ts';
+import type { ScheduleQuery } from './schedule-list.ts';
 import type { LockSearch, SessionOrder } from './search.ts';
 
 export const PROTOCOL_VERSION = 1;
@@ -434,8 +435,17 @@ export type ClientMessage =
   /**
    * Lists the locks whose names start with `prefix`, in sorted order, beginning after the name `after` unless that is
    * null. Response: `result` with up to `limit` {@link NameInfo}, or with a `LockSearchResult` if `search` is set.
+   * With `schedules`, it lists schedules instead, and the response is a `SchedulePage`.
    */
-  | readonly ['list', id: number, prefix: string, limit: number, after: string | null, search?: LockSearch | null]
+  | readonly [
+      'list',
+      id: number,
+      prefix: string,
+      limit: number,
+      after: string | null,
+      search?: LockSearch | null,
+      schedules?: ScheduleQuery | null,
+    ]
   /** Lists the sessions, with a linearizable read. Response: `result` with a `SessionList`. */
   | readonly ['sessions', id: number, limit: number, order?: SessionOrder | null]
   /**
@@ -568,6 +578,8 @@ export interface HolderInfo {
   readonly since?: number;
   /** Whether the holder's client is disconnected. Only in `inspect`. */
   readonly isDisconnected?: boolean;
+  /** Whether the holder runs a job whose key is a tick, as `schedule` does. Absent before 0.5.0. */
+  readonly isForTick?: boolean;
   /** How many permits the holder has, if several. */
   readonly permits?: number;
   /** Other locks that the holder is waiting for. Only in `inspect`. */

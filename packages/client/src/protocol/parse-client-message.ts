@@ -9,6 +9,7 @@ import type { AcquireOptions, ClientMessage, Hello, OpenOptions } from './messag
 import { shortened } from './printable.ts';
 import { ProtocolError } from './protocol-error.ts';
 import { TOP_ORDERS } from './reports.ts';
+import { SCHEDULE_ORDERS, SCHEDULE_STATES } from './schedule-list.ts';
 import { LOCK_ORDERS, SESSION_ORDERS } from './search.ts';
 import { MAX_CREDENTIALS_LENGTH } from './tokens.ts';
 
@@ -199,6 +200,7 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
         text(search['contains'], 'search.contains', LIMITS.maxFrameBytes);
         choice(search['order'], 'search.order', LOCK_ORDERS);
       }
+      if (!isAbsent(raw[6])) scheduleQuery(raw[6]);
       break;
     case 'sessions':
       uint(raw[1], 'id');
@@ -320,6 +322,14 @@ function valued(raw: RawMessage): void {
   operation(raw);
   names(raw[4]);
   text(raw[5], 'value', LIMITS.maxFrameBytes);
+}
+
+function scheduleQuery(value: unknown): void {
+  const { limit, order, contains, state } = fields(value, 'schedules');
+  uint(limit, 'schedules.limit');
+  choice(order, 'schedules.order', SCHEDULE_ORDERS);
+  if (!isAbsent(contains)) text(contains, 'schedules.contains', LIMITS.maxFrameBytes);
+  if (!isAbsent(state)) choice(state, 'schedules.state', SCHEDULE_STATES);
 }
 
 function names(value: unknown): void {

@@ -90,7 +90,7 @@ const REQUEST_FIELDS = {
   inspect: ['type', 'id', 'name'],
   watch: ['type', 'id', 'name', 'version', 'scope'],
   unwatch: ['type', 'id'],
-  list: ['type', 'id', 'prefix', 'limit', 'after', 'search'],
+  list: ['type', 'id', 'prefix', 'limit', 'after', 'search', 'schedules'],
   sessions: ['type', 'id', 'limit', 'order'],
   'end-session': ['type', 'id', 'session', 'metadata'],
   top: ['type', 'id', 'prefix', 'order', 'limit'],

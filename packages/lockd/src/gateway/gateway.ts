@@ -31,6 +31,7 @@ import { RecordAdmission } from '../requests/record-admission.ts';
 import { Refusals } from '../requests/refusals.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
+import { ScheduleListing } from '../requests/schedule-listing.ts';
 import { SessionEndings } from '../requests/session-endings.ts';
 import { Sessions } from '../requests/sessions.ts';
 import { Watches } from '../requests/watches.ts';
@@ -112,6 +113,7 @@ export class Gateway {
   readonly sessions: Sessions;
   readonly audit: Audit;
   readonly keyed: KeyedRequests;
+  readonly schedules: ScheduleListing;
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
   readonly records: RecordAdmission;
@@ -219,6 +221,7 @@ export class Gateway {
       givesLeaseGrace: (node) => node === self || peers.givesLeaseGrace(node),
       broadcast: (message) => this.#broadcast(message),
     });
+    this.schedules = new ScheduleListing(table, clock);
     this.#queries = new Queries({
       turns,
       clock,
@@ -228,6 +231,7 @@ export class Gateway {
       health: dependencies.health,
       operations: dependencies.operations,
       reports: dependencies.reports,
+      schedules: this.schedules,
       audit,
     });
     this.#watches = new Watches({ turns, clock, table, reads: this.#reads, onOverloaded });

@@ -6,6 +6,7 @@ import {
   type NameInfo,
   type RequestState,
   type ReservationInfo,
+  tickRecordType,
   type WatchScope,
   withGrace,
 } from '@lockd/client/protocol';
@@ -106,14 +107,8 @@ export type JobsInfo = Pick<
 
 export function inspectJobs(state: TableState, name: string, wallMs: number, work: ReadWork): JobsInfo {
   const list = state.completionsByName.get(name);
-  const shown = (each: Completion): CompletionInfo => ({
-    key: onceKeyIn(each.key),
-    ...completedAt(state, each, wallMs),
-    restMs: restOfCompletion(state, each),
-  });
-  const completions: CompletionInfo[] = [];
-  for (let each = list?.newest; each !== undefined && completions.length < KEYS_SHOWN; each = each.older)
-    completions.push(shown(each));
+  const shown = (each: Completion): CompletionInfo => shownCompletion(state, each, wallMs);
+  const completions = latestCompletions(state, name, wallMs);
   const failures = list?.failures ?? [];
   const latch = state.completions.get(latchKey(name));
   const keys = [...(latch?.keys ?? [])];
@@ -132,6 +127,28 @@ export function inspectJobs(state: TableState, name: string, wallMs: number, wor
         restMs: restOfCompletion(state, latch),
       },
     }),
+  };
+}
+
+/** Returns the records of a name, newest first. By default, as many as `inspect` shows. */
+export function latestCompletions(
+  state: TableState,
+  name: string,
+  wallMs: number,
+  limit: number = KEYS_SHOWN,
+): CompletionInfo[] {
+  const completions: CompletionInfo[] = [];
+  let each = state.completionsByName.get(name)?.newest;
+  for (; each !== undefined && completions.length < limit; each = each.older)
+    completions.push(shownCompletion(state, each, wallMs));
+  return completions;
+}
+
+function shownCompletion(state: TableState, completion: Completion, wallMs: number): CompletionInfo {
+  return {
+    key: onceKeyIn(completion.key),
+    ...completedAt(state, completion, wallMs),
+    restMs: restOfCompletion(state, completion),
   };
 }
 
@@ -350,6 +367,7 @@ function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst
     ...(isFirst || !room.isList ? shownSince(state, holder.grantIndex, room) : {}),
     ...((holder.extra?.count ?? 1) > 1 ? { permits: holder.extra?.count as number } : {}),
     ...(holder.session.isDetached && !room.isList ? { isDisconnected: true } : {}),
+    ...(tickRecordType(holder.extra?.onceKey ?? '') === 'finished' && { isForTick: true }),
     ...(waitsFor.length > 0 ? { waitsFor } : {}),
   };
 }

@@ -1,4 +1,5 @@
 import type {
+  CompletionInfo,
   ErrorDetail,
   ForcedBy,
   HolderInfo,
@@ -72,6 +73,7 @@ import {
   inspectJobs,
   inspectName,
   type JobsInfo,
+  latestCompletions,
   listNames,
   requestState,
 } from './inspection.ts';
@@ -92,7 +94,7 @@ import { type NameGroups, RecordTally } from './state/record-tally.ts';
 import type { StateRecord } from './state/records.ts';
 import type { Session } from './state/session.ts';
 import type { ChangeListener, DeadlineKind, TableSink } from './state/sink.ts';
-import { SILENT_SINK, TableState } from './state/state.ts';
+import { type CompletionList, SILENT_SINK, TableState } from './state/state.ts';
 import type { ReadWork } from './wait-causes.ts';
 
 /** Counts for status and metrics. The last three are of this replica only, since it started. */
@@ -531,6 +533,21 @@ export class LockTable {
    */
   inspectJobs(name: string, wallMs: number, work: ReadWork = { steps: 0 }): JobsInfo {
     return inspectJobs(this.#state, name, wallMs, work);
+  }
+
+  /** Returns the next few names from `first` on that have records of a schedule, in order. Empty at the end. */
+  scheduleNames(first: string): readonly string[] {
+    return this.#state.scheduleNames.from(first);
+  }
+
+  /** Returns the list of a name's job completion records, or undefined. The caller must not change it. */
+  completionList(name: string): Readonly<CompletionList> | undefined {
+    return this.#state.completionsByName.get(name);
+  }
+
+  /** Returns a name's job completion records, newest first. By default, as many as `inspect` shows. */
+  latestCompletions(name: string, wallMs: number, limit?: number): CompletionInfo[] {
+    return latestCompletions(this.#state, name, wallMs, limit);
   }
 
   /** Returns the fencing token of the permits that the given request holds on the semaphore `name`, or undefined. */

@@ -33,6 +33,7 @@ import { declareHealthMetrics } from '../metrics/health-metrics.ts';
 import { LockTimings } from '../metrics/lock-timings.ts';
 import { RaftTimings } from '../metrics/raft-timings.ts';
 import { MetricsRegistry } from '../metrics/registry.ts';
+import { declareScheduleMetrics } from '../metrics/schedule-metrics.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import { PeerAddresses } from '../peers/peer-addresses.ts';
 import { PeerTransport } from '../peers/peer-transport.ts';
@@ -307,6 +308,12 @@ export async function openParts(
     metrics,
     () => health.conditions(),
     () => gateway.records.usage(),
+  );
+  declareScheduleMetrics(
+    metrics,
+    clock,
+    () => gateway.schedules.count(),
+    () => health.whyOut() === undefined && health.whyNotReady() === undefined,
   );
   const autopilot =
     configuration.autopilot === true

@@ -8,6 +8,7 @@ import {
   type NodeStatus,
   REQUEST,
   type RequestOf,
+  type ScheduleQuery,
   type TopOrder,
   type TopReport,
   TYPE,
@@ -21,9 +22,10 @@ import { statusFor } from '../security/visible-status.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
-import { searchLocks } from './lock-search.ts';
+import { type ListQuery, searchLocks } from './lock-search.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
+import type { ScheduleListing } from './schedule-listing.ts';
 
 /** Number of scan steps (see `ReadWork`) that cost as much as one response row. */
 export const STEPS_PER_ROW = 100;
@@ -34,11 +36,20 @@ export const STEPS_PER_ROW = 100;
  */
 type Answering = Generator<number, number, void>;
 
+interface ConfirmedRead {
+  readonly responder: Responder;
+  readonly answering: Answering;
+  /** Whether later reads may pass this one between its slices. */
+  readonly givesWay?: boolean;
+  isBegun: boolean;
+}
+
 export interface QueryDependencies {
   readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
   readonly clock: Clock;
   readonly table: LockTable;
   readonly reads: Reads;
+  readonly schedules: ScheduleListing;
   readonly cluster: { members(): readonly Member[] };
   readonly health: StatusSource;
   readonly operations: OperatorRequests;
@@ -69,7 +80,7 @@ export interface OperatorRequests {
 export class Queries {
   readonly #dependencies: QueryDependencies;
   /** Reads that the leader has confirmed, and that can be answered now. Bounded by `maxRequestsPerConnection`. */
-  readonly #confirmed: { readonly responder: Responder; readonly answering: Answering; isBegun: boolean }[] = [];
+  readonly #confirmed: ConfirmedRead[] = [];
 
   constructor(dependencies: QueryDependencies) {
     this.#dependencies = dependencies;
@@ -91,7 +102,9 @@ export class Queries {
   }
 
   list(responder: Responder, message: RequestOf<'list'>): void {
-    this.#read(responder, message[REQUEST.list.id], this.#list(responder, message));
+    const schedules = message[REQUEST.list.schedules] ?? undefined;
+    // Each tick begins with an `inspect`, which must not wait for a listing of all schedules.
+    this.#read(responder, message[REQUEST.list.id], this.#list(responder, message, schedules), schedules !== undefined);
   }
 
   sessions(responder: Responder, message: RequestOf<'sessions'>): void {
@@ -142,11 +155,11 @@ export class Queries {
   }
 
   /** Runs `answering` once this node's state includes everything that was acknowledged before now. */
-  #read(responder: Responder, id: number, answering: Answering): void {
+  #read(responder: Responder, id: number, answering: Answering, givesWay = false): void {
     if (!responder.admit(id)) return;
     this.#dependencies.reads.add({
       answer: () => {
-        this.#confirmed.push({ responder, answering, isBegun: false });
+        this.#confirmed.push({ responder, answering, givesWay, isBegun: false });
         this.#dependencies.turns.wakeToSend();
       },
       fail: (reason) => {
@@ -180,10 +193,14 @@ export class Queries {
       const next = this.#confirmed[done];
       if (next === undefined) break;
       // Finish a started read even if its client is gone, because the read may have registered with the lock table.
-      if (next.isBegun || !next.responder.isClosed) {
+      if ((next.isBegun && next.givesWay !== true) || !next.responder.isClosed) {
         next.isBegun = true;
         const step = next.answering.next();
         rows += step.value;
+        if (step.done !== true && next.givesWay === true) {
+          this.#confirmed.push(next);
+          done++;
+        }
         if (step.done !== true) continue;
       }
       done++;
@@ -252,18 +269,20 @@ export class Queries {
    * Answers a `list`. Each slice uses the whole read budget of a main loop iteration, because a `list` scans every
    * name, however few it returns.
    */
-  *#list(responder: Responder, message: RequestOf<'list'>): Answering {
+  *#list(responder: Responder, message: RequestOf<'list'>, schedules: ScheduleQuery | undefined): Answering {
     const { table, clock } = this.#dependencies;
     const after = message[REQUEST.list.after];
     const search = message[REQUEST.list.search] ?? undefined;
-    const query = {
+    const query: ListQuery = {
       prefix: storedName(message[REQUEST.list.prefix]),
       limit: Math.min(message[REQUEST.list.limit], LIMITS.maxRowsPerList),
       after: after === null ? undefined : storedName(after),
       wallMs: clock.wallMs(),
       isVisible: this.#visibleTo(responder),
     };
-    const listing = searchLocks(table, query, search && { order: search.order, contains: storedName(search.contains) });
+    const listing = schedules
+      ? this.#dependencies.schedules.page(query, { ...schedules, contains: storedName(schedules.contains ?? '') })
+      : searchLocks(table, query, search && { order: search.order, contains: storedName(search.contains) });
     let step = listing.next();
     for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;
     responder.send(['result', message[REQUEST.list.id], step.value]);

@@ -1,87 +1,26 @@
 /** Reports the runs of a schedule. The CLI and the dashboard share this wording, so it must run in a browser too. */
-import { isScheduleRecord, type NameInfo, printable, type TickInfo, tickKey, ticksOf } from '@lockd/client/protocol';
-import { durationText, elapsedText } from './duration-text.ts';
+import { printable, type ScheduleRun } from '@lockd/client/protocol';
+import { durationText, elapsedText, preciseDurationText } from './duration-text.ts';
+import type { ScheduleReport, TickReport } from './schedule-report.ts';
 
-/** Time after which a scheduled run that has not started is overdue. It allows for clock skew and a failover. */
-const OVERDUE_MS = 60_000;
+export { type ScheduleReport, scheduleOf } from './schedule-report.ts';
 
-/**
- * The outcome of a tick, which is one scheduled run.
- * - `running`, `succeeded`, `failed` (the function threw), `skipped` (an earlier run was in progress).
- * - `interrupted`: the latest run ended without a result, and another instance may resume the tick.
- * - `crashed`: too many runs ended without a result, so the tick has failed.
- * - `missed`: no instance could start the tick within `catchUp`.
- * - `finished`: the tick has ended, but its start is not recorded, as for a `cronJob`.
- */
-export type TickOutcome =
-  | 'running'
-  | 'succeeded'
-  | 'failed'
-  | 'crashed'
-  | 'interrupted'
-  | 'skipped'
-  | 'missed'
-  | 'finished';
-
-export interface TickReport extends Omit<TickInfo, 'state'> {
-  readonly outcome: TickOutcome;
+/** Formats a time like `in 5 min` or `3 h ago`. */
+export function relativeText(time: number, nowMs: number): string {
+  return time > nowMs ? `in ${durationText(time - nowMs)}` : `${elapsedText(time, nowMs)} ago`;
 }
 
-/** The recent runs of a schedule. Times are milliseconds since the Unix epoch. */
-export interface ScheduleReport {
-  /** The latest scheduled runs, starting with the one that was recorded last. */
-  readonly ticks: readonly TickReport[];
-  /** The latest runs that have failed or crashed, which may be older than all of `ticks`. */
-  readonly failures: readonly TickReport[];
-  /** Number of failures among all records that the cluster keeps. Null if the node is too old to report it. */
-  readonly failureCount: number | null;
-  /** The time at which the next run is due. Null if it is unknown. */
-  readonly next: number | null;
-  /** Whether no process has started the run that was due at `next`, although the lock is free. */
-  readonly isOverdue: boolean;
+/** Describes a run like `succeeded in 40 ms` or `running for 2 h`. */
+export function runText({ outcome, durationMs }: ScheduleRun): string {
+  if (durationMs === null) return outcome;
+  if (outcome === 'running') return durationMs === 0 ? outcome : `running for ${durationText(durationMs)}`;
+  return `${outcome} ${outcome === 'succeeded' ? 'in' : 'after'} ${preciseDurationText(durationMs)}`;
 }
 
-/** Returns undefined if the name has no records of a schedule. */
-export function scheduleOf(info: NameInfo, nowMs: number): ScheduleReport | undefined {
-  const { completions = [], completionCount = 0, holders } = info;
-  if (!completions.some(isScheduleRecord)) return undefined;
-  const isCut = completionCount > completions.length;
-  const positionOf = ({ scheduledAt }: TickInfo): number => {
-    const prefix = tickKey(scheduledAt, { type: 'finished' });
-    return completions.findIndex(({ key }) => key.startsWith(prefix));
-  };
-  // Sort by the order of recording, not by time. Otherwise a run that a wrong clock has dated in the future would hide
-  // later runs.
-  const all = ticksOf(info).sort((a, b) => positionOf(a) - positionOf(b));
-  // If the node has truncated the list of records, the record of the oldest run's start may be missing. Drop that run.
-  const whole = all.filter((tick, at) => !isCut || at === 0 || at < all.length - 1 || tick.runs.length > 0);
-  const latestRun = whole.find(({ runs }) => runs.length > 0);
-  const [run] = latestRun?.runs ?? [];
-  const isRunning = holders.some(({ identity }) => (identity?.pid ?? run?.pid) === (run?.pid ?? identity?.pid));
-  const ticks = whole.map((tick) => reportOf(tick, isRunning && tick === latestRun));
-  const failures =
-    info.failureRecords === undefined
-      ? ticks.filter(isFailure)
-      : ticksOf({ completions: info.failureRecords }).map((tick) => reportOf(tick, false));
-  const sinceRun = whole.slice(0, whole.indexOf(latestRun as TickInfo));
-  const next =
-    run?.next !== undefined && sinceRun.every(({ scheduledAt }) => scheduledAt < (run.next ?? 0)) ? run.next : null;
-  return {
-    ticks,
-    failures,
-    failureCount: info.failureCount ?? (isCut ? null : failures.length),
-    next,
-    isOverdue: next !== null && holders.length === 0 && nowMs - next > OVERDUE_MS,
-  };
-}
-
-function reportOf({ state, ...tick }: TickInfo, isRunning: boolean): TickReport {
-  if (state === 'started') return { ...tick, outcome: isRunning ? 'running' : 'interrupted' };
-  return { ...tick, outcome: state === 'finished' && tick.runs.length > 0 ? 'succeeded' : state };
-}
-
-function isFailure({ outcome }: TickReport): boolean {
-  return outcome === 'failed' || outcome === 'crashed';
+/** Describes a process like `web-2 (pid 7)`. */
+export function placeOf({ host, pid }: ScheduleRun | TickReport['runs'][number]): string {
+  const place = typeof host === 'string' ? printable(host, 'word') : 'an unnamed host';
+  return typeof pid === 'number' ? `${place} (pid ${pid})` : place;
 }
 
 /** Returns the latest scheduled runs, followed by older failed ones. */
@@ -91,10 +30,7 @@ export function ticksToList({ ticks, failures }: ScheduleReport): TickReport[] {
 
 /** Describes where a tick ran, like `web-2 (pid 7), after an attempt on web-1 (pid 5)`. Empty if no run is recorded. */
 export function placesOf({ runs }: TickReport): string {
-  const [last = '', ...earlier] = runs.map(({ host, pid }) => {
-    const place = host === undefined ? 'an unnamed host' : printable(host, 'word');
-    return pid === undefined ? place : `${place} (pid ${pid})`;
-  });
+  const [last = '', ...earlier] = runs.map(placeOf);
   if (earlier.length === 0) return last;
   return `${last}, after ${earlier.length === 1 ? 'an attempt' : 'attempts'} on ${earlier.toReversed().join(' and ')}`;
 }
@@ -102,24 +38,31 @@ export function placesOf({ runs }: TickReport): string {
 /** Returns sentences that say whether and where the latest scheduled run took place, and whether any run has failed. */
 export function explainSchedule(
   name: string,
-  { ticks, failures, failureCount, next, isOverdue }: ScheduleReport,
+  report: ScheduleReport,
   nowMs: number,
   timeText: (wallMs: number) => string,
 ): string[] {
-  const when = (time: number): string =>
-    `${timeText(time)} (${time > nowMs ? `in ${durationText(time - nowMs)}` : `${elapsedText(time, nowMs)} ago`})`;
+  const {
+    ticks,
+    failures,
+    failureCount,
+    next,
+    gaps: [gap],
+  } = report;
+  const when = (time: number): string => `${timeText(time)} (${relativeText(time, nowMs)})`;
   const told = (tick: TickReport): string => `due at ${when(tick.scheduledAt)}, ${outcomeText(tick)}`;
   const sentences = [`${printable(name, 'name')} is a schedule.`];
-  if (next !== null && isOverdue)
-    sentences.push(
-      `The tick due at ${when(next)} has not started. Check that an instance is running, still schedules this job with the same pattern, and reports no error.`,
-    );
   const latest = ticks.find(({ outcome }) => outcome !== 'skipped');
-  if (latest !== undefined) sentences.push(`Its latest run, ${told(latest)}.`);
+  sentences.push(latest === undefined ? 'No run is recorded.' : `Its latest run, ${told(latest)}.`);
   if (ticks[0]?.outcome === 'skipped')
     sentences.push(
       `The ticks after it, up to ${when(ticks[0].scheduledAt)}, were skipped because it was still running.`,
     );
+  sentences.push(...explainState(report, when));
+  if (gap !== undefined) {
+    const range = gap.first === gap.last ? 'tick due at' : `ticks from ${timeText(gap.first)} to`;
+    sentences.push(`No instance ran the ${range} ${when(gap.last)}.`);
+  }
   if (next !== null && next > nowMs) sentences.push(`The next tick is due at ${when(next)}.`);
   const [failure] = failures;
   const failed =
@@ -135,13 +78,31 @@ export function explainSchedule(
   return sentences;
 }
 
+function explainState(
+  { state, ticks, next, failing, isForgotten }: ScheduleReport,
+  when: (time: number) => string,
+): string[] {
+  if (isForgotten) return ['It was forgotten, so it is not listed until it next starts or runs.'];
+  if (state === 'stuck')
+    return ['It is stuck: a run has lasted over an hour, and blocks later ticks. Restart the holder, and set maxHold.'];
+  if (state === 'overdue') {
+    const isOpen = next === null || ticks[0]?.outcome === 'interrupted';
+    return [
+      `It is overdue.${isOpen ? '' : ` The tick due at ${when(next)} has not started.`} Check that an instance is running, still schedules this job with the same pattern, and reports no error. If the job was removed, use lockd schedules forget.`,
+    ];
+  }
+  return failing === null
+    ? []
+    : [`It is listed as failed, because no run has succeeded since the tick due at ${when(failing)}.`];
+}
+
 function outcomeText(tick: TickReport): string {
   const on = tick.runs.length === 0 ? '' : ` on ${placesOf(tick)}`;
   switch (tick.outcome) {
     case 'running':
       return `is running${on}`;
     case 'failed':
-      return `threw an error${on}. That process has reported the error to onError, or as a warning`;
+      return `threw an error${on}. That process has reported the error to onError, or as a warning. Exceeding maxHold counts as an error`;
     case 'crashed':
       return `crashed or lost its lock too often${on === '' ? '' : `, last${on}`}. It is not repeated`;
     case 'missed':
@@ -149,6 +110,6 @@ function outcomeText(tick: TickReport): string {
     case 'interrupted':
       return `was interrupted${on}. No instance has resumed it yet`;
     default:
-      return `${tick.outcome}${on}`;
+      return `${tick.outcome}${tick.isManual ? ' with runNow()' : ''}${on}`;
   }
 }

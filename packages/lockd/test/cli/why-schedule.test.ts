@@ -5,7 +5,8 @@ import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { inspection } from '../../src/requests/queries.ts';
 import { isoTime } from '../../src/support/clock.ts';
 import { explain } from '../../src/support/lock-text.ts';
-import { explainSchedule, type ScheduleReport, scheduleOf, ticksToList } from '../../src/support/schedule-text.ts';
+import { type ScheduleReport, scheduleOf } from '../../src/support/schedule-report.ts';
+import { explainSchedule, ticksToList } from '../../src/support/schedule-text.ts';
 import { chunksOf, restored, TableFixture } from '../lock-table/table-fixture.ts';
 
 const MINUTE_MS = 60_000;

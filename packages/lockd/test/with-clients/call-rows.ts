@@ -97,6 +97,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
     defaults: { limit: 1000 },
     call: ({ client, name }, options) => client.list(name, options),
   },
+  'client.listSchedules': { ...READ, call: ({ client, name }, options) => client.listSchedules(name, options) },
   'client.status': { ...OPERATION, call: ({ client }, options) => client.status(options) },
   'client.watch': { ...WATCH, call: ({ client, name }, options) => client.watch(name, options).next() },
   'client.unreserve': { ...READ, level: 2, call: ({ client, name }, options) => client.unreserve(name, options) },

@@ -578,6 +578,12 @@ const OTHERS = {
     options: OPTIONS.LIST,
     run: (scope, { options = {} }) => scope.actor.client.list('', withSignal(scope, options)),
   }),
+  listSchedules: call({
+    weight: 0.25,
+    args: {},
+    options: OPTIONS.CALL,
+    run: (scope, { options = {} }) => scope.actor.client.listSchedules('', withSignal(scope, options)),
+  }),
   status: call({
     weight: 0.25,
     args: {},

@@ -73,6 +73,7 @@ members<sdk.LockClient>()({
   inspect: CALLS.inspect,
   watch: CALLS.watch,
   list: CALLS.list,
+  listSchedules: CALLS.listSchedules,
   unreserve: CALLS.unreserve,
   resetCompletion: CALLS.resetCompletion,
   revokePermit: { options: CALLS.revokePermit.options, args: { session: READ, handle: READ } },

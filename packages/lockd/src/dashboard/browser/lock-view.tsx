@@ -2,7 +2,8 @@ import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { chainFrom, explain } from '../../support/lock-text.ts';
-import { explainSchedule, scheduleOf } from '../../support/schedule-text.ts';
+import { scheduleOf } from '../../support/schedule-report.ts';
+import { explainSchedule } from '../../support/schedule-text.ts';
 import { connection } from './connection.ts';
 import { History } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';

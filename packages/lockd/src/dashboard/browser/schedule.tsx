@@ -1,14 +1,13 @@
+import type { ScheduleState, TickOutcome } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import {
-  placesOf,
-  type ScheduleReport,
-  type TickOutcome,
-  type TickReport,
-  ticksToList,
-} from '../../support/schedule-text.ts';
+import type { ScheduleReport, TickReport } from '../../support/schedule-report.ts';
+import { placesOf, ticksToList } from '../../support/schedule-text.ts';
 import { Badge, Card, type Column, clockText, Table, type Tone } from './parts.tsx';
 
-const TONES: Readonly<Record<TickOutcome, Tone>> = {
+export const TONES: Readonly<Record<TickOutcome | ScheduleState, Tone>> = {
+  stuck: 'bad',
+  overdue: 'warn',
+  ok: 'good',
   running: 'info',
   succeeded: 'good',
   failed: 'bad',
@@ -25,9 +24,10 @@ const COLUMNS: readonly Column<TickReport>[] = [
   { title: 'Where', cell: (tick) => (tick.runs.length === 0 ? undefined : <bdi>{placesOf(tick)}</bdi>) },
 ];
 
-/** A badge with the outcome of a schedule's latest run. */
+/** A badge with a schedule's problem, or else the outcome of its latest run. */
 export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element | null {
-  if (schedule.isOverdue) return <Badge tone="bad">overdue</Badge>;
+  if (schedule.isForgotten) return <Badge tone="plain">forgotten</Badge>;
+  if (schedule.state !== 'ok') return <Badge tone={TONES[schedule.state]}>{schedule.state}</Badge>;
   const outcome = schedule.ticks.find((tick) => tick.outcome !== 'skipped')?.outcome;
   return outcome === undefined ? null : <Badge tone={TONES[outcome]}>latest run: {outcome}</Badge>;
 }
@@ -35,7 +35,12 @@ export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport 
 export function Ticks({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element {
   return (
     <Card title="Latest ticks, then older failures" footer={<small>Times are in the time zone of this browser.</small>}>
-      <Table rows={ticksToList(schedule)} columns={COLUMNS} keyOf={({ scheduledAt }) => scheduledAt} empty="" />
+      <Table
+        rows={ticksToList(schedule)}
+        columns={COLUMNS}
+        keyOf={({ scheduledAt }) => scheduledAt}
+        empty="No tick is recorded."
+      />
     </Card>
   );
 }

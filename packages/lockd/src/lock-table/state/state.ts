@@ -24,6 +24,7 @@ import type { Usage } from './request-map.ts';
 import type { Session } from './session.ts';
 import { ShardedMap } from './sharded-map.ts';
 import type { ChangeListener, TableSink } from './sink.ts';
+import { SortedNames } from './sorted-names.ts';
 import { TimeNotes } from './time-notes.ts';
 
 /** The record of a completed `once` job, or of a latch. It is kept for `keepMs`. */
@@ -45,10 +46,12 @@ export interface Completion {
   newer: Completion | undefined;
 }
 
-/** The job completion records of one lock, as a linked list. Only `inspect` uses it. */
+/** The job completion records of one lock, as a linked list. Only reads use it. */
 export interface CompletionList {
   newest: Completion;
   count: number;
+  /** The part of `count` that only a schedule can have written. */
+  scheduleCount: number;
   /** The records of a scheduled job's failed runs, oldest first. Undefined until a run has failed. */
   failures: Completion[] | undefined;
 }
@@ -146,6 +149,8 @@ export class TableState {
   readonly latchWaiters: Map<string, Set<LockRequest>> = new Map();
   readonly completions: ShardedMap<string, Completion> = new ShardedMap();
   readonly completionsByName: ShardedMap<string, CompletionList> = new ShardedMap();
+  /** The names that have records of a schedule. For display only. */
+  readonly scheduleNames: SortedNames = new SortedNames();
   readonly work: WorkQueue = new WorkQueue();
   /**
    * Sessions that have reconnected, but whose waiters have not all been rechecked. While this set is not empty, queues

@@ -1,0 +1,38 @@
+import { SCHEDULE_STATES, type ScheduleCounts } from '@lockd/client/protocol';
+import type { Clock } from '../support/clock.ts';
+import type { MetricsRegistry } from './registry.ts';
+
+/** Prometheus treats an older sample as stale too. */
+const MAX_AGE_MS = 300_000;
+
+/**
+ * Declares the gauge of the schedules. Each scrape starts a count. A count that takes more than one slice continues in
+ * the background, and the scrape reports the previous one.
+ */
+export function declareScheduleMetrics(
+  metrics: MetricsRegistry,
+  clock: Pick<Clock, 'nowMs' | 'endOfTurn'>,
+  count: () => Generator<void, ScheduleCounts, void>,
+  isReady: () => boolean,
+): void {
+  let latest: { readonly counts: ScheduleCounts; readonly atMs: number } | undefined;
+  let isCounting = false;
+  const proceed = (counting: ReturnType<typeof count>): void => {
+    const step = counting.next();
+    isCounting = step.done !== true;
+    if (step.done === true) latest = { counts: step.value, atMs: clock.nowMs() };
+    else clock.endOfTurn(() => proceed(counting));
+  };
+  metrics.gauge(
+    'lockd_schedules',
+    'Schedules in the whole cluster. The label `state` is stuck, overdue, failed or ok. Absent while the node is not ready. With many schedules, the counts are those of the previous scrape.',
+    () => {
+      // A node that is cut off gets no records, so it would count every schedule as overdue.
+      if (!isReady()) return undefined;
+      if (!isCounting) proceed(count());
+      if (latest === undefined || clock.nowMs() - latest.atMs > MAX_AGE_MS) return undefined;
+      const { counts } = latest;
+      return SCHEDULE_STATES.map((state) => ({ labels: { state }, value: counts[state] }));
+    },
+  );
+}

@@ -1,0 +1,253 @@
+/**
+ * Derives the state and the runs of a schedule from its records and its holder. The node's listing, `lockd why` and the
+ * dashboard share this, so it must run in a browser too. Times are milliseconds since the Unix epoch.
+ */
+import {
+  HOLD_METADATA,
+  type HolderInfo,
+  type NameInfo,
+  notesOf,
+  RETIRED_KEEP_MS,
+  type ScheduleInfo,
+  type ScheduleRun,
+  type ScheduleState,
+  showsSchedule,
+  type TickInfo,
+  type TickOutcome,
+  tickRecordType,
+  ticksOf,
+  tickTimeOf,
+} from '@lockd/client/protocol';
+
+/** Allows for clock skew and a failover. */
+const OVERDUE_MS = 60_000;
+const STUCK_MS = 3_600_000;
+export const TICKS_LISTED = 20;
+
+export interface TickReport extends Omit<TickInfo, 'state'> {
+  readonly outcome: TickOutcome;
+  /** The duration of the latest run, if its instance has recorded it. */
+  readonly durationMs?: number | undefined;
+  /** Whether the latest run was a `runNow()`. */
+  readonly isManual?: true;
+}
+
+/** What the records contribute to the state. It does not change with time alone, so the node caches it. */
+export interface Progress {
+  /** The tick after the recorded ones. Null if it is unknown. */
+  readonly next: number | null;
+  /** The tick that has started and not ended, with the process of its latest run. */
+  readonly open: { readonly scheduledAt: number; readonly pid: number | undefined } | undefined;
+  /** The latest tick that failed, crashed or was missed. Null if one has succeeded since. */
+  readonly failing: number | null;
+  readonly isForgotten: boolean;
+}
+
+export interface ScheduleReport
+  extends Omit<Progress, 'open'>,
+    Pick<ScheduleInfo, 'state' | 'pattern' | 'lastSuccess'> {
+  /** The latest ticks, starting with the one that was recorded last. */
+  readonly ticks: readonly TickReport[];
+  /** The latest runs that have failed or crashed, which may be older than all of `ticks`. */
+  readonly failures: readonly TickReport[];
+  /** Number of failures among all records that the cluster keeps. Null if the node is too old to report it. */
+  readonly failureCount: number | null;
+  /** Ranges of ticks that no instance ran, latest first. */
+  readonly gaps: readonly { readonly first: number; readonly last: number }[];
+  readonly isOverdue: boolean;
+}
+
+type Records = Pick<NameInfo, 'completions' | 'completionCount'>;
+type Notes = ReturnType<typeof notesOf>;
+
+interface History {
+  readonly notes: Notes;
+  readonly ticks: readonly TickReport[];
+  readonly progress: Progress;
+}
+
+/** Returns undefined if these are not the records of a schedule. */
+export function historyOf(records: Records): History | undefined {
+  const { completions = [] } = records;
+  const newest = completions.findIndex((record) => record.restMs > RETIRED_KEEP_MS && showsSchedule(record));
+  if (newest === -1) return undefined;
+  const notes = notesOf(records);
+  const exists = notes.find((note) => note.type === 'exists');
+  const ticks = ticksIn(records, notes);
+  const latest = ticks.find(({ outcome }) => outcome !== 'missed');
+  const run = latest?.runs[0];
+  // After `lockd reset`, a tick lacks the record of its end, but the note still has it.
+  const isOpen =
+    latest?.outcome === 'interrupted' && !(exists?.ended === latest.scheduledAt && exists.attempt === run?.attempt);
+  const progress = {
+    next: nextOf(ticks, exists?.next),
+    open: isOpen ? { scheduledAt: latest.scheduledAt, pid: run?.pid } : undefined,
+    failing: failingOf(ticks, exists?.failing),
+    isForgotten: notesOf({ completions: completions.slice(0, newest) }).some(({ type }) => type === 'forgotten'),
+  };
+  return { notes, ticks, progress };
+}
+
+/**
+ * Returns the ticks in the order of recording, not of time. Otherwise a run that a wrong clock has dated in the future
+ * would hide later runs.
+ */
+function ticksIn(records: Records, notes: Notes): TickReport[] {
+  const { completions = [], completionCount = 0 } = records;
+  const times = completions.map(({ key }) => tickTimeOf(key));
+  const all = ticksOf(records).sort((a, b) => times.indexOf(a.scheduledAt) - times.indexOf(b.scheduledAt));
+  // A truncated list may lack the start of its oldest run.
+  if (completionCount > completions.length && all.length > 1 && all.at(-1)?.runs.length === 0) all.pop();
+  const exists = notes.find((note) => note.type === 'exists');
+  // The note outlives the records of a frequent job's ticks.
+  if (exists?.ended !== undefined && all.every(({ scheduledAt }) => scheduledAt > (exists.ended ?? 0)))
+    all.push({ scheduledAt: exists.ended, state: 'finished', runs: [], recordedAt: undefined });
+  return all.map(reportOf).map((tick) => {
+    const { scheduledAt, runs } = tick;
+    const manual = notes.filter((note) => note.type === 'ran-now').find((note) => note.tick === scheduledAt);
+    // A tick that was reset can start again after its `runNow()`.
+    const last =
+      manual &&
+      completions.find(
+        ({ key }, at) => key === manual.key || (times[at] === scheduledAt && tickRecordType(key) === 'started'),
+      );
+    if (manual !== undefined && last?.key === manual.key) {
+      const { pid, host, ms, completedAt } = manual;
+      const run = {
+        attempt: runs.length + 1,
+        pid,
+        host,
+        startedAt: completedAt && completedAt - ms,
+        isInterrupted: false,
+      };
+      return { ...tick, outcome: 'succeeded', runs: [run, ...runs], durationMs: ms, isManual: true };
+    }
+    if (exists?.ended !== scheduledAt || (runs[0]?.attempt ?? exists.attempt) !== exists.attempt) return tick;
+    const noted = exists.failing === undefined ? 'succeeded' : exists.failing === scheduledAt ? 'failed' : 'finished';
+    return { ...tick, outcome: tick.outcome === 'finished' ? noted : tick.outcome, durationMs: exists.ms };
+  });
+}
+
+function reportOf({ state, ...tick }: TickInfo): TickReport {
+  if (state === 'started') return { ...tick, outcome: 'interrupted' };
+  return { ...tick, outcome: state === 'finished' && tick.runs.length > 0 ? 'succeeded' : state };
+}
+
+/** After a change of the pattern, the note and the ticks disagree. The later tick counts, so that no false alert fires. */
+function nextOf(ticks: readonly TickReport[], noted = 0): number | null {
+  const at = ticks.findIndex(({ next }) => next !== undefined);
+  const next = Math.max(noted, ticks[at]?.next ?? 0);
+  // 0.4 skips and misses ticks without recording the next one.
+  const isPassed = (at === -1 ? ticks : ticks.slice(0, at)).some(({ scheduledAt }) => scheduledAt >= next);
+  return next === 0 || isPassed ? null : next;
+}
+
+/** 0.4 does not update the note, so a result that is at least as late overrides it. */
+function failingOf(ticks: readonly TickReport[], noted: number | undefined): number | null {
+  const result = ticks.find(({ outcome }) => outcome !== 'skipped' && outcome !== 'interrupted');
+  if (result === undefined || result.scheduledAt < (noted ?? 0)) return noted ?? null;
+  return isFailure(result) || result.outcome === 'missed' ? result.scheduledAt : null;
+}
+
+function isFailure({ outcome }: TickReport): boolean {
+  return outcome === 'failed' || outcome === 'crashed';
+}
+
+function isRegularRun(holder: HolderInfo, { open }: Progress): boolean {
+  const purpose = holder.metadata?.[HOLD_METADATA.purpose];
+  if (purpose !== undefined) return purpose === 'tick';
+  // The holder may be a 0.4 instance. If the node is of 0.4 too, only the process ID identifies the run.
+  const pid = holder.identity?.pid;
+  return holder.isForTick === true || (open !== undefined && (pid ?? open.pid) === (open.pid ?? pid));
+}
+
+export function stateOf(progress: Progress, holder: HolderInfo | undefined, nowMs: number): ScheduleState {
+  const { next, open, failing } = progress;
+  const isRegular = holder !== undefined && isRegularRun(holder, progress);
+  const isRun = isRegular || holder?.metadata?.[HOLD_METADATA.purpose] === 'runNow';
+  const isUnlimited = isRun && holder?.metadata?.[HOLD_METADATA.maxHold] === undefined;
+  if (isUnlimited && nowMs - (holder?.since ?? nowMs) >= STUCK_MS && next !== null && next <= nowMs) return 'stuck';
+  if (!isRegular && nowMs - (open?.scheduledAt ?? next ?? nowMs) > OVERDUE_MS) return 'overdue';
+  return failing === null ? 'ok' : 'failed';
+}
+
+/** Returns undefined if the name has no records of a schedule. */
+export function scheduleOf(
+  info: Records & Pick<NameInfo, 'holders' | 'failureRecords' | 'failureCount'>,
+  nowMs: number,
+): ScheduleReport | undefined {
+  const history = historyOf(info);
+  if (history === undefined) return undefined;
+  const {
+    completions = [],
+    completionCount = 0,
+    failureRecords,
+    holders: [holder],
+  } = info;
+  const { next, failing, isForgotten } = history.progress;
+  const ticks = holder && isRegularRun(holder, history.progress) ? withRun(history, holder, nowMs) : history.ticks;
+  const failures =
+    failureRecords === undefined ? ticks.filter(isFailure) : ticksOf({ completions: failureRecords }).map(reportOf);
+  const state = stateOf(history.progress, holder, nowMs);
+  return {
+    state,
+    pattern: history.notes.find((note) => note.type === 'exists')?.pattern ?? null,
+    ticks,
+    failures,
+    failureCount: info.failureCount ?? (completionCount > completions.length ? null : failures.length),
+    failing,
+    lastSuccess: ticks.find(({ outcome }) => outcome === 'succeeded')?.scheduledAt ?? null,
+    gaps: history.notes.filter((note) => note.type === 'gap').map(({ first, last }) => ({ first, last })),
+    next,
+    isOverdue: state === 'overdue',
+    isForgotten,
+  };
+}
+
+/** Marks the tick that `holder` runs. */
+function withRun(
+  { ticks, progress: { open, next } }: History,
+  holder: HolderInfo,
+  nowMs: number,
+): readonly TickReport[] {
+  if (open !== undefined)
+    return ticks.map((tick) =>
+      tick.scheduledAt === open.scheduledAt && tick.runs[0]?.isInterrupted === false
+        ? { ...tick, outcome: 'running' }
+        : tick,
+    );
+  const { since = nowMs, identity } = holder;
+  if (next === null || nowMs - since < OVERDUE_MS) return ticks;
+  // The run has outlasted the record of its start.
+  const run = { attempt: 1, pid: identity?.pid, host: identity?.host, startedAt: since, isInterrupted: false };
+  return [{ scheduledAt: next, outcome: 'running', runs: [run], recordedAt: undefined }, ...ticks];
+}
+
+/** Condenses a report to a row of the listing. */
+export function rowOf(
+  name: string,
+  { state, pattern, lastSuccess, next, ticks, gaps }: ScheduleReport,
+  nowMs: number,
+): ScheduleInfo {
+  const marks = ticks.map(({ scheduledAt, outcome }) => ({ scheduledAt, outcome }));
+  for (const { last } of gaps) {
+    const at = marks.findLastIndex(({ scheduledAt }) => scheduledAt > last) + 1;
+    if (marks[at]?.scheduledAt !== last) marks.splice(at, 0, { scheduledAt: last, outcome: 'missed' });
+  }
+  const ran = ticks.find(({ outcome }) => outcome !== 'skipped' && outcome !== 'missed');
+  const latestRun = ran === undefined ? null : runOf(ran, nowMs);
+  return { name, state, pattern, lastSuccess, latestRun, next, ticks: marks.slice(0, TICKS_LISTED) };
+}
+
+function runOf({ scheduledAt, outcome, runs: [run], durationMs }: TickReport, nowMs: number): ScheduleRun {
+  const { host = null, pid = null, startedAt = null } = run ?? {};
+  const soFarMs = startedAt === null ? null : Math.max(0, nowMs - startedAt);
+  return {
+    scheduledAt,
+    outcome,
+    host,
+    pid,
+    startedAt,
+    durationMs: outcome === 'running' ? soFarMs : (durationMs ?? null),
+  };
+}

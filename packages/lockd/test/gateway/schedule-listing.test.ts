@@ -1,0 +1,285 @@
+import { type AcquireOptions, noteKey, type SchedulePage, type ScheduleQuery } from '@lockd/client/protocol';
+import fc from 'fast-check';
+import { describe, expect, test, vi } from 'vitest';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
+import type { LockTable } from '../../src/lock-table/lock-table.ts';
+import { SortedNames } from '../../src/lock-table/state/sorted-names.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
+import { declareScheduleMetrics } from '../../src/metrics/schedule-metrics.ts';
+import { inspection } from '../../src/requests/queries.ts';
+import { ScheduleListing } from '../../src/requests/schedule-listing.ts';
+import { optionsOf } from '../../src/requests/validation.ts';
+import { scheduleOf } from '../../src/support/schedule-report.ts';
+import { chunksOf, restored, TableFixture } from '../lock-table/table-fixture.ts';
+import { AccessFixture, type Client, kindOf, ROOT } from '../security/access-fixture.ts';
+import { ScheduleKeys } from '../support/schedule-keys.ts';
+
+const keys = new ScheduleKeys(Date.UTC(2026, 0, 1), 60_000);
+const { at } = keys;
+const DAY_MS = 86_400_000;
+const FORGOTTEN = noteKey({ type: 'forgotten' });
+const ranNow = (tick: number): string => noteKey({ type: 'ran-now', tick: at(tick), ms: 9, host: 'console' });
+const BY_NAME = { limit: 1000, order: 'name' } as const;
+
+/** A lock table with the records of minutely schedules. */
+class Schedules {
+  readonly #fixture = new TableFixture();
+  readonly #client = this.#fixture.open('a');
+  readonly table: LockTable = this.#fixture.table;
+  readonly listing = new ScheduleListing(this.table, { wallMs: () => at(this.minute) });
+  minute = 0;
+  slices = 0;
+  #seq = 0;
+
+  record(name: string, records: readonly string[], keepMs = DAY_MS): this {
+    const handle = this.operate(OP.acquire, name, 0);
+    for (const key of records) this.operate(OP.complete, handle, key, keepMs);
+    this.operate(OP.release, handle);
+    return this;
+  }
+
+  /** Holds `job` since minute 0. */
+  hold(options: AcquireOptions): this {
+    this.#apply(OP.noteTime, at(0));
+    this.operate(OP.acquire, 'job', 0, 0, optionsOf(options, this.#seq + 1, 3));
+    this.#apply(OP.noteTime, at(0));
+    return this;
+  }
+
+  page(query: ScheduleQuery = BY_NAME, after?: string, listing = this.listing): SchedulePage {
+    const paging = listing.page({ prefix: '', after, isVisible: undefined }, query);
+    for (;;) {
+      this.slices++;
+      const step = paging.next();
+      if (step.done === true) return step.value;
+    }
+  }
+
+  operate(op: number, ...fields: readonly unknown[]): number {
+    this.#apply(op, this.#client.id, this.#client.epoch, ++this.#seq, this.#seq - 1, ...fields);
+    return this.#seq;
+  }
+
+  #apply(...command: readonly unknown[]): void {
+    this.table.apply(command as never, this.table.index + 1, this.#fixture.term, SILENT_SINK);
+  }
+}
+
+function many(count: number): Schedules {
+  const [schedules, records] = [new Schedules(), [keys.exists(1)]];
+  for (let number = 0; number < count; number++) schedules.record(`job/${number}`, records);
+  return schedules;
+}
+
+describe('the state of a schedule, in the listing, after a snapshot and in lockd why', () => {
+  const TICK = { metadata: { 'lockd.schedule': 'tick' } };
+  const LIMITED = { metadata: { ...TICK.metadata, 'lockd.maxHold': '86400000' } };
+  const MANUAL = { metadata: { 'lockd.schedule': 'runNow' } };
+  const [succeeded, failed, started] = [keys.run(0), keys.run(0, 'failed'), [keys.started(0)]];
+
+  test.each<[what: string, state: string | undefined, records: string[], minute: number, holder?: AcquireOptions]>([
+    ['a first tick that is a minute late', 'ok', [keys.exists(1)], 2],
+    ['a first tick that is over a minute late', 'overdue', [keys.exists(1)], 2.01],
+    ['a success', 'ok', succeeded, 1.5],
+    ['a failure', 'failed', failed, 0.5],
+    ['a crashed tick', 'failed', keys.run(0, 'crashed'), 0.5],
+    ['a missed tick', 'failed', [keys.passed(0, 'missed', 1)], 0.5],
+    ['a failure and a skipped tick', 'failed', [...failed, keys.passed(1, 'skipped', 2)], 1.5],
+    ['a failure and a run in progress', 'failed', [...failed, keys.started(1)], 1.5, TICK],
+    ['a failure whose records have expired', 'failed', [keys.exists(1, { failing: at(0) })], 0.5],
+    ['a failure and a success on 0.4', 'ok', [...failed, keys.exists(1, { failing: at(0) }), ...keys.run(1)], 2.5],
+    ['a failure and runNow()', 'ok', [...failed, ranNow(0)], 0.5],
+    ['runNow() and a later failure', 'failed', [...failed, ranNow(0), ...keys.run(1, 'failed')], 1.5],
+    ['runNow() and a failed repetition', 'failed', [ranNow(0), ...failed], 0.5],
+    ['a failure and no later run', 'overdue', failed, 3],
+    ['skipped ticks', 'ok', [...succeeded, keys.passed(9, 'skipped', 10)], 10.5],
+    ['skipped ticks and no later run', 'overdue', [...succeeded, keys.passed(9, 'skipped', 10)], 12],
+    ['an unknown next tick', 'ok', [keys.exists(0), ...succeeded, keys.passed(9, 'skipped')], 999],
+    ['a change to a rarer pattern', 'ok', [...succeeded, keys.exists(60)], 30],
+    ['a note of an earlier pattern', 'ok', [...keys.run(30), keys.exists(1)], 31],
+    ['a run that nobody resumes', 'overdue', [...started, keys.exists(60)], 1.5],
+    ['a tick that was reset', 'ok', [...started, keys.exists(60, { ended: at(0), attempt: 1 })], 30],
+    ['a run of under an hour', 'ok', started, 59.9, TICK],
+    ['a run of an hour', 'stuck', started, 60, TICK],
+    ['a long run with maxHold', 'ok', started, 600, LIMITED],
+    ['a long run before the next tick', 'ok', [...started, keys.exists(1440)], 600, TICK],
+    ['a run that has outlasted its record', 'stuck', [keys.exists(0)], 60, TICK],
+    ['a run on 0.4 that has outlasted its record', 'ok', [keys.exists(0)], 30, { onceKey: keys.ended(0) }],
+    ['a runNow() that blocks a tick', 'overdue', succeeded, 5, MANUAL],
+    ['a runNow() of an hour', 'stuck', succeeded, 60, MANUAL],
+    ['a plain lock that blocks a tick', 'overdue', succeeded, 600, {}],
+    ['a forgotten schedule', undefined, [...failed, FORGOTTEN], 5],
+    ['a forgotten schedule that has started', 'ok', [...succeeded, FORGOTTEN, keys.exists(6)], 5],
+    ['a forgotten schedule that has run', 'ok', [...succeeded, FORGOTTEN, ...keys.run(5)], 5],
+    ['a cronJob with times as keys', undefined, [keys.ended(0)], 5],
+  ])('%s is %s', (_, state, records, minute, holder) => {
+    const schedules = Object.assign(new Schedules(), { minute });
+    // A listing after each record leaves a cached state to be replaced.
+    for (const key of records) schedules.record('job', [key]).page();
+    if (holder !== undefined) schedules.hold(holder);
+    const page = schedules.page();
+    expect(page.schedules[0]?.state).toBe(state);
+    const copy = restored(chunksOf(schedules.table.beginSnapshot()));
+    expect(schedules.page(BY_NAME, undefined, new ScheduleListing(copy, { wallMs: () => at(minute) }))).toEqual(page);
+    const why = scheduleOf(inspection(copy, 'job', at(minute), 'all').info, at(minute));
+    expect(why?.isForgotten === false ? why.state : undefined).toBe(state);
+  });
+});
+
+test('a row has the latest run and 20 ticks, and finds the last success behind 99 failures', () => {
+  const failures = Array.from({ length: 99 }, (_, tick) => keys.run(tick + 1, 'failed', 'web-2')).flat();
+  const note = keys.exists(100, { ended: at(99), attempt: 1, ms: 42, failing: at(99) });
+  expect(new Schedules().record('job', [...keys.run(0), ...failures, note]).page().schedules).toMatchObject([
+    {
+      pattern: '* * * * * UTC',
+      lastSuccess: at(0),
+      latestRun: { scheduledAt: at(99), outcome: 'failed', host: 'web-2', pid: 7, durationMs: 42 },
+      next: at(100),
+      ticks: Array.from({ length: 20 }, (_, age) => ({ scheduledAt: at(99 - age), outcome: 'failed' })),
+    },
+  ]);
+});
+
+test('a row shows a gap, a runNow(), and runs whose own records have expired', () => {
+  const gap = noteKey({ type: 'gap', first: at(1), last: at(8) });
+  const schedules = Object.assign(new Schedules(), { minute: 10 })
+    .record('gap', [...keys.run(0), gap, ...keys.run(9, 'failed'), ranNow(9)])
+    .record('job', [keys.exists(0, { ended: at(-1), attempt: 1, ms: 5 })])
+    .hold({ onceKey: keys.ended(0) });
+  expect(schedules.page().schedules).toMatchObject([
+    {
+      latestRun: { host: 'console', durationMs: 9 },
+      ticks: ['succeeded', 'missed', 'succeeded'].map((outcome) => ({ outcome })),
+    },
+    { lastSuccess: at(-1), latestRun: { scheduledAt: at(0), outcome: 'running', durationMs: 600_000 } },
+  ]);
+});
+
+test('a retired note is ignored, and a schedule leaves the index with its last record', () => {
+  const [started, failed] = keys.run(0, 'failed');
+  const schedules = new Schedules().record('job', keys.run(0, 'failed')).record('job', [keys.exists(60)], 1);
+  expect(schedules.page().schedules).toMatchObject([{ state: 'failed', next: at(1) }]);
+  schedules.operate(OP.resetCompletion, 'job', failed);
+  expect(schedules.page().schedules).toMatchObject([{ state: 'ok' }]);
+  for (const key of [started, keys.exists(60)]) schedules.operate(OP.resetCompletion, 'job', key);
+  expect(schedules.table.scheduleNames('')).toEqual([]);
+});
+
+test('listing 10,000 schedules reads ten times as much as listing 1,000, and no more in one slice', () => {
+  const [small = 0, large = 0] = [1000, 10_000].map((count) => {
+    const schedules = many(count);
+    const read = schedules.table.completionList.bind(schedules.table);
+    const reads: number[] = [];
+    schedules.table.completionList = (name) => {
+      reads[schedules.slices] = (reads[schedules.slices] ?? 0) + 1;
+      return read(name);
+    };
+    const names: string[] = [];
+    for (let isMore = true; isMore; ) {
+      const page = schedules.page(BY_NAME, names.at(-1));
+      names.push(...page.schedules.map(({ name }) => name));
+      isMore = page.isMore;
+    }
+    expect([names.length, new Set(names).size]).toEqual([count, count]);
+    expect(schedules.page({ limit: 0, order: 'state' }).counts?.ok).toBe(count);
+    expect(Math.max(...reads.flat())).toBeLessThanOrEqual(4000);
+    return reads.reduce((sum, each) => sum + each);
+  });
+  expect(large / small).toBeCloseTo(10, 1);
+});
+
+test('the index of names stays sorted through additions and deletions', () => {
+  const [index, model] = [new SortedNames(), new Set<string>()];
+  const toggle = (name: string): void => {
+    if (model.delete(name)) return index.delete(name);
+    model.add(name);
+    index.add(name);
+  };
+  for (const number of fc.sample(fc.noBias(fc.nat(5000)), 5000)) toggle(String(number));
+  for (const name of model) if (name > '2' && name < '4') toggle(name);
+  const names: string[] = [];
+  for (let some = index.from(''); some.length > 0; some = index.from(`${some.at(-1)}\0`)) names.push(...some);
+  expect(names).toEqual([...model].sort());
+});
+
+test('a scrape runs one slice of a long count, and reports neither an old count nor that of a node that is not ready', () => {
+  const [schedules, metrics] = [many(600), new MetricsRegistry()];
+  const later: (() => void)[] = [];
+  const clock = { nowMs: () => at(schedules.minute), endOfTurn: (next: () => void) => later.push(next) };
+  const isReady = vi.fn<() => boolean>(() => true);
+  declareScheduleMetrics(metrics, clock, () => schedules.listing.count(), isReady);
+  const scrape = (): string[] => metrics.render().match(/\w+"\} [1-9]\d*/g) ?? [];
+  const touchAll = (): void => {
+    for (let number = 0; number < 600; number++) schedules.record(`job/${number}`, [keys.exists(1)]);
+  };
+  expect([scrape(), scrape(), later.length]).toEqual([[], [], 1]);
+  later.pop()?.();
+  touchAll();
+  schedules.minute = 3;
+  expect(scrape()).toEqual(['ok"} 600']);
+  later.pop()?.();
+  expect([scrape(), later]).toEqual([['overdue"} 600'], []]);
+  isReady.mockReturnValueOnce(false);
+  expect(scrape()).toEqual([]);
+  touchAll();
+  schedules.minute = 9;
+  expect(scrape()).toEqual([]);
+});
+
+describe('the request for schedules', () => {
+  const fixture = new AccessFixture({ billing: { see: 'billing/' } });
+  const root = fixture.client(ROOT);
+  // The fixture's clock is decades behind these ticks, so none is overdue.
+  const future = new ScheduleKeys(Date.UTC(2100, 0, 1), 60_000);
+  for (const name of ['a', 'billing/Mail', 'billing/tax', 'shop/mail']) {
+    root.operate('acquire', name, 0);
+    const handle = root.seq;
+    for (const key of future.run(0, name > 'billing/t' ? 'failed' : undefined))
+      root.operate('complete', handle, key, DAY_MS);
+    root.operate('release', handle);
+  }
+  const ask = (client: Client, query: Partial<ScheduleQuery>, prefix = '', after: string | null = null) => {
+    const page = client.result<SchedulePage>('list', prefix, 0, after, null, { limit: 9, order: 'state', ...query });
+    return { ...page, schedules: page.schedules.map(({ name }) => name) };
+  };
+
+  test('sorts problems first, and selects by text, state, prefix and cursor', () => {
+    expect(ask(root, { limit: 3 })).toMatchObject({ schedules: ['billing/tax', 'shop/mail', 'a'], isMore: true });
+    expect(ask(root, { contains: 'MAIL', state: 'ok' })).toMatchObject({
+      schedules: ['billing/Mail'],
+      counts: { failed: 1, ok: 1 },
+    });
+    expect(ask(root, { order: 'name' }, 'billing/', 'billing/Mail').schedules).toEqual(['billing/tax']);
+    expect(ask(root, { order: 'name' }, 'a').schedules).toEqual(['a']);
+  });
+
+  test('neither lists nor counts the schedules that the caller may not see', () => {
+    expect(ask(fixture.client('billing'), { limit: 2 })).toEqual({
+      schedules: ['billing/tax', 'billing/Mail'],
+      isMore: false,
+      counts: { stuck: 0, overdue: 0, failed: 1, ok: 1 },
+    });
+  });
+
+  test.each([{ limit: 'x' }, { order: 'age' }, { contains: 1 }, { state: 'fine' }])('rejects %j', (wrong) => {
+    expect(kindOf(fixture.client(ROOT).request('list', '', 0, null, null, { ...BY_NAME, ...wrong }))).toBe(
+      'LOCKD_PROTOCOL',
+    );
+  });
+
+  test('lets a later grant and a later read pass a long listing', () => {
+    vi.spyOn(ScheduleListing.prototype, 'page').mockImplementationOnce(function* () {
+      for (let slice = 0; slice < 10; slice++) yield;
+      return { schedules: [], isMore: false };
+    });
+    const client = fixture.client(ROOT);
+    client.send(['list', 8, '', 0, null, null, BY_NAME], ['inspect', 9, 'a'], client.operation('acquire', 'x', 0));
+    for (let turn = 0; turn < 10; turn++) fixture.turn();
+    expect(client.connection.received.slice(-3).map(([type, id]) => (type === 'result' ? id : type))).toEqual([
+      'granted',
+      9,
+      8,
+    ]);
+  });
+});
