@@ -61,6 +61,7 @@ const CONFIG = flag('--config <FILE>', 'JSON file with settings, named like thes
 const FLAG_ONLY = { sources: ['flag'] } as const;
 const PREFIXES = { ...FLAG_ONLY, isRepeatable: true } as const;
 const OUTPUT = flag('-o, --output <FORMAT>', 'output format; json prints one object per line', { choices: OUTPUTS });
+const JSON_OUTPUT = flag('--json', 'short for --output json', FLAG_ONLY);
 const REASON = flag('--reason <TEXT>', 'reason to record in the audit log');
 const LOG_FORMAT = flag('--log-format <FORMAT>', 'log format: human or json', {
   default: 'human on a terminal, otherwise json',
@@ -251,6 +252,31 @@ ${EXIT_CODES_HELP}`,
     arguments: ['[PREFIX]'],
     flags: [...CONNECTION, OUTPUT],
     load: async () => (await import('./commands/inspect.ts')).list,
+  }),
+  command({
+    name: 'schedules',
+    summary: 'list scheduled jobs with their state and latest run, problems first',
+    arguments: ['[PREFIX]'],
+    flags: [
+      flag('--check', 'exit with code 1 if a listed schedule is stuck, overdue or failed', FLAG_ONLY),
+      JSON_OUTPUT,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    details: `
+States, of which the first that matches applies:
+  stuck     a run without maxHold has lasted an hour, and a later tick is due
+  overdue   no regular run is in progress, and a tick has not ended a minute after it was due
+  failed    a tick failed, crashed or was missed, and none has succeeded since
+  ok        otherwise`,
+    load: async () => (await import('./commands/schedules.ts')).listSchedules,
+  }),
+  command({
+    name: 'schedules forget',
+    summary: 'hide a schedule that was removed or renamed, until it next starts or runs',
+    arguments: ['<NAME>'],
+    flags: [JSON_OUTPUT, ...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/schedules.ts')).forgetSchedule,
   }),
   command({
     name: 'top',

@@ -1,0 +1,71 @@
+import { type LockClient, LockdError } from '@lockd/client';
+import { LIMITS, noteKey, printable, type ScheduleInfo } from '@lockd/client/protocol';
+import { realClock } from '../../support/clock.ts';
+import { scheduleOf } from '../../support/schedule-report.ts';
+import { placeOf, relativeText, runText } from '../../support/schedule-text.ts';
+import { withClient } from '../client/connection.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { print, printError, printJson, table } from '../common/output.ts';
+import type { Settings } from '../common/settings.ts';
+
+const HEADER = ['SCHEDULE', 'STATE', 'LAST SUCCESS', 'LATEST RUN', 'HOST', 'NEXT TICK'];
+
+/** `lockd schedules [PREFIX]`: lists the schedules, problems first. */
+export async function listSchedules(prefix: string | undefined, settings: Settings): Promise<number> {
+  const schedules = await withClient(settings, (client) => client.listSchedules(prefix));
+  const nowMs = realClock.wallMs();
+  if (isJson(settings)) for (const schedule of schedules) printJson(schedule);
+  else if (schedules.length === 0)
+    print(prefix ? `No schedule starts with ${printable(prefix, 'name')}.` : 'There are no schedules.');
+  else for (const line of table([HEADER, ...schedules.map((each) => cellsOf(each, nowMs))])) print(line);
+  const problems = schedules.filter(({ state }) => state !== 'ok').length;
+  if (problems === 0) return EXIT.ok;
+  if (!isJson(settings))
+    printError(
+      `lockd: ${problems} ${problems === 1 ? 'schedule has' : 'schedules have'} a problem: see lockd why NAME`,
+    );
+  return settings.flag('check') ? EXIT.failed : EXIT.ok;
+}
+
+/** `lockd schedules forget NAME`: hides a schedule until it next starts or runs. */
+export async function forgetSchedule(name: string, settings: Settings): Promise<number> {
+  await withClient(settings, (client) => forget(client, name), { isRead: false });
+  if (isJson(settings)) printJson({ ok: true, name });
+  else print(`${printable(name, 'name')} is hidden until it next starts or runs. Its records are kept.`);
+  return EXIT.ok;
+}
+
+async function forget(client: LockClient, name: string): Promise<void> {
+  const shown = printable(name, 'name');
+  const info = await client.inspect(name);
+  const schedule = scheduleOf(info, realClock.wallMs());
+  if (schedule === undefined)
+    throw new CommandFailure(`there is no schedule ${shown}: lockd schedules lists the full names`, EXIT.failed);
+  if (schedule.isForgotten) return;
+  // The key is new each time, because `once` would not renew the note of an earlier `forget`.
+  const key = `${noteKey({ type: 'forgotten' })} index=${info.index}`;
+  try {
+    await client.once(name, { key, keep: LIMITS.maxKeepMs, wait: 0 }, () => {});
+  } catch (error) {
+    if (!(error instanceof LockdError) || error.code !== 'LOCKD_BUSY') throw error;
+    throw new CommandFailure(
+      `cannot forget ${shown} while its lock is in use: lockd why NAME shows the holder`,
+      EXIT.failed,
+    );
+  }
+}
+
+function isJson(settings: Settings): boolean {
+  return settings.isJson || settings.flag('json');
+}
+
+function cellsOf({ name, state, lastSuccess, latestRun: run, next }: ScheduleInfo, nowMs: number): string[] {
+  return [
+    printable(name, 'name'),
+    state,
+    lastSuccess === null ? 'none recorded' : relativeText(lastSuccess, nowMs),
+    run === null ? '-' : `${relativeText(run.scheduledAt, nowMs)}, ${runText(run)}`,
+    run === null || run.host === null ? '-' : placeOf(run),
+    next === null ? 'unknown' : `${next > nowMs ? '' : 'due '}${relativeText(next, nowMs)}`,
+  ];
+}
