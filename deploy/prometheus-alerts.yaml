@@ -246,3 +246,28 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.job }} is older than two days"
           description: Check the job that runs lockd backup.
+
+  # Every ready node reports the same counts, so these alerts outlast a failover. No metric has the name of a schedule.
+  - name: lockd-schedules
+    rules:
+      - alert: LockdScheduleStuck
+        expr: max by (job) (lockd_schedules{state="stuck"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Stuck schedules in {{ $labels.job }}: {{ $value }}"
+          description: A run has lasted over an hour, and blocks later ticks. Run lockd schedules to find its host.
+      - alert: LockdScheduleOverdue
+        expr: max by (job) (lockd_schedules{state="overdue"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Overdue schedules in {{ $labels.job }}: {{ $value }}"
+          description: No instance runs a tick that is due. Run lockd schedules, or lockd schedules forget for a removed job.
+      - alert: LockdScheduleFailed
+        expr: max by (job) (lockd_schedules{state="failed"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Failed schedules in {{ $labels.job }}: {{ $value }}"
+          description: A tick failed, crashed or was missed, and none has succeeded since. Run lockd schedules.

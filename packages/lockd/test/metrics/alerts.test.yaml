@@ -207,3 +207,20 @@ tests:
           - { labels: '{alertname="LockdRefusesRequests", code="quota"}', value: 1 }
           - { labels: '{alertname="LockdCannotRestart", code="access-file-invalid"}', value: 1 }
           - { labels: '{alertname="LockdNodeWarning", code="access-files-differ"}', value: 1 }
+
+  - name: a problem of a schedule raises its alert after five minutes, although the reporting node changes
+    interval: 1m
+    input_series:
+      - { series: 'lockd_schedules{job="lockd", instance="n1", state="failed"}', values: 1x2 stale }
+      - { series: 'lockd_schedules{job="lockd", instance="n2", state="failed"}', values: _x3 1x9 }
+      - { series: 'lockd_schedules{job="lockd", instance="n2", state="stuck"}', values: 1x9 }
+      - { series: 'lockd_schedules{job="lockd", instance="n2", state="overdue"}', values: 2x9 }
+      - { series: 'lockd_schedules{job="lockd-well", instance="n1", state="ok"}', values: 9x9 }
+      - { series: 'lockd_schedules{job="lockd-well", instance="n1", state="failed"}', values: 0 1x4 0x9 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="LockdScheduleStuck", job="lockd"}', value: 1 }
+          - { labels: '{alertname="LockdScheduleOverdue", job="lockd"}', value: 1 }
+          - { labels: '{alertname="LockdScheduleFailed", job="lockd"}', value: 1 }
