@@ -11,11 +11,13 @@ import { Overview } from './overview.tsx';
 import { Badge, clockText, Logo } from './parts.tsx';
 import { type Polled, ReportFreshness, usePoll } from './polling.ts';
 import { linkTo, type Route, useRoute } from './route.ts';
+import { FoundSchedules, ProblemCount, ProblemNotice, SchedulesView, useProblemCount } from './schedules-view.tsx';
 import { SessionsView } from './sessions-view.tsx';
 
 const TABS = [
   ['overview', 'Overview'],
   ['locks', 'Locks'],
+  ['schedules', 'Schedules'],
   ['sessions', 'Sessions'],
 ] as const;
 
@@ -38,6 +40,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
   const { polled, samples } = useStatus();
   const { data: status, error } = polled;
   const notice = noticeOf(polled, view);
+  const problems = useProblemCount();
   const headline = error === undefined ? status && printable(verdictOf(status).headline) : 'Disconnected';
   useEffect(() => {
     document.title = headline === undefined ? 'lockd' : `${headline} · lockd`;
@@ -60,6 +63,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
             {TABS.map(([name, title]) => (
               <a key={name} href={linkTo(name)} aria-current={name.startsWith(route.view) ? 'page' : undefined}>
                 {title}
+                {name === 'schedules' && <ProblemCount count={problems} />}
               </a>
             ))}
           </nav>
@@ -93,9 +97,12 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
       </header>
       <main>
         <ReportFreshness.Provider value={setView}>
+          {route.view === 'overview' && <ProblemNotice count={problems} />}
           {route.view === 'overview' && status && <Overview status={status} samples={samples} />}
+          {route.view === 'locks' && route.text !== '' && <FoundSchedules text={route.text} />}
           {route.view === 'locks' && <LocksView text={route.text} />}
           {route.view === 'lock' && <LockView key={route.text} name={route.text} />}
+          {route.view === 'schedules' && <SchedulesView text={route.text} />}
           {route.view === 'sessions' && <SessionsView />}
         </ReportFreshness.Provider>
       </main>
@@ -148,25 +155,27 @@ function noticeOf(node: Polled<NodeStatus>, view: Polled<unknown>): { title: str
 
 function Search({ route }: { readonly route: Route }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
-  const searched = route.view === 'locks' ? route.text : '';
+  const view = route.view === 'schedules' ? 'schedules' : 'locks';
+  const label = view === 'schedules' ? 'Search schedules' : 'Search locks and schedules';
+  const searched = route.view === view ? route.text : '';
   useEffect(() => {
     // The URL follows the search field with a delay. Copying it back into the field while the user types could drop
     // characters.
-    if (input.current !== null && (input.current !== document.activeElement || route.view !== 'locks'))
+    if (input.current !== null && (input.current !== document.activeElement || route.view !== view))
       input.current.value = searched;
   }, [searched, route.view]);
   const search = (text: string): void => {
     // Replace the URL while the user types, so that the whole search is one entry in the browser's history.
-    if (route.view === 'locks') location.replace(linkTo('locks', text));
-    else location.assign(linkTo('locks', text));
+    if (route.view === view) location.replace(linkTo(view, text));
+    else location.assign(linkTo(view, text));
   };
   return (
     <input
       ref={input}
       class="search"
       type="search"
-      placeholder="Search locks"
-      aria-label="Search locks by name"
+      placeholder={label}
+      aria-label={`${label} by name`}
       autocapitalize="off"
       spellcheck={false}
       onInput={({ currentTarget }) => search(currentTarget.value)}

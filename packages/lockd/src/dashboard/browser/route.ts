@@ -5,11 +5,11 @@
 import { canonicalName, originalName } from '@lockd/client/protocol';
 import { useEffect, useState } from 'preact/hooks';
 
-const VIEWS = ['overview', 'locks', 'lock', 'sessions'] as const;
+const VIEWS = ['overview', 'locks', 'lock', 'schedules', 'sessions'] as const;
 
 export interface Route {
   readonly view: (typeof VIEWS)[number];
-  /** The search text in the `locks` view, or the lock name in the `lock` view. */
+  /** The search text in the `locks` and `schedules` views, or the lock name in the `lock` view. */
   readonly text: string;
 }
 

@@ -1,0 +1,221 @@
+import {
+  canonicalName,
+  LIMITS,
+  printable,
+  SCHEDULE_STATES,
+  type ScheduleCounts,
+  type ScheduleInfo,
+  type SchedulePage,
+  type ScheduleState,
+  type TickOutcome,
+} from '@lockd/client/protocol';
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { TICKS_LISTED } from '../../support/schedule-report.ts';
+import { placeOf, relativeText, runText } from '../../support/schedule-text.ts';
+import { connection } from './connection.ts';
+import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Name, Table } from './parts.tsx';
+import { usePoll, useViewData } from './polling.ts';
+import { linkTo } from './route.ts';
+import { TONES } from './schedule.tsx';
+
+const FOUND_ROWS = 5;
+const LEGEND: readonly TickOutcome[] = ['succeeded', 'running', 'failed', 'missed', 'interrupted', 'skipped'];
+const MEANINGS: Readonly<Record<ScheduleState, string>> = {
+  stuck: 'A run blocks later ticks',
+  overdue: 'Nothing runs a due tick',
+  failed: 'No success since a failure',
+  ok: 'On schedule',
+};
+
+const COLUMNS: readonly Column<ScheduleInfo>[] = [
+  {
+    title: 'Schedule',
+    cell: ({ name, state, pattern }) => (
+      <div class="titled">
+        <Badge tone={TONES[state]}>{state}</Badge>
+        <div>
+          <LockLink name={name} />
+          {pattern !== null && <small class="name pattern">{printable(pattern)}</small>}
+        </div>
+      </div>
+    ),
+  },
+  { title: 'Latest ticks', cell: ({ ticks }) => <Marks ticks={ticks} /> },
+  {
+    title: 'Latest run',
+    cell: ({ latestRun: run }) =>
+      run === null ? (
+        <span class="soft">no run recorded</span>
+      ) : (
+        <>
+          <div>{runText(run)}</div>
+          <small>
+            {relativeText(run.scheduledAt, Date.now())}
+            {run.host !== null && [' · ', <bdi key="host">{placeOf(run)}</bdi>]}
+          </small>
+        </>
+      ),
+  },
+  { title: 'Last success', kind: 'short', cell: ({ lastSuccess }) => <Time at={lastSuccess} absent="none recorded" /> },
+  {
+    title: 'Next tick',
+    kind: 'short',
+    cell: ({ next }) => (
+      <>
+        {next !== null && next <= Date.now() && 'due '}
+        <Time at={next} absent="unknown" />
+      </>
+    ),
+  },
+];
+
+function Time({ at, absent }: { readonly at: number | null; readonly absent: string }): JSX.Element {
+  if (at === null) return <span class="soft">{absent}</span>;
+  return (
+    <>
+      {relativeText(at, Date.now())}
+      <small class="exact">{clockText(at)}</small>
+    </>
+  );
+}
+
+function Marks({ ticks }: Pick<ScheduleInfo, 'ticks'>): JSX.Element {
+  const marks = Array.from({ length: TICKS_LISTED }, (_, age) => {
+    const tick = ticks[age];
+    if (tick === undefined) return <span key={age} class="mark" />;
+    const label = `${clockText(tick.scheduledAt)}: ${tick.outcome}`;
+    return <span key={tick.scheduledAt} class={markClass(tick.outcome)} role="img" aria-label={label} title={label} />;
+  });
+  return <div class="marks">{marks.toReversed()}</div>;
+}
+
+function markClass(outcome: TickOutcome): string {
+  return `mark ${TONES[outcome]} ${outcome}`;
+}
+
+/** Resolves with null if the node is older than 0.5.0. */
+async function load(
+  limit: number,
+  text = '',
+  state: ScheduleState | null = null,
+): Promise<Required<SchedulePage> | null> {
+  const query = { limit, order: 'state', contains: canonicalName(text), state } as const;
+  const page = await connection.request<Required<SchedulePage> | []>((id) => ['list', id, '', 0, null, null, query]);
+  return Array.isArray(page) ? null : page;
+}
+
+function totalOf(counts: ScheduleCounts): number {
+  return SCHEDULE_STATES.reduce((total, state) => total + counts[state], 0);
+}
+
+/** Polls the number of schedules that are not `ok`. */
+export function useProblemCount(): number {
+  const counts = usePoll('', () => load(0)).data?.counts;
+  return counts === undefined ? 0 : totalOf(counts) - counts.ok;
+}
+
+function problemText(count: number): string {
+  return `${countText(count)} ${count === 1 ? 'schedule has' : 'schedules have'} a problem`;
+}
+
+export function ProblemCount({ count }: { readonly count: number }): JSX.Element | null {
+  return count === 0 ? null : (
+    <span class="badge bad" title={problemText(count)}>
+      {countText(count)}
+    </span>
+  );
+}
+
+/** Keeps a healthy cluster from being taken for healthy jobs. */
+export function ProblemNotice({ count }: { readonly count: number }): JSX.Element | null {
+  return count === 0 ? null : (
+    <p class="card data notice bad">
+      <strong>{problemText(count)}.</strong> <a href={linkTo('schedules')}>Show</a>
+    </p>
+  );
+}
+
+/** The first schedules that match a search in the view of the locks, if there are any. */
+export function FoundSchedules({ text }: { readonly text: string }): JSX.Element | null {
+  const page = usePoll(text, () => load(FOUND_ROWS, text)).data;
+  if (!page || page.schedules.length === 0) return null;
+  const more = page.isMore && <a href={linkTo('schedules', text)}>Show all {countText(totalOf(page.counts))}</a>;
+  return (
+    <Card title={titleOf(text)} aside={more}>
+      <Rows page={page} empty="" />
+    </Card>
+  );
+}
+
+/** Lists the schedules whose names contain `text`, problems first. */
+export function SchedulesView({ text }: { readonly text: string }): JSX.Element {
+  const [selected, select] = useState<ScheduleState | null>(null);
+  const polled = useViewData(JSON.stringify([text, selected]), () => load(LIMITS.maxRowsPerReport, text, selected));
+  const page = polled.data;
+  if (!page)
+    return (
+      <Card title={titleOf(text)}>
+        {page === null ? (
+          <p class="empty">Listing schedules needs lockd 0.5.0 or later on the node.</p>
+        ) : (
+          <Missing polled={polled} />
+        )}
+      </Card>
+    );
+  const { schedules, counts, isMore } = page;
+  const isNarrowed = text !== '' || selected !== null;
+  const shown = `${schedules.length} of ${countText(totalOf(counts))}`;
+  return (
+    <>
+      <div class="charts data">
+        {SCHEDULE_STATES.map((state) => (
+          <button
+            key={state}
+            type="button"
+            class={`card tile ${counts[state] === 0 ? 'plain' : TONES[state]}`}
+            aria-pressed={state === selected}
+            onClick={() => select(state === selected ? null : state)}
+          >
+            <strong>{countText(counts[state])}</strong> {state} <small>{MEANINGS[state]}</small>
+          </button>
+        ))}
+      </div>
+      <Card
+        title={titleOf(text)}
+        aside={<small>{isMore ? `first ${shown}: search to find others` : shown}</small>}
+        footer={
+          schedules.length > 0 &&
+          LEGEND.map((outcome) => (
+            <small key={outcome} class="row legend">
+              <span class={markClass(outcome)} /> {outcome}
+            </small>
+          ))
+        }
+      >
+        <Rows
+          page={page}
+          empty={isNarrowed ? 'No schedule matches.' : 'A job appears here when an instance calls schedule().'}
+        />
+      </Card>
+    </>
+  );
+}
+
+function titleOf(text: string): JSX.Element | string {
+  return text === '' ? (
+    'Schedules'
+  ) : (
+    <>
+      Schedules that contain <Name name={text} />
+    </>
+  );
+}
+
+function Rows({ page, empty }: { readonly page: SchedulePage; readonly empty: string }): JSX.Element {
+  return (
+    <div class="schedules">
+      <Table rows={page.schedules} columns={COLUMNS} keyOf={({ name }) => name} empty={empty} />
+    </div>
+  );
+}

@@ -1,0 +1,179 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, type LockClient } from '@lockd/client';
+import { HOLD_METADATA, noteKey } from '@lockd/client/protocol';
+import { freePorts, jsonLines, LockdProcess, Release, until } from '@lockd/testkit';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { LockNode } from '../../src/node/lock-node.ts';
+import { realClock } from '../../src/support/clock.ts';
+import { accessText, tokenOf } from '../security/access-fixture.ts';
+import { TestNodes } from '../support/nodes.ts';
+import { runMain } from '../support/run-main.ts';
+import { ScheduleKeys } from '../support/schedule-keys.ts';
+import { LACKS_CHROMIUM, type Tab, useBrowser } from './browser.ts';
+
+const HOUR_MS = 3_600_000;
+const MARKUP = 'billing/<img src=x onerror=alert(1)>';
+const POLL = { timeout: 30_000 };
+const originMs = Math.floor(Date.now() / 600_000) * 600_000;
+const [hourly, daily] = [new ScheduleKeys(originMs, HOUR_MS), new ScheduleKeys(originMs - 4 * HOUR_MS, 24 * HOUR_MS)];
+
+function patternOf(keys: ScheduleKeys): string {
+  const time = new Date(keys.at(0));
+  return `${time.getUTCMinutes()} ${keys === daily ? time.getUTCHours() : '*'} * * * UTC`;
+}
+
+/** The records of the runs from tick `first` to tick `last`. */
+function runs(keys: ScheduleKeys, first: number, last: number, failing: readonly number[] = []): string[] {
+  const ticks = Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  return ticks.flatMap((tick) => keys.run(tick, failing.includes(tick) ? 'failed' : undefined));
+}
+
+describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120_000 }, () => {
+  const browser = useBrowser();
+  let directory: string;
+  let cluster: TestNodes;
+  let node: LockNode;
+  let client: LockClient;
+
+  const record = (name: string, ...keys: string[]) =>
+    Promise.all(keys.map((key) => client.once(name, { key }, () => {})));
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'lockd-schedules-'));
+    const accessFile = join(directory, 'access.json');
+    writeFileSync(accessFile, accessText({ viewer: { see: 'billing/' } }));
+    let behindMs = 3 * HOUR_MS;
+    const clock = { ...realClock, wallMs: () => Date.now() - behindMs };
+    cluster = await TestNodes.start(1, { accessFile, clientToken: 'root' }, { clock });
+    node = await cluster.leader();
+    client = await connect({ endpoints: [node.clientUrl], credentials: 'root' });
+    await until('level 3', async () => (await client.status()).level === 3);
+    await record(
+      'billing/sync-ledger',
+      ...runs(hourly, -22, -4),
+      hourly.exists(-3, { pattern: patternOf(hourly) }),
+      hourly.started(-3, 'worker-2'),
+    );
+    await client.acquire('billing/sync-ledger', { metadata: { [HOLD_METADATA.purpose]: 'tick' } });
+    const ended = (keys: ScheduleKeys, tick: number, ms: number) =>
+      keys.exists(tick + 1, { ended: keys.at(tick), attempt: 1, ms, pattern: patternOf(keys) });
+    const gap = noteKey({ type: 'gap', first: hourly.at(-9), last: hourly.at(-7) });
+    await Promise.all([
+      record('billing/invoices', ...runs(daily, -24, 0, [-11, -1, 0]), ended(daily, 0, 2300)),
+      record('billing/reminders', ...runs(daily, -9, -2), ended(daily, -2, 48_000)),
+      record(
+        'billing/exchange-rates',
+        ...runs(hourly, -22, -10),
+        gap,
+        ...runs(hourly, -6, -4),
+        hourly.passed(-3, 'skipped', -2),
+        ...runs(hourly, -2, 0),
+        ended(hourly, 0, 180),
+      ),
+      record('billing/statements', daily.exists(1, { pattern: patternOf(daily) })),
+      record('shop/invoices', ...daily.run(0, 'failed')),
+    ]);
+    await until('a timestamp for the hold', async () => {
+      const askedMs = clock.wallMs();
+      return ((await client.inspect('billing/sync-ledger')).holders[0]?.since ?? askedMs) < askedMs;
+    });
+    behindMs = 0;
+  }, 120_000);
+
+  afterAll(async () => {
+    await client.close();
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  async function open(view: string): Promise<Tab & { rows: () => Promise<string[]> }> {
+    const tab = await browser.open(node, { view });
+    await tab.page.getByLabel('Auth token').fill(tokenOf('viewer'));
+    await tab.page.getByRole('button', { name: 'Sign in' }).click();
+    return { ...tab, rows: () => tab.page.locator('[data-title=Schedule] :is(.badge, a)').allTextContents() };
+  }
+
+  test('the tab lists the visible schedules with their ticks, problems first, and shows names as text', async () => {
+    const { page, rows, screenshot, overflow } = await open('schedules');
+    await expect
+      .poll(rows, POLL)
+      .toEqual([
+        ...['stuck', 'billing/sync-ledger', 'overdue', 'billing/reminders', 'failed', 'billing/invoices'],
+        ...['ok', 'billing/exchange-rates', 'ok', 'billing/statements'],
+      ]);
+    const invoices = page.getByRole('row', { name: 'billing/invoices' });
+    expect(await invoices.textContent()).toContain('failed after 2.3 s4 h ago · web-1 (pid 7)');
+    expect([await invoices.locator('.mark.good').count(), await invoices.locator('.mark.bad').count()]).toEqual([
+      17, 3,
+    ]);
+    expect(await invoices.getByRole('img').last().getAttribute('title')).toMatch(/: failed$/);
+    await screenshot('schedules');
+    await record(MARKUP, ...daily.run(0, undefined, '<img>'), daily.exists(1, { pattern: '<img>' }));
+    await page.getByRole('link', { name: MARKUP }).waitFor();
+    expect(await page.locator('img').count()).toBe(0);
+    for (const width of [340, 390, 800, 1200]) {
+      await page.setViewportSize({ width, height: 800 });
+      expect(await overflow()).toBe(0);
+    }
+    await page.getByRole('searchbox').fill('NDER');
+    await expect.poll(rows, POLL).toEqual(['overdue', 'billing/reminders']);
+    await page.getByRole('searchbox').fill('');
+    await page.getByRole('button', { name: '1 stuck' }).click();
+    await expect.poll(rows, POLL).toEqual(['stuck', 'billing/sync-ledger']);
+    await page.getByRole('link', { name: 'billing/sync-ledger' }).click();
+    await page.getByText('It is stuck').waitFor();
+    await screenshot('schedule-stuck');
+  });
+
+  test('the overview stays healthy and counts the problems, and its search finds a schedule whose lock is free', async () => {
+    const { page, rows, screenshot } = await open('overview');
+    await page.getByText('3 schedules have a problem.').waitFor();
+    await expect.poll(() => page.title(), POLL).toMatch(/^Healthy/);
+    await screenshot('schedules-overview');
+    await page.getByRole('searchbox').fill('invoices');
+    await expect.poll(rows, POLL).toEqual(['failed', 'billing/invoices']);
+    await record('billing/invoices', noteKey({ type: 'ran-now', tick: daily.at(0), ms: 1 }));
+    await page.getByRole('link', { name: 'Schedules 2' }).waitFor();
+  });
+
+  test('forgetting a schedule needs the right to use it', async () => {
+    const access = ['--endpoints', node.clientUrl, '--credentials', tokenOf('viewer')];
+    expect((await runMain('schedules', 'forget', 'billing/reminders', ...access)).stderr).toContain(
+      'lacks the right "use"',
+    );
+  });
+
+  test('with a 0.4.0 node, the SDK, the CLI and the tab name the version that they need, and stay connected', async ({
+    onTestFinished,
+  }) => {
+    const release = new Release('45778d6');
+    const [address = '', peer = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const flags = ['--listen-client', address, '--listen-peer', peer, '--initial-cluster', `n1=${peer}`, '-o', 'json'];
+    const old = new LockdProcess(
+      ['start', '--name', 'n1', '--data-dir', join(directory, 'old'), ...flags],
+      {},
+      { bin: release.bin },
+    );
+    onTestFinished(() => old.stop().then(() => release.remove()));
+    await using own = await connect({ endpoints: address, connectTimeout: '60s' });
+    let disconnects = 0;
+    own.on('disconnected', () => disconnects++);
+    await expect(own.listSchedules()).rejects.toMatchObject({ code: 'LOCKD_UNSUPPORTED' });
+    expect([await own.list(), disconnects]).toEqual([[], 0]);
+    expect(await runMain('schedules', '--check', '--endpoints', address)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('0.5.0'),
+    });
+
+    const command = new LockdProcess(['dashboard', '--endpoints', address, '-o', 'json']);
+    onTestFinished(async () => void (await command.stop()));
+    const { url, key } = await command.until('its address', () => jsonLines(command.stdout)[0]);
+    const { page } = await browser.open({ clientUrl: String(url) }, { view: 'schedules' });
+    await page.locator('input').fill(String(key));
+    await page.keyboard.press('Enter');
+    await page.getByText('needs lockd 0.5.0').waitFor();
+    expect(await page.getByRole('alert').count()).toBe(0);
+  });
+});
