@@ -25,6 +25,7 @@ import {
   describeCopy,
   emptyRemedy,
   movedRemedy,
+  onlyVoterRemedy,
   STALL_REMEDY,
   singleNodeRemedy,
   spaceRemedy,
@@ -238,10 +239,13 @@ export class Health implements StatusSource {
         return `${reason}. ${isSingleNode ? singleNodeRemedy(dataDir) : quarantineRemedy(driver.quarantined()?.cause, name, dataDir)}`;
       case 'removed':
         return `${reason}. Stop it. To add it again while lockd status shows a leader, move ${dataDir} away, start it with --join and run: lockd member add ${name} --peer ${addresses.peerAddressOf(name as NodeId)}`;
-      case 'joining':
+      case 'joining': {
         if (driver.isDisowned()) return `${reason}. ${emptyRemedy(name, dataDir)}`;
+        const check = driver.pendingCopyCheck();
+        if (check !== undefined) return `${reason}. ${onlyVoterRemedy(name, check.isOutdated)}`;
         if (driver.isApart()) return `${reason}. ${movedRemedy(name)}`;
         return driver.isFounding() ? `${reason}. ${BOOTSTRAP_REMEDY}` : reason;
+      }
       default:
         return reason;
     }

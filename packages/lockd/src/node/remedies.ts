@@ -41,6 +41,13 @@ export function movedRemedy(name: string): string {
   return `If this is a copy, stop it. If ${name} was moved here, and runs nowhere else, start it with --moved, or run: lockd member add ${name} --peer HOST:PORT`;
 }
 
+/** Returns the advice for an only voter whose data directory may be a copy. */
+export function onlyVoterRemedy(name: string, isOutdated: boolean): string {
+  return isOutdated
+    ? `Stop this copy. If the latest data directory of ${name} is lost, stop all nodes and run lockd recover on the data directory of that member`
+    : 'If this is a copy, stop it';
+}
+
 /** Advice for an empty node that waits for other members of the initial cluster. */
 export const BOOTSTRAP_REMEDY =
   'Start the missing members. To bootstrap the cluster as soon as a majority of the members is running, restart one node with --found. Never use --found if the cluster has existed before';

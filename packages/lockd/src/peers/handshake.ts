@@ -187,9 +187,14 @@ function namesIn(value: unknown, max: number): readonly string[] | undefined {
 
 /** Parses the `standing` field of a handshake. Returns undefined if it is missing or invalid. */
 function standingIn(value: unknown): Standing | undefined {
-  const { voters, hasLeader, recovery } = (value ?? {}) as Record<string, unknown>;
+  const { voters, hasLeader, commitIndex, recovery } = (value ?? {}) as Record<string, unknown>;
   if (!Number.isSafeInteger(voters) || typeof hasLeader !== 'boolean') return undefined;
-  return { voters: voters as number, hasLeader, recovery: recoveryIn(recovery) };
+  return {
+    voters: voters as number,
+    hasLeader,
+    commitIndex: Number.isSafeInteger(commitIndex) ? (commitIndex as number) : undefined,
+    recovery: recoveryIn(recovery),
+  };
 }
 
 function recoveryIn(value: unknown): RecoveryStanding | undefined {

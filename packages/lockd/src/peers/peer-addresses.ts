@@ -51,8 +51,13 @@ export class PeerAddresses {
     this.refresh();
   }
 
+  /** The address that this process advertises, whatever the log records. */
+  get ownPeerAddress(): string | undefined {
+    return this.#own?.peer;
+  }
+
   peerAddressOf(node: NodeId): string | undefined {
-    return this.#addressesOf(node)[0];
+    return this.addressesOf(node)[0];
   }
 
   /**
@@ -63,7 +68,7 @@ export class PeerAddresses {
    * settings only if the member has moved. Otherwise the settings may point to a proxy, which must not be bypassed even
    * while it refuses connections.
    */
-  #addressesOf(node: NodeId): readonly string[] {
+  addressesOf(node: NodeId): readonly string[] {
     const { self, settings, driver } = this.#dependencies;
     const inLog = driver.addressOf(node);
     const found = node === self ? undefined : this.#discovered.get(node);
@@ -131,7 +136,7 @@ export class PeerAddresses {
     }
     const owners = areNamesUnique === true ? this.#ownersAmong(names, own) : undefined;
     const usable = (name: NodeId): readonly string[] =>
-      this.#addressesOf(name).filter((address) => (owners?.get(address) ?? name) === name);
+      this.addressesOf(name).filter((address) => (owners?.get(address) ?? name) === name);
     const peers = new Map([...names].sort().map((name) => [name, usable(name)]));
     const current = JSON.stringify([...peers]);
     if (current !== this.#current) {

@@ -3,6 +3,7 @@ import { membersOf, type NodeId, votersOf } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
+import { CopyCheck, type CopyCheckDependencies } from './copy-check.ts';
 import type { PeerHello } from './handshake.ts';
 import { PEER_LIMITS } from './limits.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
@@ -19,9 +20,9 @@ export interface SplitBrainGuardDependencies {
   readonly onlyAlarms?: boolean;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly log: Logger;
-  readonly driver: Pick<OpenDriver, 'status' | 'identity' | 'standing' | 'activate' | 'quarantine'>;
+  readonly driver: CopyCheckDependencies['driver'] & Pick<OpenDriver, 'standing' | 'activate' | 'quarantine'>;
   readonly transport: Pick<PeerTransport, 'inquire' | 'initialClusterOf'>;
-  readonly addresses: Pick<PeerAddresses, 'peerAddressOf'>;
+  readonly addresses: CopyCheckDependencies['addresses'] & Pick<PeerAddresses, 'peerAddressOf'>;
 }
 
 /** Number of other clusters that are remembered. The one that was seen longest ago is forgotten first. */
@@ -35,10 +36,11 @@ const PROBING_MS = 1800;
 
 /**
  * Acts on contact with nodes of other clusters: quarantines this node if `split-brain.ts` requires it, and otherwise
- * raises an alarm. Also activates a recovered node once it has probed its members.
+ * raises an alarm. Also lets a recovered or copied only voter serve once it has probed its members.
  */
 export class SplitBrainGuard {
   readonly #dependencies: SplitBrainGuardDependencies;
+  readonly #copyCheck: CopyCheck;
   /** The last contact with each other cluster, by its ID. */
   readonly #contacts = new Map<string, { readonly alarm: string; readonly atMs: number }>();
   /**
@@ -51,6 +53,7 @@ export class SplitBrainGuard {
 
   constructor(dependencies: SplitBrainGuardDependencies) {
     this.#dependencies = dependencies;
+    this.#copyCheck = new CopyCheck(dependencies);
   }
 
   /**
@@ -60,7 +63,9 @@ export class SplitBrainGuard {
    */
   probeIfPending(): void {
     const { self, clock, driver, addresses } = this.#dependencies;
-    if (this.#awaited !== undefined || !this.#isPending) return;
+    this.#copyCheck.startIfPending();
+    // A possible copy probes after its check, so that the answers are recent when it begins to serve.
+    if (this.#awaited !== undefined || !this.#isPending || driver.identity()?.isInDoubt === true) return;
     const members = membersOf(driver.status().configuration);
     this.#awaited = new Set(members);
     for (const member of members) {

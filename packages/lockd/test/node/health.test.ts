@@ -32,6 +32,7 @@ test('a restarted follower is ready only when it has nearly caught up with the c
 test('a node that waits to bootstrap reports in its status why the other initial members are unreachable', () => {
   const failures: string[] = [];
   const driver = {
+    pendingCopyCheck: () => undefined,
     ...{ condition: () => 'joining', conditionReason: () => 'waiting for n2', clusterId: () => undefined },
     ...{ isDisowned: () => false, isApart: () => false, isFounding: () => true },
     ...{ status: () => ({ role: 'follower', leader: undefined, configuration }), succession: () => undefined },

@@ -5,7 +5,7 @@ import { ENTRY_KIND, type EntryRun } from './entry-run.ts';
 import type { LogIndex, NodeId, Term } from './ids.ts';
 import { invariant } from './invariant.ts';
 import { RaftLog } from './log.ts';
-import { isVoter, sameVoters, votersOf } from './membership.ts';
+import { isVoter, sameVoters } from './membership.ts';
 import type { Message, SnapshotMetadata } from './message.ts';
 import type { NodeFacts, Role } from './node-facts.ts';
 import type { InitialState, RaftOptions } from './options.ts';
@@ -167,15 +167,15 @@ export class NodeState {
     return this.log.lastConfigurationIndex(this.#appliedIndex, this.log.lastIndex) !== undefined;
   }
 
-  /** Returns the voters of the configuration in force, and of all later configurations in the log. */
-  possibleVoters(): Set<NodeId> {
+  /** Returns the nodes that `select` finds in the configuration in force, and in all later ones in the log. */
+  possibleNodes(select: (configuration: Configuration) => readonly NodeId[]): Set<NodeId> {
     const { log } = this;
-    const voters = new Set(votersOf(this.#configuration));
+    const nodes = new Set(select(this.#configuration));
     let before = log.lastIndex;
     for (;;) {
       const index = log.lastConfigurationIndex(this.#appliedIndex, before);
-      if (index === undefined) return voters;
-      for (const voter of votersOf(this.#configurationAt(index))) voters.add(voter);
+      if (index === undefined) return nodes;
+      for (const node of select(this.#configurationAt(index))) nodes.add(node);
       before = (index - 1) as LogIndex;
     }
   }

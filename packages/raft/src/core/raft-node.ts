@@ -4,6 +4,7 @@ import type { EntryRun } from './entry-run.ts';
 import { COUNTER_MAX, type LogIndex, type NodeId, type ReadRound, type Term } from './ids.ts';
 import type { Input } from './input.ts';
 import { assertNever, invariant } from './invariant.ts';
+import { membersOf, votersOf } from './membership.ts';
 import { isFromLeader, type Message, type VoteRequest } from './message.ts';
 import { NodeState } from './node-state.ts';
 import type { InitialState, MemberProgress, ProposeResult, RaftOptions, RaftStatus, Refusal } from './options.ts';
@@ -243,7 +244,12 @@ export class RaftNode {
 
   /** Voters of the configuration in force, and of all later configurations in the log. */
   get possibleVoters(): ReadonlySet<NodeId> {
-    return this.#state.possibleVoters();
+    return this.#state.possibleNodes(votersOf);
+  }
+
+  /** Like `possibleVoters`, with the learners. */
+  get possibleMembers(): ReadonlySet<NodeId> {
+    return this.#state.possibleNodes(membersOf);
   }
 
   /** Whether a quorum knows that the active configuration is committed. Only then may removed members be shut down. */

@@ -20,7 +20,7 @@ import {
   KEYS,
   type NamedSnapshot,
 } from './log-records.ts';
-import { ELSEWHERE, isAtHome, MarkerWriter, STARTS_KEPT } from './marker.ts';
+import { BEHIND, ELSEWHERE, isAtHome, MarkerWriter, STARTS_KEPT } from './marker.ts';
 import {
   FILES,
   isLeftover,
@@ -137,7 +137,8 @@ export class LogStore implements LogStorage {
       if (this.formatInUse > format) await this.#stamp(open, this.formatInUse);
       this.#open = open;
       const log = { hardState, runs, snapshot: snapshot?.metadata, isEmpty };
-      return { ...log, instanceId, incarnation, starts, clusterId, isInDoubt, quarantine };
+      const outdatedBy = home?.startsWith(BEHIND) === true ? home.slice(BEHIND.length) : undefined;
+      return { ...log, instanceId, incarnation, starts, clusterId, isInDoubt, outdatedBy, quarantine };
     } catch (error) {
       await marker?.discard().catch(() => undefined);
       await database.close().catch(() => undefined);
@@ -250,9 +251,10 @@ export class LogStore implements LogStorage {
     await writeQuarantine(this.#disk, quarantine);
   }
 
-  async setDoubt(isInDoubt: boolean): Promise<void> {
+  async setDoubt(isInDoubt: boolean, outdatedBy?: string): Promise<void> {
     await this.#change('writing the marker', async ({ marker, place }) => {
-      marker.moveTo(isInDoubt ? ELSEWHERE : place);
+      const doubt = outdatedBy === undefined ? ELSEWHERE : BEHIND + outdatedBy;
+      marker.moveTo(isInDoubt ? doubt : place);
       await marker.flush();
       // Older versions do not know the "may be a copy" flag. If one of them wrote a `damaged` file, keep that file
       // while the flag is set, so that they still refuse the directory.

@@ -28,6 +28,11 @@ export interface Marker {
 
 /** Value of `Marker.home` that flags a data directory as a possible copy. `Disk.identify` never returns it. */
 export const ELSEWHERE = 'elsewhere';
+/**
+ * Prefix of a `Marker.home` that names a member with a later commit. Older versions take it for the ID of another file,
+ * and so for a copy.
+ */
+export const BEHIND = 'behind ';
 
 /**
  * The marker file has two slots that are written alternately. Each is a whole page, so a torn write corrupts only one.
@@ -119,7 +124,7 @@ function fieldsIn(json: string): readonly unknown[] {
  */
 export function isAtHome(home: string | undefined, place: string | undefined): boolean {
   if (home === undefined) return true;
-  if (home === ELSEWHERE) return false;
+  if (home === ELSEWHERE || home.startsWith(BEHIND)) return false;
   if (place === undefined) return true;
   const [number, madeAt] = home.split(' ');
   const [foundNumber, foundMadeAt] = place.split(' ');

@@ -38,6 +38,8 @@ export interface Recovered {
    * with a copy.
    */
   readonly isInDoubt?: boolean | undefined;
+  /** The member that has committed entries beyond this log, as given to `setDoubt`. */
+  readonly outdatedBy?: string | undefined;
   /** Set if `markQuarantined` was called on this directory. */
   readonly quarantine?: Quarantine | undefined;
 }
@@ -76,7 +78,7 @@ export interface LogStorage {
   /** Sets `quarantine` for every later `recover`, and changes no data. Durable when resolved. */
   markQuarantined?(quarantine: Quarantine): Promise<void>;
   /** Durably sets or clears the flag that this directory may be a copy. `recover` returns it as `isInDoubt`. */
-  setDoubt?(isInDoubt: boolean): Promise<void>;
+  setDoubt?(isInDoubt: boolean, outdatedBy?: string): Promise<void>;
   /**
    * Returns the free disk space in bytes. Rejects with `STORAGE_DAMAGED` if the data directory was removed or replaced.
    */

@@ -35,12 +35,28 @@ export interface LocalProgress {
   readonly voters: ReadonlySet<NodeId>;
 }
 
+/** The check that an only voter waits for if its data directory may be a copy. */
+export interface PendingCopyCheck {
+  /** The members, including this node, with the last peer addresses in the log, committed or not. */
+  readonly members: ReadonlyMap<NodeId, string | undefined>;
+  /** Whether `outdated` was reported, which later findings and restarts do not undo. */
+  readonly isOutdated: boolean;
+}
+
+export type CopyFinding =
+  | { readonly type: 'clear' }
+  /** Another process runs as this member. */
+  | { readonly type: 'running'; readonly evidence: string }
+  /** The member `by` has committed entries beyond this node's log. */
+  | { readonly type: 'outdated'; readonly by: string };
+
 /**
  * Keeps a possible copy of a data directory from voting. Such a directory is "in doubt": it may lack entries that the
  * member has acknowledged, or another node may be running on the original. That is suspected if the directory was
  * copied, moved or restored, or if a peer knows a later start of it. While it is in doubt, the node does not vote or
  * campaign. The doubt ends if
  * - a leader admits this node, and it has every entry that the leader had at that time; or
+ * - it is the only voter, and the application's check, if there is one, finds no original and no later commit; or
  * - all voters answer, none refuses this node, and there has been no leader for a while, because the whole cluster was
  *   moved. Two older copies could then outvote the member that has everything. So until this node's log is as up to
  *   date as the best that a voter reported, it does not campaign, and votes only for a candidate that has such a log.
@@ -51,6 +67,9 @@ export interface LocalProgress {
  */
 export class CopyDetector {
   readonly #id: NodeId;
+  readonly #hasCopyCheck: boolean;
+  #awaitsCheck = false;
+  #finding: CopyFinding | undefined;
   #why: string | undefined;
   #isApart = false;
   /** Whether this node has had a leader without interruption since a leader cleared it of being a stale copy. */
@@ -66,8 +85,18 @@ export class CopyDetector {
   #objection: { readonly reason: string; readonly atMs: number } | undefined;
   #agreedSinceMs: number | undefined;
 
-  constructor(id: NodeId) {
+  constructor(id: NodeId, hasCopyCheck: boolean) {
     this.#id = id;
+    this.#hasCopyCheck = hasCopyCheck;
+  }
+
+  /** Whether this node is the only voter, and waits for `onFinding`. */
+  get awaitsCheck(): boolean {
+    return this.isOpen && this.#awaitsCheck;
+  }
+
+  get isOutdated(): boolean {
+    return this.#finding?.type === 'outdated';
   }
 
   get isOpen(): boolean {
@@ -109,6 +138,8 @@ export class CopyDetector {
 
   begin(why: string, isApart: boolean): void {
     this.#why = why;
+    this.#awaitsCheck = false;
+    this.#finding = undefined;
     this.#isApart = isApart;
     this.#isProven = false;
     this.#best = undefined;
@@ -129,6 +160,10 @@ export class CopyDetector {
    */
   onSought(): void {
     this.#isApart = false;
+  }
+
+  onFinding(finding: CopyFinding): void {
+    this.#finding = finding;
   }
 
   onProbe(from: NodeId, probe: JoinProbe, nowMs: number): void {
@@ -171,18 +206,29 @@ export class CopyDetector {
     const isAlone = others.length === 0 && voters.has(this.#id);
     const { lastIndex } = this.#admission ?? {};
     const hasCaughtUp = lastIndex !== undefined && status.leader !== undefined && status.commitIndex >= lastIndex;
-    if (isUnled || isAlone || hasCaughtUp) {
+    const isCleared = isAlone ? !this.#hasCopyCheck || this.#finding?.type === 'clear' : isUnled;
+    if (isCleared || hasCaughtUp) {
       this.end();
       this.#isProven = hasCaughtUp;
       if (!hasCaughtUp) this.#best = this.#bestOf(others);
       return this.#whyBehind(standing);
     }
+    // Until the log is replayed, the members may be former ones.
+    this.#awaitsCheck = isAlone && status.leader === undefined && status.appliedIndex >= status.commitIndex;
+    if (isAlone && status.leader === undefined) return `${why}: ${this.#whyUnchecked()}`;
     if (objection !== undefined) return objection;
     if (this.#isApart) return `${why}, and no other node has connected to ${this.#id} at this address`;
     if (status.leader !== undefined) return `${why}: this node is being brought up to date by ${status.leader}`;
     return silent.length > 0
       ? `${why}: waiting for a leader to admit this node, or for ${silent.join(', ')} to answer`
       : `${why}: waiting for a leader to admit this node; all members answer, and if there is no leader for ${UNLED_MS / 1000} s, they continue with the most up-to-date log`;
+  }
+
+  #whyUnchecked(): string {
+    const finding = this.#finding;
+    if (!this.#awaitsCheck) return 'replaying its log';
+    if (finding?.type === 'outdated') return `${finding.by} has committed entries that it lacks`;
+    return finding?.type === 'running' ? finding.evidence : `checking that ${this.#id} runs nowhere else`;
   }
 
   #bestOf(voters: readonly NodeId[]): (LogEnd & { readonly of: NodeId }) | undefined {

@@ -8,6 +8,8 @@ export interface Standing {
   readonly voters: number;
   /** Whether this node leads, or has heard from a leader within its election timeout. */
   readonly hasLeader: boolean;
+  /** Undefined from versions before 0.5.0. */
+  readonly commitIndex?: number | undefined;
   /**
    * Describes the recovery from a backup or data directory that created this cluster. Undefined if it was bootstrapped.
    */
@@ -39,7 +41,7 @@ export function standingOf(
   electionTimeoutMs: number,
   nowMs: number,
 ): Standing {
-  const { id, leader } = node.status();
+  const { id, leader, commitIndex } = node.status();
   const voters = node.possibleVoters;
   const stall = stallMonitor.lastStall;
   const mayBeStale =
@@ -53,6 +55,7 @@ export function standingOf(
   return {
     voters: voters.size,
     hasLeader: leader !== undefined && !mayBeStale,
+    commitIndex,
     recovery:
       firstIndex === undefined
         ? undefined

@@ -14,6 +14,7 @@ const OWN_DEFAULTS: OwnDefaults = {
   seeds: [],
   found: false,
   moved: false,
+  hasCopyCheck: false,
   firstIndex: undefined,
   minFreeBytes: MIN_FREE_BYTES,
   freeSpaceIntervalMs: 1000,

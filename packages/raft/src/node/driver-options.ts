@@ -1,6 +1,7 @@
 import type { NodeId } from '../core/ids.ts';
 import type { RaftOptions, Random } from '../core/options.ts';
 import type { LogStorage, Quarantine } from '../log/storage.ts';
+import type { CopyFinding, PendingCopyCheck } from '../members/copy-detector.ts';
 import type { Succession } from '../members/registry.ts';
 import type { Standing } from '../members/standing.ts';
 import type { Clock } from './clock.ts';
@@ -29,6 +30,11 @@ export interface DriverOptions {
    * Declares that the data directory was moved here and is not a copy. The node serves at once, without waiting for a leader to admit it. Default false.
    */
   readonly moved?: boolean;
+  /**
+   * Whether an only voter whose data directory may be a copy waits for `OpenDriver.reportCopyCheck`. By default it
+   * serves at once.
+   */
+  readonly hasCopyCheck?: boolean;
   /** Overrides of Raft's defaults (see `RaftOptions`). */
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'random' | 'termStartPayload' | 'isReplaced'>>;
   /**
@@ -138,6 +144,10 @@ export interface OpenDriver extends RaftDriver {
    * Whether this node must stay disconnected from its peers, because its data directory may be a copy of a member's.
    */
   isApart(): boolean;
+  /** Defined while this node waits because of `hasCopyCheck`. That begins with a report of the condition `joining`. */
+  pendingCopyCheck(): PendingCopyCheck | undefined;
+  /** `clear` lets the node serve. Does nothing if no check is pending, or after `outdated`. */
+  reportCopyCheck(finding: CopyFinding): void;
   /** Why the node is in its `condition()`, for the operator. */
   conditionReason(): string | undefined;
   /** Stops the node because its state has diverged from that of the other members. An operator must repair the node. */

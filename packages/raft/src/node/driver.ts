@@ -6,7 +6,7 @@ import type { MemberProgress, ProposeResult, RaftStatus, Refusal } from '../core
 import { DiskSpace } from '../log/disk-space.ts';
 import type { Quarantine } from '../log/storage.ts';
 import { StorageError } from '../log/storage-error.ts';
-import { CopyDetector } from '../members/copy-detector.ts';
+import { CopyDetector, type CopyFinding, type PendingCopyCheck } from '../members/copy-detector.ts';
 import { Joining } from '../members/joining.ts';
 import { Members } from '../members/members.ts';
 import { Probes } from '../members/probes.ts';
@@ -86,7 +86,7 @@ class Driver implements ManualDriver {
     const reporter = new TurnReporter(() => dependencies.wake());
     this.#reporter = reporter;
     this.#condition = new Condition(reporter);
-    this.#copyDetector = new CopyDetector(id);
+    this.#copyDetector = new CopyDetector(id, complete.hasCopyCheck);
     this.#members = new Members({ id, storage, epoch, copyDetector: this.#copyDetector, storageFailed });
     const { registry } = this.#members;
     this.#joining = new Joining(complete, electionTimeoutMs);
@@ -317,6 +317,14 @@ class Driver implements ManualDriver {
 
   isApart(): boolean {
     return this.#copyDetector.isApart;
+  }
+
+  pendingCopyCheck(): PendingCopyCheck | undefined {
+    return this.#lifecycle.pendingCopyCheck();
+  }
+
+  reportCopyCheck(finding: CopyFinding): void {
+    this.#lifecycle.reportCopyCheck(finding);
   }
 
   clusterId(): string | undefined {

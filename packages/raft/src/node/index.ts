@@ -9,6 +9,7 @@ export type { Damage, LogStorage, Quarantine, Recovered, SnapshotSink, SnapshotS
 export { StorageError, type StorageErrorCode, toStorageError } from '../log/storage-error.ts';
 export { syncDirectory, syncFile, withoutPreloads } from '../log/system.ts';
 export { type Verdict, verifyDirectory } from '../log/verify.ts';
+export type { CopyFinding, PendingCopyCheck } from '../members/copy-detector.ts';
 export { bootstrapHash } from '../members/founding.ts';
 export {
   decodeTermStart,

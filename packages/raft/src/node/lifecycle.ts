@@ -6,12 +6,12 @@ import { RaftNode } from '../core/raft-node.ts';
 import type { DiskSpace } from '../log/disk-space.ts';
 import type { Quarantine, Recovered } from '../log/storage.ts';
 import { StorageError, toStorageError } from '../log/storage-error.ts';
-import type { CopyDetector } from '../members/copy-detector.ts';
+import type { CopyDetector, CopyFinding, PendingCopyCheck } from '../members/copy-detector.ts';
 import { type Beginning, bootstrapConfiguration, foundAt, foundAtEntry1 } from '../members/founding.ts';
 import type { Joining } from '../members/joining.ts';
 import type { Members } from '../members/members.ts';
 import type { Probes } from '../members/probes.ts';
-import { Registry } from '../members/registry.ts';
+import { type MemberAddress, Registry } from '../members/registry.ts';
 import type { SnapshotInstallation } from '../snapshots/snapshot-installation.ts';
 import type { SnapshotIntake } from '../snapshots/snapshot-intake.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
@@ -64,6 +64,8 @@ export class Lifecycle {
   #quarantine: Quarantine | undefined;
   /** Whether the data directory has the quarantine marker. */
   #isMarked = false;
+  /** The addresses in the recovered entries. The last ones are applied only after an election. */
+  #writtenAddresses: ReadonlyMap<string, MemberAddress> = new Map();
 
   constructor(parts: LifecycleOptions) {
     this.#parts = parts;
@@ -155,6 +157,24 @@ export class Lifecycle {
     this.#serve();
     this.#writeDoubt(false);
     loop.wake();
+  }
+
+  pendingCopyCheck(): PendingCopyCheck | undefined {
+    const { members, copyDetector, loop } = this.#parts;
+    if (!copyDetector.awaitsCheck || loop.node === undefined) return undefined;
+    const addresses = [...loop.node.possibleMembers].map(
+      (member) => [member, (this.#writtenAddresses.get(member) ?? members.registry.addressOf(member))?.peer] as const,
+    );
+    return { members: new Map(addresses), isOutdated: copyDetector.isOutdated };
+  }
+
+  reportCopyCheck(finding: CopyFinding): void {
+    const { copyDetector } = this.#parts;
+    if (!copyDetector.awaitsCheck || copyDetector.isOutdated) return;
+    copyDetector.onFinding(finding);
+    if (finding.type === 'outdated') this.#writeDoubt(true, finding.by);
+    this.checkDoubt();
+    if (copyDetector.isOver) this.#campaignIfSoleVoter(0);
   }
 
   /** Lets the only voter of a recovered cluster serve. It campaigns, and so becomes leader, at once. */
@@ -320,11 +340,12 @@ export class Lifecycle {
     const written = new Registry();
     for (const run of recovered.runs) written.apply(run);
     if (this.stopIfMisplaced(written)) return;
+    this.#writtenAddresses = written.addresses();
     members.snapshotWasRestored();
     snapshots.restored(recovered.snapshot, snapshotBytes);
     intake.begin();
     if (!recovered.isEmpty) {
-      if (recovered.isInDoubt === true) await this.#receiveInDoubt();
+      if (recovered.isInDoubt === true) await this.#receiveInDoubt(recovered);
       if (begun !== epoch.current) return;
       this.#startNode(recovered);
       this.#campaignIfSoleVoter(0);
@@ -335,16 +356,17 @@ export class Lifecycle {
     this.decideToJoin();
   }
 
-  async #receiveInDoubt(): Promise<void> {
+  async #receiveInDoubt({ outdatedBy }: Recovered): Promise<void> {
     const { options, dependencies, copyDetector } = this.#parts;
     if (options.moved) await dependencies.storage.setDoubt?.(false);
     else copyDetector.begin('this data directory was copied, moved or restored', true);
+    if (outdatedBy !== undefined) copyDetector.onFinding({ type: 'outdated', by: outdatedBy });
   }
 
-  #writeDoubt(isInDoubt: boolean): void {
+  #writeDoubt(isInDoubt: boolean, outdatedBy?: string): void {
     const { dependencies, epoch } = this.#parts;
     const begun = epoch.current;
-    dependencies.storage.setDoubt?.(isInDoubt).catch((error: unknown) => {
+    dependencies.storage.setDoubt?.(isInDoubt, outdatedBy).catch((error: unknown) => {
       if (begun === epoch.current) this.storageFailed(toStorageError(error, 'writing the marker'));
     });
   }
