@@ -121,6 +121,30 @@ describe('awaitRelease: false', () => {
     },
   );
 
+  test.each([
+    ['upgrade', 'release()'],
+    ['upgrade', 'the end of withLock'],
+    ['downgrade', 'release()'],
+    ['downgrade', 'the end of withLock'],
+  ] as const)('with awaitRelease: false, a delayed %s() is not overtaken by %s', async (change, end) => {
+    const { world, cluster, client } = await inBackground();
+    const mode = change === 'upgrade' ? 'shared' : 'exclusive';
+    const result = outcome(
+      client.withLock('a', { mode }, async (lock) => {
+        await client.withLock('a', { mode, reentrant: change === 'downgrade' }, () => {});
+        const changed = outcome(lock[change]());
+        if (end === 'release()') await lock.release();
+        return changed;
+      }),
+    );
+    await world.advance(100);
+    expect([result.value?.state, cluster.sent(change).length, cluster.holder('a')]).toEqual([
+      'fulfilled',
+      1,
+      undefined,
+    ]);
+  });
+
   test('with awaitRelease: false, upgrade() still rejects with LOCKD_CONFLICT if another holder shares the lock', async () => {
     const scene = await inBackground();
     const { client } = scene;

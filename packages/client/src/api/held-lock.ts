@@ -1,3 +1,4 @@
+import type { CallSpec } from '../calls/call.ts';
 import type { CallType } from '../calls/table.ts';
 import { isExpected, isReasonOf, rejection } from '../errors/deferred.ts';
 import { invalid, LockdError, type LockLost } from '../errors/errors.ts';
@@ -67,6 +68,8 @@ export class HeldLock implements AsyncDisposable {
   #disposal: Promise<LockLost | undefined> | undefined;
   /** Whether the application has been told that the lock was lost, or `release()` is going to tell it. */
   #isLossReported = false;
+  /** The result of a release whose `signal` has aborted, until the next `release()` takes it. */
+  #abortedRelease: Promise<void> | undefined;
 
   /** @internal */
   constructor(hold: Hold) {
@@ -199,6 +202,9 @@ export class HeldLock implements AsyncDisposable {
    * free in each case. If the call is not awaited, the error for a lost lock or session is passed to the client's
    * `onReleaseError` callback instead.
    *
+   * `signal` ends only the wait: the lock is released even if it has already aborted. The next `release()` then
+   * settles with the result of that release.
+   *
    * @example
    * ```ts
    * const lock = await client.acquire('report');
@@ -223,8 +229,7 @@ export class HeldLock implements AsyncDisposable {
       options = others;
     }
     this.#isLossReported = true;
-    const release = (): Promise<void> => this.#hold.release();
-    const pending = options === undefined ? release() : this.#call('release', options, release);
+    const pending = options === undefined ? this.#release() : this.#releaseWith(options);
     const released: WatchedPromise<void> = new WatchedPromise((resolve, reject) => {
       pending.then(resolve, (error: unknown) => {
         this.#handleIfUnawaited(released, error, options);
@@ -234,13 +239,34 @@ export class HeldLock implements AsyncDisposable {
     return released;
   }
 
+  #release(): Promise<void> {
+    const aborted = this.#abortedRelease;
+    this.#abortedRelease = undefined;
+    return aborted ?? this.#hold.release();
+  }
+
+  #releaseWith(options: CallOptions): Promise<void> {
+    let sent: Promise<void> | undefined;
+    const send = (): Promise<void> => (sent ??= this.#release());
+    return this.#call('release', options, send, {
+      continueAfterAbort: () => {
+        this.#abortedRelease = send();
+        const fail = (error: unknown): void => {
+          const isUnseen = this.#abortedRelease === sent && !isExpected(error);
+          if (isUnseen && isLoss(error)) this.#hold.host.reportReleaseError(error);
+        };
+        return { resolve: () => {}, fail };
+      },
+    });
+  }
+
   /**
    * Prevents an unhandled rejection if the application does not await `release()`, unless the failure is a programming
    * error. A lost lock or session is then reported to `onReleaseError`.
    */
   #handleIfUnawaited(released: WatchedPromise<void>, error: unknown, options: CallOptions | undefined): void {
     if (isExpected(error) || isReasonOf(options, error)) released.markHandled();
-    else if (error instanceof LockdError && (error.code === 'LOCKD_LOST' || error.code === 'LOCKD_SESSION_EXPIRED')) {
+    else if (isLoss(error)) {
       released.markHandled();
       // Check in a microtask: if the release failed immediately, the caller's `await` has not called `then` yet.
       queueMicrotask(() => {
@@ -334,12 +360,14 @@ export class HeldLock implements AsyncDisposable {
    * Sends an operation on this lock through the client's call pipeline. Rejects instead of throwing if the options are
    * invalid.
    */
-  #call(type: CallType, options: CallOptions | undefined, send: () => Promise<void>): Promise<void> {
+  #call(type: CallType, options: CallOptions | undefined, send: () => Promise<void>, spec?: CallSpec): Promise<void> {
     const { host, root } = this.#hold;
     try {
       return host.calls.onHeldLock(type, send, {
         ...checkCallOptions(options, host.isStrict),
+        ...spec,
         names: root.spec.wireNames,
+        lock: this.#hold,
       });
     } catch (error) {
       return rejection(error);
@@ -356,4 +384,8 @@ export class HeldLock implements AsyncDisposable {
     };
     return this.held ? this.#call(type, options, sendIfHeld) : sendIfHeld();
   }
+}
+
+function isLoss(error: unknown): boolean {
+  return error instanceof LockdError && (error.code === 'LOCKD_LOST' || error.code === 'LOCKD_SESSION_EXPIRED');
 }

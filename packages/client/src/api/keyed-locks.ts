@@ -55,6 +55,9 @@ const ACQUIRE_OPTIONS: Kinds<KeyedAcquireOptions> = {
   metadata: 'any',
 };
 
+/** How many aborted releases a client remembers the result of. */
+const MAX_ABORTED_RELEASES = 1000;
+
 /** A lock that belongs to a secret key and a lease instead of a session, as plain data. `fence.guard` accepts it. */
 export interface KeyedLock {
   readonly name: string;
@@ -79,6 +82,8 @@ export class KeyedLocks {
   readonly #names: Names;
   /** For each key, the number of pending background releases that clean up after a failed acquire. */
   readonly #cleanups = new Map<string, number>();
+  /** The locks that an aborted release has freed, oldest first, until the next `release` reports that. */
+  readonly #freedAfterAbort = new Set<string>();
 
   static {
     lossesFirst(KeyedLocks, (keyed) => keyed.#core.timers);
@@ -168,6 +173,9 @@ export class KeyedLocks {
    * cannot be used to acquire afterwards. Resolves with true if this call released a held lock. If the client had to
    * reconnect and resend the request, the call may resolve with false even though its first attempt released the lock.
    *
+   * `signal` ends only the wait: the release is sent even if it has already aborted. If that release frees the lock,
+   * this client's next one resolves with true. If it fails, `onReleaseError` receives the error.
+   *
    * @example
    * ```ts
    * await client.keyed.release('doc:7', key);
@@ -175,8 +183,20 @@ export class KeyedLocks {
    */
   async release(name: string, key: string, options?: CallOptions): Promise<boolean> {
     const fields = [[this.#names.wire(name)], checkKey(key)] as const;
-    const value = await this.#core.calls.call('keyed-release', fields, checkCallOptions(options, true));
-    return (value as { readonly released: boolean }).released;
+    const freed = this.#freedAfterAbort;
+    const lock = JSON.stringify(fields);
+    const isFreed = (value: unknown): boolean => (value as { readonly released: boolean }).released;
+    const value = await this.#core.calls.call('keyed-release', fields, {
+      ...checkCallOptions(options, true),
+      continueAfterAbort: () => ({
+        resolve: (late) => {
+          if (isFreed(late)) freed.add(lock);
+          if (freed.size > MAX_ABORTED_RELEASES) freed.delete(freed.values().next().value as string);
+        },
+        fail: (error) => this.#core.reportReleaseError(error),
+      }),
+    });
+    return freed.delete(lock) || isFreed(value);
   }
 
   /**

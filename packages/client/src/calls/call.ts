@@ -32,6 +32,13 @@ export interface CallSpec extends CallBounds {
    * of `close()`.
    */
   readonly isInside?: boolean;
+  /** For a call on a held lock, the object that identifies the lock in `sendCallsOn`. */
+  readonly lock?: object;
+  /**
+   * Makes `signal` end only the caller's wait, even if it has already aborted. Called at the abort, and returns the
+   * receiver of the call's eventual result.
+   */
+  continueAfterAbort?(): CallResult;
   /** While this returns true, the request is neither sent nor resent. It has no effect on session operations. */
   isHeldBack?(): boolean;
   /**
@@ -64,7 +71,7 @@ export interface Call extends AbortTarget {
    * request and returns its promise.
    */
   readonly request: (waitMs: number) => readonly unknown[] | Promise<unknown>;
-  readonly result: CallResult;
+  result: CallResult;
   readonly startMs: number;
   /** Whether the call was made by a callback under a lock, and so continues during the `drain` time of `close()`. */
   readonly isInside: boolean;

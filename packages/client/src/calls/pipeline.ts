@@ -74,7 +74,8 @@ export interface PipelineHost extends RequestsHost {
  * 3. Send it under a request ID, or as an operation of the session.
  * 4. Repeat it after a transient failure.
  * 5. Settle it with the response, or fail it on a timeout, an abort or `close()`. Nothing is sent for it afterwards: an
- * operation that was queued during an outage could undo what other clients have done since.
+ * operation that was queued during an outage could undo what other clients have done since. Only a release outlives
+ * an abort (`continueAfterAbort`).
  */
 export class CallPipeline {
   readonly backgroundReleases: PendingWrites<Call>;
@@ -88,6 +89,8 @@ export class CallPipeline {
   readonly #host: PipelineHost;
   readonly #pending = new Set<Call>();
   readonly #held = new Set<Call>();
+  /** The pending calls on each lock that were held back. */
+  readonly #heldByLock = new WeakMap<object, Set<Call>>();
   /**
    * The delayed calls that `resume` checks next. Other delayed calls wait for an earlier write, and are added here when
    * it is acknowledged.
@@ -126,8 +129,8 @@ export class CallPipeline {
   }
 
   /** Makes a read for the client's internal use. It does not wait for the cluster ID check or for earlier writes. */
-  read<Type extends 'inspect' | 'status'>(type: Type, fields: Fields<Type>): Promise<unknown> {
-    return this.#promised(type, INTERNAL_READ, () => fields, {});
+  read<Type extends 'inspect' | 'status'>(type: Type, fields: Fields<Type>, spec: CallSpec = {}): Promise<unknown> {
+    return this.#promised(type, INTERNAL_READ, () => fields, spec);
   }
 
   /**
@@ -167,7 +170,7 @@ export class CallPipeline {
   #begin(type: CallType, policy: CallPolicy, request: Call['request'], spec: CallSpec, result: CallResult): Call {
     const isInside = policy.drain === 'bodies' ? this.checkCaller() : spec.isInside === true;
     if (policy.lane === 'watch' && this.endsWatch(isInside)) throw closedError('not-applied');
-    this.admit(policy, spec.signal);
+    this.admit(policy, spec.continueAfterAbort === undefined ? spec.signal : undefined);
     const { timers } = this.#host;
     const now = timers.now();
     const isOrdered = policy.isOrdered === true;
@@ -196,7 +199,7 @@ export class CallPipeline {
       repeat: undefined,
       onAbort: () => {
         timers.enforceNow();
-        this.#fail(call, spec.signal?.reason);
+        this.#abort(call);
       },
     };
     this.#pending.add(call);
@@ -204,7 +207,8 @@ export class CallPipeline {
     const timeoutMs = this.#timeoutOf(call);
     if (Number.isFinite(timeoutMs))
       call.deadline = timers.alarmIn(timeoutMs, now, () => this.#timeOut(call, timeoutMs));
-    if (spec.signal !== undefined) onAbort(spec.signal, call);
+    if (spec.signal?.aborted === true) this.#abort(call);
+    else if (spec.signal !== undefined) onAbort(spec.signal, call);
     if (this.#host.isClosing && policy.close === 'await') this.#finishBeforeClose(call);
     // A watch is always deferred to the end of the event loop iteration. If it failed immediately, a caller's
     // catch-and-retry loop would starve timers and sockets.
@@ -285,7 +289,18 @@ export class CallPipeline {
   #hold(call: Call): void {
     this.#held.add(call);
     this.#due.add(call);
+    const { lock } = call.spec;
+    if (lock !== undefined) this.#heldByLock.set(lock, (this.#heldByLock.get(lock) ?? new Set<Call>()).add(call));
     this.#host.flushSoon();
+  }
+
+  /**
+   * Sends the delayed calls on a lock that is about to be released. The release must not overtake them, and must not
+   * wait for the acknowledgment of other releases either.
+   */
+  sendCallsOn(lock: object): void {
+    if (this.#held.size === 0) return;
+    for (const call of this.#heldByLock.get(lock) ?? []) if (this.#held.delete(call)) this.#send(call);
   }
 
   /** Sends the delayed calls that are no longer blocked, in the order in which they were made. */
@@ -388,6 +403,15 @@ export class CallPipeline {
     }
   }
 
+  #abort(call: Call): void {
+    const { spec, result } = call;
+    if (spec.continueAfterAbort === undefined) this.#fail(call, spec.signal?.reason);
+    else if (this.#pending.has(call)) {
+      call.result = spec.continueAfterAbort();
+      result.fail(spec.signal?.reason);
+    }
+  }
+
   #timeOut(call: Call, timeoutMs: number): void {
     const { lastRefusal } = call;
     const outcome = outcomeOf(call);
@@ -413,6 +437,7 @@ export class CallPipeline {
     this.#count(call, -1);
     this.#held.delete(call);
     this.#due.delete(call);
+    if (call.spec.lock !== undefined) this.#heldByLock.get(call.spec.lock)?.delete(call);
     barrierOf(call)?.waiters.delete(call);
     if (policy.lane === 'session') operation?.session.withdraw(operation);
     else if (policy.lane !== 'lock') this.requests.remove(call);

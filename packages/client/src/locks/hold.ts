@@ -259,6 +259,7 @@ export class Hold implements Deadline {
 
   /** Releases the lock. Resolves when that is acknowledged. */
   release(): Promise<void> {
+    this.host.calls.sendCallsOn(this);
     const loss = this.loss('not-applied');
     if (loss !== undefined) {
       this.session.vacate(this);
@@ -290,6 +291,7 @@ export class Hold implements Deadline {
    */
   async releaseQuietly(isInBackground: boolean): Promise<LockLost | undefined> {
     const { timers, releaseTimeoutMs, calls } = this.host;
+    calls.sendCallsOn(this);
     const now = timers.now();
     timers.enforce(now);
     const loss = this.loss('applied', now);
