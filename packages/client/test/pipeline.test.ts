@@ -51,6 +51,31 @@ test('a countDown() that times out has the outcome `unknown` only if it was sent
   ]);
 });
 
+test('a countDown() that was sent in an earlier session has the outcome `unknown`, although its repetition is unsent', async () => {
+  const { world, cluster, client } = await connected({ sessionTtl: '3s' });
+  cluster.isMute = true;
+  const counted = outcome(client.latch('a', { count: 1 }).countDown('key', { timeout: '5s' }));
+  await world.settle();
+  for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+  cluster.breakConnections();
+  await world.advance(5100);
+  expect([counted.error, cluster.sent('count-down').length]).toMatchObject([{ outcome: 'unknown' }, 1]);
+});
+
+test.each<[string, (client: LockClient, amount: number) => Promise<unknown>]>([
+  ['set-limit', (client, amount) => client.semaphore('a', { limit: 1 }).setLimit(amount, { timeout: '1m' })],
+  ['redis-acquire', (client, amount) => adapterOf(client).set('a', 'value', 'NX', 'EX', amount)],
+])('a new %s does not overtake one that is moving to the next session', async (type, write) => {
+  const { world, cluster, client } = await connected({ sessionTtl: '3s' });
+  outcome(write(client, 2));
+  world.clock.freeze(4000);
+  // This call detects the end of the session.
+  outcome(write(client, 3));
+  await world.advance(1000);
+  const [first, second] = cluster.sent(type as 'set-limit').map((message) => Number(message.at(-1)));
+  expect(first).toBeLessThan(second as number);
+});
+
 test('a downgrade() that is delayed behind a pending release rejects, and is never sent, if the lock is re-entered meanwhile', async () => {
   const { world, cluster, client } = await connected({ awaitRelease: false });
   const lock = await soon(world, client.acquire('a'));
