@@ -269,6 +269,122 @@ describe('after the own lease has ended', () => {
   });
 });
 
+describe('sparing the next holder', () => {
+  /** The adapter's lock has expired, and the rival has taken the name. */
+  async function succeeded(value: string, durationMs: number | null, keys = JOB) {
+    const setup = await open();
+    await setup.now(setup.store.acquire(JOB, VALUE, 1000));
+    await setup.world.advance(1500);
+    await setup.now(setup.rival.acquire(keys, value, durationMs));
+    return setup;
+  }
+
+  test.each([
+    [2000, 5000],
+    [5000, 2000],
+    [5000, 0],
+  ])('a lock of %i ms with a spared EXPIRE of %i ms lasts the longer time', async (heldMs, durationMs) => {
+    const { world, cluster, store, errors, now } = await succeeded(VALUE, heldMs);
+    expect(await now(store.expire('job', durationMs))).toBe(false);
+    expect(errors).toMatchObject([{ code: 'LOCKD_CONFLICT', message: expect.stringContaining('EXPIRE of "job"') }]);
+    expect(await now(store.release(JOB, null)), 'the lock is not adopted').toBe(0);
+    await world.advance(4990);
+    expect(cluster.holder('job')).toBeDefined();
+    await world.advance(200);
+    expect(cluster.holder('job')).toBeUndefined();
+  });
+
+  test('a spared EXPIRE prolongs the lock while close() drains', async () => {
+    const { world, cluster, client, store, now } = await succeeded(VALUE, 1000);
+    outcome(client.withLock('work', () => new Promise(() => {})));
+    await world.settle();
+    void client.close({ drain: '1m' });
+    await now(store.expire('job', 5000));
+    await world.advance(4900);
+    expect(cluster.holder('job')).toBeDefined();
+  });
+
+  test('a spared EXPIRE reports that it cannot prolong part of a lock', async () => {
+    const { store, errors, now } = await succeeded(VALUE, 1000, keysOf('job', 'other'));
+    expect(await now(store.expire('job', 5000))).toBe(false);
+    expect(errors).toMatchObject([{ message: expect.stringMatching(/could not be prolonged.*further names/) }]);
+  });
+
+  test.each<[string, (store: LockStore) => Promise<boolean>]>([
+    ['EXPIRE', (store) => store.expire('job', 5000)],
+    ['extend', (store) => store.extend(JOB, VALUE, 5000)],
+  ])('an %s that is sent during the own lease and answered after it prolongs the current lock', async (_name, send) => {
+    const { world, cluster, store, rival, now } = await open();
+    // A lease below lockd's minimum lets the extend wait beyond the requested duration.
+    await now(store.acquire(JOB, VALUE, 50));
+    await now(Promise.all([rival.release(JOB, null), rival.acquire(JOB, VALUE, 1000)]));
+    world.delayMs = 30;
+    const extended = outcome(send(store));
+    await world.advance(5000);
+    expect([extended.value, cluster.holder('job') !== undefined]).toEqual([false, true]);
+  });
+
+  test.each([VALUE, 'other'])(
+    'after an extend has given up, the next one prolongs only a lock with its value (the lock has %j)',
+    async (value) => {
+      const { world, cluster, store, rival, now, delay } = await open();
+      await now(store.acquire(JOB, VALUE, 1000));
+      const deliver = delay('redis-extend');
+      outcome(store.extend(JOB, VALUE, 1000));
+      await world.advance(1500);
+      deliver();
+      await now(rival.acquire(JOB, value, 1000));
+      for (const _heartbeat of [1, 2]) {
+        expect(await now(store.extend(JOB, VALUE, 3000))).toBe(false);
+        await world.advance(2900);
+      }
+      expect(cluster.holder('job') !== undefined).toBe(value === VALUE);
+    },
+  );
+
+  test.each([1000, null])('a GET of another value ends the sparing (own duration: %s)', async (durationMs) => {
+    const { world, store, rival, errors, now } = await open();
+    await now(store.acquire(JOB, VALUE, durationMs));
+    await world.advance(1500);
+    await now(Promise.all([rival.release(JOB, null), rival.acquire(JOB, 'other', null)]));
+    expect([await now(store.get('job')), await now(store.release(JOB, null)), errors]).toEqual(['other', 1, []]);
+  });
+
+  test('the sparing outlasts a GET of nil, the placeholder or the own value, EXISTS, TTL and a script', async () => {
+    const { world, client, rival, now } = await open();
+    const redis = redisForLocks(client, { onError: () => {} });
+    await now(redis.set('job', VALUE, 'NX', 'PX', 1000));
+    await now(redis.get('job'));
+    await world.advance(1500);
+    await now(redis.get('job'));
+    await now(client.withLock('job', () => redis.get('job')));
+    await now(rival.acquire(JOB, 'other', null));
+    const extend = `local value = redis.call('get', KEYS[1])
+      if not value then return -1 elseif value ~= ARGV[1] then return 0 end
+      return redis.call('pexpire', KEYS[1], 1000)`;
+    await now(Promise.all([redis.exists('job'), redis.ttl('job'), redis.eval(extend, 1, 'job', VALUE)]));
+    expect(await now(redis.del('job'))).toBe(0);
+  });
+
+  test('the late reply to a GET that was sent before the acquire does not end the sparing', async () => {
+    const { world, cluster, store, rival, now } = await open();
+    await now(rival.acquire(JOB, 'earlier', null));
+    let reply = (): void => {};
+    cluster.intercept = (connection, [type, id]) => {
+      if (type === 'redis-get') reply = () => connection.push(['result', id, { value: 'earlier', token: 1 }]);
+      return type === 'redis-get';
+    };
+    const read = store.get('job');
+    await now(rival.release(JOB, null));
+    await now(store.acquire(JOB, VALUE, 1000));
+    reply();
+    expect(await now(read)).toBe('earlier');
+    await world.advance(1500);
+    await now(rival.acquire(JOB, 'next', null));
+    expect(await now(store.release(JOB, null))).toBe(0);
+  });
+});
+
 describe('after another process has released the own lock and taken the name', () => {
   const COMMANDS: [string, (store: LockStore) => Promise<unknown>][] = [
     ['DEL', (store) => store.release(JOB, null)],
@@ -740,7 +856,7 @@ describe('bounds', () => {
     const grants = new Grants(10_000);
     const ageMs = () => 70_000;
     for (let each = 1; each <= count; each++) {
-      const grant = new Grant([`${each}`], VALUE, each, ageMs);
+      const grant = new Grant([`${each}`], VALUE, each, ageMs, { type: 'acquire', command: each });
       grant.startLease(ageMs, each === count ? 600_000 : lengthMs, 0);
       grants.add(grant);
     }

@@ -182,9 +182,12 @@ export class RedisPort {
     return entry === null || entry.value === null ? entry : { ...entry, value: originalName(entry.value) };
   }
 
-  /** Resolves with an upper bound of the time for which the name stays taken, or with undefined if it is free. */
-  async longestRestMs(name: string): Promise<number | undefined> {
-    const info = (await this.#core.calls.call('inspect', [this.#names.wire(name)])) as NameInfo;
+  /**
+   * Resolves with an upper bound of the time for which the name stays taken, or with undefined if it is free. Call it
+   * after `get`, which waits for earlier commands. Like `get`, it takes `timeoutMs` and works while `close()` drains.
+   */
+  async longestRestMs(name: string, timeoutMs?: number): Promise<number | undefined> {
+    const info = (await this.#core.calls.read('inspect', [this.#names.wire(name)], { timeoutMs })) as NameInfo;
     const { holders, holderCount, reservations = [], reservationCount = 0 } = info;
     const rests = [
       ...holders.map(({ restMs }) => restMs),

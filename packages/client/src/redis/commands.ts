@@ -56,7 +56,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>(
     exists: {
       run: ({ store, answer }, args) =>
         answer(
-          Promise.all(counted('EXISTS', args).map(async (key) => await store.get(key))),
+          Promise.all(counted('EXISTS', args).map(async (key) => await store.peek(key))),
           (values) => values.filter((value) => value !== null).length,
         ),
     },

@@ -44,7 +44,7 @@ export class Extender {
     const lateMs = Math.min(LATE_EXTEND_MS, requestTimeoutMs);
     // The end of the lease is no useful deadline if it has passed, or if it is near and another process has released
     // the lock. Use a short fixed timeout then. Lock libraries repeat their extend until the lease ends.
-    if (restMs <= 0 || (grant.isReleasedElsewhere && restMs <= lateMs + MARGIN_MS)) return lateMs;
+    if (restMs <= 0 || (grant.state === 'released-elsewhere' && restMs <= lateMs + MARGIN_MS)) return lateMs;
     return restMs - Math.min(MARGIN_MS, lengthMs / 20, restMs / 2);
   }
 
@@ -114,7 +114,7 @@ export class Extender {
         // next holder's lock.
         if (token !== null) grant.isExtendInFlight = isInFlight;
       });
-      if (!isHeld && grant.leastRestMs > 0 && !grant.isReleaseSent) grant.isReleasedElsewhere = true;
+      if (!isHeld) grant.notFound();
       return isHeld;
     } catch (error) {
       if (error instanceof LockdError && error.outcome === 'unknown') grant.isExtendInFlight ??= () => true;

@@ -14,10 +14,26 @@ const FEW_NAMES = 1000;
 const MAX_NAMES = 100_000;
 /**
  * For this long after the adapter's lock has expired, a `DEL` or `EXPIRE` is assumed to come from its slow former
- * holder, and must not affect the next one. Later, the lock was more likely left to expire on purpose, and the command
+ * holder, and must not end the next one's lock. Later, the lock was more likely left to expire on purpose, and the command
  * is meant for the current holder.
  */
 const OVERDUE_MS = 60_000;
+
+/**
+ * What the adapter knows about the release of a lock. The lease is separate, and can run out in any state.
+ *
+ * - `unreleased`: no release is known.
+ * - `released-elsewhere`: the lock was gone from lockd before its lease ended, so another process has released it.
+ * - `releasing`: this adapter has sent a release. Once that succeeds, the grant is forgotten.
+ * - `release-failed`: that release has rejected, but may still take effect.
+ */
+type GrantState = 'unreleased' | 'released-elsewhere' | 'releasing' | 'release-failed';
+
+/** The command through which the adapter has learned of a lock, and its sequence number. */
+interface Origin {
+  readonly type: 'acquire' | 'extend';
+  readonly command: number;
+}
 
 /**
  * One acquisition of a Redis adapter lock. All holders may use the same value, so only the fencing token identifies the
@@ -29,6 +45,8 @@ export class Grant {
   readonly value: string;
   /** The fencing token. Null if it is unknown, or if the names belong to several acquisitions. */
   readonly token: number | null;
+  readonly origin: Origin;
+  #state: GrantState = 'unreleased';
   /** Time since the command that started the last acknowledged lease. */
   ageMs: Stopwatch;
   /**
@@ -53,21 +71,40 @@ export class Grant {
    * shorten its lease.
    */
   isExtendInFlight: (() => boolean) | undefined;
-  /** Whether this adapter acquired the lock. False if it has only read or extended it. */
-  isAcquiredHere = false;
-  isReleasing = false;
-  /** Whether this adapter has sent a release, even one that has failed. */
-  isReleaseSent = false;
-  /** Whether the lock was gone from lockd before its lease ended, which means that another process has released it. */
-  isReleasedElsewhere = false;
   /** A release that continues in the background after its caller got an error. */
   cleanup: Promise<void> | undefined;
 
-  constructor(names: readonly string[], value: string, token: number | null, ageMs: Stopwatch) {
+  constructor(names: readonly string[], value: string, token: number | null, ageMs: Stopwatch, origin: Origin) {
     this.names = names;
     this.value = value;
     this.token = token;
     this.ageMs = ageMs;
+    this.origin = origin;
+  }
+
+  get state(): GrantState {
+    return this.#state;
+  }
+
+  /** Whether this adapter holds the lock, as far as it knows. */
+  get isHeld(): boolean {
+    return this.restMs > 0 && (this.#state === 'unreleased' || this.#state === 'release-failed');
+  }
+
+  /** Called when an extend has not found the lock in lockd. */
+  notFound(): void {
+    if (this.#state === 'unreleased' && this.leastRestMs > 0) this.#state = 'released-elsewhere';
+  }
+
+  /** Returns whether this is the adapter's first release of the lock. */
+  beginRelease(): boolean {
+    const isFirst = this.#state === 'unreleased' || this.#state === 'released-elsewhere';
+    this.#state = 'releasing';
+    return isFirst;
+  }
+
+  releaseFailed(): void {
+    this.#state = 'release-failed';
   }
 
   /** The time that is left of the lease. Negative after its end. */
@@ -144,11 +181,16 @@ export class Grants {
   }
 
   /**
-   * Whether this adapter's lock has recently expired without a release. `DEL` and `EXPIRE` must then not affect the
-   * next holder.
+   * Whether this adapter's lock has recently expired without a release. `DEL` and `EXPIRE` must then spare the next
+   * holder.
    */
   isOverdue(grant: Grant): boolean {
-    return grant.isAcquiredHere && grant.leastRestMs <= 0 && grant.overdueMs <= OVERDUE_MS;
+    return grant.origin.type === 'acquire' && grant.leastRestMs <= 0 && this.isRecent(grant);
+  }
+
+  /** Whether the lease still runs, or has recently ended. */
+  isRecent(grant: Grant): boolean {
+    return grant.overdueMs <= OVERDUE_MS;
   }
 
   add(grant: Grant): void {
@@ -166,7 +208,7 @@ export class Grants {
 
   #prune(): void {
     const byName = this.#byName;
-    for (const [name, grant] of byName) if (grant.overdueMs > OVERDUE_MS) byName.delete(name);
+    for (const [name, grant] of byName) if (!this.isRecent(grant)) byName.delete(name);
     // Also enforce a hard limit. A lock without expiry is never pruned as expired, even if another process has released
     // it.
     for (const name of byName.keys()) {

@@ -8,6 +8,7 @@ import { NameQueues } from './name-queues.ts';
 import type { OldRedis, RedisKeys, RedisLease } from './old-redis.ts';
 import type { Port } from './port.ts';
 import { Refusals } from './refusals.ts';
+import { Sparing } from './sparing.ts';
 
 /** The value that `GET` returns for a lock that was not taken through the Redis adapter, or is reserved. */
 const PLACEHOLDER = '(locked in lockd)';
@@ -19,6 +20,8 @@ const NO_EXPIRY = -1;
  * because a late release there could delete the next holder's key.
  */
 const LOCKD_FIRST_MS = 50;
+/** An `EXPIRE` that has found its lock lost waits at most this long for the next holder's lock to be prolonged. */
+const REPORT_LOSS_MS = 100;
 
 /** The arguments of an acquire. A `durationMs` of null means no expiry. */
 interface Attempt {
@@ -27,6 +30,7 @@ interface Attempt {
   readonly value: string;
   readonly durationMs: number | null;
   readonly leaseMs: number | null;
+  readonly command: number;
 }
 
 /**
@@ -41,6 +45,9 @@ export class LockStore {
   readonly #refusals: Refusals;
   readonly #queues: NameQueues;
   readonly #extender: Extender;
+  readonly #sparing: Sparing;
+  /** The grants for which `#prolongSuccessor` is pending. */
+  readonly #prolonging = new Set<Grant>();
   #latestCommand = 0;
 
   /** `onError` receives the errors that no promise reports. */
@@ -52,6 +59,7 @@ export class LockStore {
     this.#refusals = new Refusals(port, () => this.#latestCommand);
     this.#queues = new NameQueues(port);
     this.#extender = new Extender(port, old);
+    this.#sparing = new Sparing(port, old, this.#grants, onError);
   }
 
   /**
@@ -67,21 +75,21 @@ export class LockStore {
   /** Tries once to acquire the lock, like `SET NX`. A `durationMs` of null means no expiry. */
   acquire(keys: RedisKeys, value: string, durationMs: number | null): Promise<boolean> {
     const names = namesOf(keys);
-    const attempt = { keys, names, value, durationMs, leaseMs: durationMs === null ? null : leaseOf(durationMs) };
+    const leaseMs = durationMs === null ? null : leaseOf(durationMs);
+    const attempt = { keys, names, value, durationMs, leaseMs, command: ++this.#latestCommand };
     for (const name of names) {
       // Forget an earlier lock that is being released, so that the next release of this name targets the new lock.
       const earlier = this.#grants.of(name);
-      if (earlier?.isReleasing === true) this.#grants.forget(earlier);
+      if (earlier?.state === 'releasing') this.#grants.forget(earlier);
     }
     if (this.#old === undefined && this.#queues.isEmpty(names) && !this.#refusals.has(names))
       return this.#acquireInLockd(attempt, this.#port.stopwatch());
     this.#port.admitAcquire?.(names, value);
-    const command = ++this.#latestCommand;
-    return this.#queues.run(names, () => this.#pollAndAcquire(attempt, command));
+    return this.#queues.run(names, () => this.#pollAndAcquire(attempt));
   }
 
-  async #pollAndAcquire(attempt: Attempt, command: number): Promise<boolean> {
-    const { keys, names, value, durationMs } = attempt;
+  async #pollAndAcquire(attempt: Attempt): Promise<boolean> {
+    const { keys, names, value, durationMs, command } = attempt;
     const old = this.#old;
     if (this.#refusals.has(names) && (await this.#refusals.read(names, command)).some((entry) => entry !== null))
       return this.#refused(attempt);
@@ -107,12 +115,11 @@ export class LockStore {
   #acquireInLockd(attempt: Attempt, ageMs: Stopwatch, inRedis?: RedisLease): Promise<boolean> {
     return this.#port.acquire(attempt.names, attempt.value, attempt.leaseMs).then((token) => {
       if (token === 0) return this.#refused(attempt);
-      const { keys, names, value } = attempt;
+      const { keys, names, value, command } = attempt;
       const durationMs = attempt.durationMs ?? Number.POSITIVE_INFINITY;
-      const grant = new Grant(names, value, token, ageMs);
+      const grant = new Grant(names, value, token, ageMs, { type: 'acquire', command });
       grant.startLease(ageMs, this.#extender.lengthOf(durationMs), durationMs);
       grant.inRedis = inRedis;
-      grant.isAcquiredHere = true;
       this.#grants.add(grant);
       this.#refusals.granted(names, value);
       const isFresh = ageMs() <= Math.min(Math.max(durationMs, SHORTEST_MS) / 10, grant.lengthMs);
@@ -156,6 +163,7 @@ export class LockStore {
     const command = ++this.#latestCommand;
     const known = this.#grants.find(names, value);
     if (known !== undefined && this.#grants.isGivenUp(known)) {
+      this.#prolongSuccessor(keys, known, durationMs);
       await this.endOfTurn();
       return false;
     }
@@ -165,41 +173,68 @@ export class LockStore {
       // A null value means that the lock belongs to another credential, which hides the value. It may still match, so
       // try the extend.
       if (entries.some((entry) => entry === null || (entry.value ?? value) !== value)) return false;
-      return await this.#extendGrant(keys, this.#grantOf(names, value, entries as RedisEntry[]), durationMs, command);
+      return await this.#extendGrant(
+        keys,
+        this.#grantOf(names, value, entries as RedisEntry[], command),
+        durationMs,
+        command,
+      );
     };
     try {
-      if (isHeld(known)) {
+      if (known?.isHeld === true) {
         if (await this.#extendGrant(keys, known, durationMs, command)) return true;
-        if (!known.isReleasedElsewhere) return false;
+        if (known.state !== 'released-elsewhere') {
+          this.#prolongSuccessor(keys, known, durationMs);
+          return false;
+        }
         // Another process has released the lock, and may have acquired it again with the same value. Check that with a
         // short read.
         timeoutMs = Math.min(timeoutMs, LATE_EXTEND_MS);
       }
       return await this.#queues.run(names, readAndExtend, timeoutMs);
     } catch (error) {
-      return await this.#giveUp(names, value, error);
+      return await this.#giveUp(names, value, command, error);
     }
+  }
+
+  /** Runs in the background, because the caller of the extend must learn at once that its lock is lost. */
+  #prolongSuccessor(keys: RedisKeys, lost: Grant, durationMs: number): void {
+    // Libraries retry a failed extend in a loop, which must not fill the queue.
+    if (lost.token === null || this.#prolonging.has(lost)) return;
+    this.#prolonging.add(lost);
+    void this.#queues
+      .run(lost.names, () => this.#sparing.extend(keys, lost, durationMs))
+      // The read fails in an outage, which the failed extend has already reported.
+      .catch(() => {})
+      .finally(() => this.#prolonging.delete(lost));
   }
 
   /**
    * `PEXPIRE`: gives the lock a new duration, or releases it if `durationMs` is not positive. Resolves with false if the
-   * name is free. Rejects with LOCKD_CONFLICT for a lock of the SDK or of another credential.
+   * name is free, or its holder is spared. Rejects with LOCKD_CONFLICT for a lock of the SDK or of another credential.
    */
   async expire(key: string, durationMs: number): Promise<boolean> {
     leaseOf(durationMs);
     const keys = keysOf([key]);
     const command = ++this.#latestCommand;
     const own = this.#grants.find(keys.keys, null);
-    if (isHeld(own) && !this.#grants.isGivenUp(own)) {
+    if (own?.isHeld === true && !this.#grants.isGivenUp(own)) {
       if (durationMs <= 0) return (await this.release(keys, null)) > 0;
       try {
         if (await this.#extendGrant(keys, own, durationMs, command)) return true;
       } catch (error) {
-        return await this.#giveUp(own.names, own.value, error);
+        return await this.#giveUp(own.names, own.value, command, error);
       }
       // The extend failed. Unless another process released the lock, its lease has run out and the key may have a new
-      // holder, whose expiry must not change.
-      if (!own.isReleasedElsewhere) return false;
+      // holder.
+      if (own.state !== 'released-elsewhere') {
+        const spare = async (): Promise<false> =>
+          await this.#sparing.expire(key, own, await this.#entry(key), durationMs);
+        const spared = this.#queues.run(keys.keys, spare).catch(this.#onError);
+        // The caller must learn of its loss even if lockd or Redis does not respond.
+        await this.#port.within(REPORT_LOSS_MS, spared, () => new Error('timeout')).catch(() => {});
+        return false;
+      }
     }
     return await this.#queues.run(keys.keys, () => this.#readAndExpire(key, durationMs, command));
   }
@@ -207,15 +242,19 @@ export class LockStore {
   async #readAndExpire(key: string, durationMs: number, command: number): Promise<boolean> {
     const keys = keysOf([key]);
     const { requestTimeoutMs } = this.#port;
-    const entry = await this.#port.get(key, requestTimeoutMs);
+    const entry = await this.#entry(key);
     const known = this.#grants.of(key);
-    if (known !== undefined && this.#grants.isOverdue(known) && known.token !== entry?.token) return false;
+    if (known !== undefined && this.#grants.isOverdue(known) && known.token !== entry?.token)
+      return await this.#sparing.expire(key, known, entry, durationMs);
     if (entry === null) {
       // The key is free in lockd. During a migration, an application instance that uses only Redis may still hold it
       // there.
       const old = this.#old;
       const value = (await old?.get(key)) ?? null;
-      if (old === undefined || value === null || known?.value === value) return false;
+      if (old === undefined || value === null) return false;
+      // If the key is this adapter's own, the lock is lost in lockd. With a constant value, it may be another holder's.
+      if (known?.value === value && this.#grants.isRecent(known))
+        return await this.#sparing.expire(key, known, null, durationMs);
       if (durationMs <= 0) return (await old.release(keys, value, undefined)) > 0;
       return (await old.extend(keys, value, durationMs, undefined, requestTimeoutMs)) !== undefined;
     }
@@ -223,7 +262,7 @@ export class LockStore {
       const message = `cannot set the expiry of ${JSON.stringify(key)}: it is not a lock that the Redis adapter acquired with this credential`;
       throw new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' });
     }
-    const grant = this.#grantOf(keys.keys, entry.value, [entry]);
+    const grant = this.#grantOf(keys.keys, entry.value, [entry], command);
     if (durationMs > 0) return await this.#extendGrant(keys, grant, durationMs, command);
     this.#refusals.forgetReads(keys.keys);
     // Release the key in Redis without a deadline (`undefined`). The read has just shown that the lock is held, so the
@@ -232,12 +271,15 @@ export class LockStore {
   }
 
   /** Returns the adapter's record of the lock that a read has found, and creates one if necessary. */
-  #grantOf(names: readonly string[], value: string, entries: readonly RedisEntry[]): Grant {
+  #grantOf(names: readonly string[], value: string, entries: readonly RedisEntry[], command: number): Grant {
     const { token } = entries[0] as RedisEntry;
     const isOneGrant = entries.every((entry) => entry.token === token);
     const known = this.#grants.find(names, value);
     if (isOneGrant && known?.token === token) return known;
-    const grant = new Grant(names, value, isOneGrant ? token : null, this.#port.stopwatch());
+    const grant = new Grant(names, value, isOneGrant ? token : null, this.#port.stopwatch(), {
+      type: 'extend',
+      command,
+    });
     // Remember this lock only if the keys belong to one acquisition that is not known yet. A command on part of a lock,
     // or on several locks, must not overwrite what the adapter knows about them.
     if (isOneGrant && this.#grants.of(names[0] as string)?.token !== token) this.#grants.add(grant);
@@ -253,7 +295,7 @@ export class LockStore {
     if (await this.#extender.extend(keys, grant, durationMs)) return true;
     // During a migration, the lock may be lost in one store (lockd or Redis) but still held in the other. Remember it,
     // so that it is still released.
-    if (this.#old !== undefined && !grant.isReleasedElsewhere) grant.sinceGivenUpMs = this.#port.stopwatch();
+    if (this.#old !== undefined && grant.state !== 'released-elsewhere') grant.sinceGivenUpMs = this.#port.stopwatch();
     // Forget the lock only if this adapter never held it. Otherwise its holder may still send a `DEL`.
     else if (grant.lengthMs === 0) this.#grants.forget(grant);
     return false;
@@ -263,12 +305,12 @@ export class LockStore {
    * Resolves a failed extend with false, and marks the lock as lost. The library's retries then fail immediately,
    * instead of making the holder wait for further timeouts.
    */
-  async #giveUp(names: readonly string[], value: string, error: unknown): Promise<false> {
+  async #giveUp(names: readonly string[], value: string, command: number, error: unknown): Promise<false> {
     if (!(error instanceof LockdError) || error.code === 'LOCKD_INVALID' || error.code === 'LOCKD_CONFLICT')
       throw error;
     const known = this.#grants.find(names, value);
     if (known?.lengthMs === Number.POSITIVE_INFINITY) throw error;
-    const grant = known ?? new Grant(names, value, null, this.#port.stopwatch());
+    const grant = known ?? new Grant(names, value, null, this.#port.stopwatch(), { type: 'extend', command });
     grant.sinceGivenUpMs = this.#port.stopwatch();
     if (names.every((name) => this.#grants.of(name) === undefined)) this.#grants.add(grant);
     this.#onError(error);
@@ -338,10 +380,9 @@ export class LockStore {
    * application may rely on that.
    */
   async #reportIfTaken(name: string): Promise<void> {
-    const entry = await this.#port.get(name);
-    if (entry === null || entry.token === this.#grants.of(name)?.token) return;
-    const message = `DEL did not delete ${JSON.stringify(name)}: the lock of this process had ended, and the name has another holder. To delete that holder's lock, send DEL again`;
-    this.#onError(new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' }));
+    const [entry, inRedis] = await this.#readBoth(name);
+    const isTaken = entry === null ? inRedis !== null : entry.token !== this.#grants.of(name)?.token;
+    if (isTaken) this.#sparing.reportDelete(name);
   }
 
   /**
@@ -376,8 +417,7 @@ export class LockStore {
   #releaseGrant(grant: Grant, names: readonly string[]): Promise<number> {
     const released = this.#port.release(names, grant.value, grant.token);
     if (names.length < grant.names.length) return released;
-    const isFirst = !grant.isReleaseSent;
-    grant.isReleasing = grant.isReleaseSent = true;
+    const isFirst = grant.beginRelease();
     return released.then(
       (count) => {
         // If the release by fencing token found nothing although the lease still runs, release by value below. Skip
@@ -396,7 +436,7 @@ export class LockStore {
   }
 
   async #releaseAgain(grant: Grant, error: unknown): Promise<number> {
-    grant.isReleasing = false;
+    grant.releaseFailed();
     if (!(error instanceof LockdError && error.retryable)) throw error;
     const cleanup = this.#releaseInBackground(grant);
     cleanup.catch(() => {});
@@ -441,10 +481,22 @@ export class LockStore {
 
   // Reading locks.
 
+  /**
+   * `GET`. A caller that has seen another value knows the current holder, so its next `DEL` or `EXPIRE` means that
+   * holder's lock. The adapter therefore forgets its earlier grant.
+   */
   async get(key: string): Promise<string | null> {
-    const [entry, inRedis = null] = await this.#read(key, () =>
-      Promise.all([this.#port.get(key), this.#old?.get(key)]),
-    );
+    const command = ++this.#latestCommand;
+    const value = await this.peek(key);
+    const known = this.#grants.of(key);
+    const isOther = value !== null && value !== PLACEHOLDER && value !== known?.value;
+    if (isOther && known !== undefined && known.origin.command < command) this.#grants.forget(known);
+    return value;
+  }
+
+  /** Reads the value for `EXISTS` or a script. Unlike `get`, it does not end the sparing of the next holder. */
+  async peek(key: string): Promise<string | null> {
+    const [entry, inRedis] = await this.#readBoth(key);
     return entry?.value ?? inRedis ?? (entry === null ? null : PLACEHOLDER);
   }
 
@@ -453,7 +505,7 @@ export class LockStore {
    * result is a lower bound for a lock of this adapter, and an upper bound for others.
    */
   async ttl(key: string): Promise<number> {
-    const [entry, inRedis] = await this.#read(key, () => Promise.all([this.#port.get(key), this.#old?.ttl(key)]));
+    const [entry, inRedis] = await this.#read(key, () => Promise.all([this.#entry(key), this.#old?.ttl(key)]));
     const inLockd = entry === null ? undefined : await this.#longestRestMs(key);
     const rests = [inLockd, inRedis].filter((restMs) => restMs !== undefined);
     if (rests.length === 0) return NO_KEY;
@@ -465,12 +517,23 @@ export class LockStore {
   }
 
   async #longestRestMs(key: string): Promise<number | undefined> {
-    return this.#port.longestRestMs === undefined ? Number.POSITIVE_INFINITY : await this.#port.longestRestMs(key);
+    return this.#port.longestRestMs === undefined
+      ? Number.POSITIVE_INFINITY
+      : await this.#port.longestRestMs(key, this.#port.requestTimeoutMs);
   }
 
   async tokenOf(name: string, value: string): Promise<number | undefined> {
-    const entry = await this.#read(name, () => this.#port.get(name));
+    const entry = await this.#read(name, () => this.#entry(name));
     return entry?.value === value ? entry.token : undefined;
+  }
+
+  #readBoth(key: string): Promise<readonly [inLockd: RedisEntry | null, inRedis: string | null]> {
+    return this.#read(key, () => Promise.all([this.#entry(key), this.#old?.get(key) ?? Promise.resolve(null)]));
+  }
+
+  /** The timeout makes the read wait for a leader, as a write does. */
+  #entry(name: string): Promise<RedisEntry | null> {
+    return this.#port.get(name, this.#port.requestTimeoutMs);
   }
 
   /** Starts `read` after the earlier commands on this key. Later commands do not wait for its response. */
@@ -479,11 +542,6 @@ export class LockStore {
     const { response } = await this.#queues.run([name], () => Promise.resolve({ response: read() }));
     return await response;
   }
-}
-
-/** Whether this adapter holds the lock, as far as it knows. */
-function isHeld(grant: Grant | undefined): grant is Grant {
-  return grant !== undefined && grant.restMs > 0 && !grant.isReleasing && !grant.isReleasedElsewhere;
 }
 
 /** Whether `error` means that lockd refused a release for good. The key must then not be released in Redis either. */

@@ -38,6 +38,14 @@ const SCRIPTS = {
     for _, key in ipairs(KEYS) do if redis.call('get', key) ~= ARGV[2] then return 0 end end
     for _, key in ipairs(KEYS) do redis.call('pexpire', key, ARGV[3]) end
     return now`,
+  prolong: `${SELECT}
+    local found = 0
+    for _, key in ipairs(KEYS) do
+      local rest = redis.call('pttl', key)
+      if rest ~= -2 then found = found + 1 end
+      if rest >= 0 and rest < tonumber(ARGV[3]) then redis.call('pexpire', key, ARGV[3]) end
+    end
+    return found`,
   release: `${SELECT}
     ${NOW}
     ${unlessAfter('ARGV[3]')}
@@ -125,6 +133,11 @@ export class OldRedis {
     timeoutMs: number,
   ): Promise<RedisLease | undefined> {
     return this.#bounded(this.#lease('extend', keys, value, durationMs, during), timeoutMs);
+  }
+
+  /** Makes the keys last at least `durationMs`, whoever holds them. Resolves with whether any of them exists. */
+  async prolong(keys: RedisKeys, durationMs: number): Promise<boolean> {
+    return Number(await this.#bounded(this.#send('prolong', keys, ['', durationMs]))) > 0;
   }
 
   /** Resolves with the number of keys that were deleted. A `value` of null matches any. */

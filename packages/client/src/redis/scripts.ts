@@ -146,7 +146,7 @@ function ifMine({ key, value, expiry, replies }: Shape): Script {
     return context.answer(
       result.then(async (isMine) => {
         if (isMine) return replyOf(true);
-        const read = store.get(name);
+        const read = store.peek(name);
         const stored = await (durationMs > 0 ? context.within(REASON_TIMEOUT_MS, read).catch(() => null) : read);
         return copyOf(stored === null ? replies.missing : replies.other);
       }),
@@ -227,6 +227,6 @@ async function acquireEach(store: LockStore, keys: readonly string[], args: read
  */
 async function inspect(store: LockStore, keys: readonly string[]): Promise<Reply> {
   const key = required(keys[0], 'KEYS', 1);
-  const [value, restMs] = await Promise.all([store.get(key), store.ttl(key)]);
+  const [value, restMs] = await Promise.all([store.peek(key), store.ttl(key)]);
   return value === null || restMs === -2 ? null : [value, restMs];
 }

@@ -15,7 +15,7 @@ let other: LockClient;
 let errors: LockdError[];
 let redis: ReturnType<typeof adapterOf>;
 const adapterOf = (of: LockClient, also?: { eval(...args: unknown[]): unknown }) =>
-  redisForLocks<Record<'set' | 'setnx' | 'get' | 'del' | 'exists' | 'eval' | 'evalsha' | 'hset', Command>>(of, {
+  redisForLocks<Record<'set' | 'setnx' | 'get' | 'del' | 'exists' | 'ttl' | 'eval' | 'evalsha' | 'hset', Command>>(of, {
     also,
     onError: (error) => errors.push(error),
   });
@@ -130,6 +130,17 @@ test('a Redis adapter extend succeeds after a short loss of quorum', async () =>
   await cluster.advance('2s');
   await cluster.restartNodes();
   expect([await cluster.advanceUntil(extended), errors]).toEqual([1, []]);
+});
+
+test('the reads of the Redis adapter wait for a leader, at most for requestTimeout', async () => {
+  await redis.setnx('job', 'v');
+  const token = await redis.tokenOf('job', 'v');
+  await loseQuorum();
+  await expect(cluster.advanceUntil(redis.get('job'))).rejects.toMatchObject({ code: 'LOCKD_NO_QUORUM' });
+  const reads = Promise.all([redis.get('job'), redis.exists('job'), redis.ttl('job'), redis.tokenOf('job', 'v')]);
+  await cluster.advance('4s');
+  await cluster.restartNodes();
+  expect(await cluster.advanceUntil(reads)).toEqual(['v', 1, -1, token]);
 });
 
 test('the Redis adapter extends a slowly granted lock before it reports success, and reports failure if the lock has already expired', async () => {
