@@ -4,10 +4,11 @@ import type { Election, HeldLock, LockClient, Semaphore } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-const PAGE = readFileSync(new URL('../../../../docs/guides/migrating.md', import.meta.url), 'utf8');
-const LINES = [...PAGE.slice(PAGE.indexOf('## Moving to the SDK')).matchAll(/^\|([^|]*)\| `([^`]*)` \|/gm)].map(
-  ([, there = '', here = '']) => [there.trim(), here],
-);
+const PAGE = readFileSync(new URL('../../../../docs/reference/equivalents.md', import.meta.url), 'utf8');
+const LINES = [...PAGE.matchAll(/^\|([^|]*)\| `([^`]*)` \|/gm)].map(([, there = '', here = '']) => [
+  there.trim(),
+  here,
+]);
 
 let cluster: TestCluster;
 let client: LockClient;
@@ -18,10 +19,10 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** The variables that the guide's table uses. */
+/** The variables that the tables use. */
 const names = { name: 'x', a: 'a', b: 'b' };
 
-/** Evaluates a code snippet from the guide. */
+/** Evaluates a code snippet from the page. */
 function run<Result>(code: string, more: object = {}): Result {
   const connect = (options: object): unknown => cluster.connect(options);
   return runInNewContext(`(${code})`, { ...names, client, connect, ...more }) as Result;
@@ -194,7 +195,7 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
 };
 
 test.each(LINES)(
-  'the migration guide’s replacement for the other library’s call %s works as described (lockd code: %s)',
+  'the documented replacement for the other library’s call %s works as described (lockd code: %s)',
   async (_there, here = '') => {
     const check = CHECKS[here];
     expect(check, 'a check of this line').toBeDefined();
@@ -202,7 +203,7 @@ test.each(LINES)(
   },
 );
 
-test('every snippet that the migration guide’s tests check still appears in the guide', () => {
+test('every snippet that these tests check still appears on the page', () => {
   expect(LINES.length).toBeGreaterThan(20);
   expect(Object.keys(CHECKS).filter((code) => !LINES.some(([, here]) => here === code))).toEqual([]);
 });
