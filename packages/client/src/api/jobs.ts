@@ -151,7 +151,7 @@ export class Jobs {
     const outer = enclosing.map(HeldLock.holdOf).flatMap((hold) => [hold, hold.root]);
     const isClosed = [...job.holds, ...outer].some((hold) => hold.isInterrupted);
     if (isClosed || job.hasEndedWatch || job.number <= this.#interruptedCount) return own.closedLoss();
-    return outer.find((hold) => hold.isSignalGiven && hold.loss() !== undefined)?.loss();
+    return outer.flatMap((hold) => (hold.isSignalGiven ? (hold.loss() ?? hold.overrunLoss ?? []) : []))[0];
   }
 
   /**

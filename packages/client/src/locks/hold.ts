@@ -89,6 +89,7 @@ export class Hold implements Deadline {
   #lost: ListenedSignal | undefined;
   #wanted: ListenedSignal | undefined;
   #isAskedToStop = false;
+  #isOverrun = false;
   /**
    * The lease renewer whose `listenerCount` currently includes this lock. Set when the application reads the lock's
    * signal.
@@ -446,6 +447,7 @@ export class Hold implements Deadline {
     if (this.#lost === undefined) {
       this.#lost = new ListenedSignal(this.host.keepContext());
       if (loss !== undefined) this.#abort(loss.reason);
+      else if (this.#isOverrun) this.#abort('max-hold');
       else if (this.#isAskedToStop) this.#abort('client-closed');
       else if (this.isHeld(now) && this.session.renewer !== undefined) {
         this.#countedIn = this.session.renewer;
@@ -473,6 +475,18 @@ export class Hold implements Deadline {
     if (this.#state !== 'held' || this.isReleased) return;
     this.#isAskedToStop = true;
     this.#abort('client-closed');
+  }
+
+  /** Called when a scheduled run reaches its `maxHold`. Aborts the signal, but the lock stays held. */
+  overrun(): void {
+    this.#isOverrun = true;
+    this.#abort('max-hold');
+    for (const sharer of this.#sharers ?? []) sharer.overrun();
+  }
+
+  /** The error for work under this lock after `overrun()`. */
+  get overrunLoss(): LockLost | undefined {
+    return this.#isOverrun ? this.#lostError('max-hold', 'applied') : undefined;
   }
 
   /** Whether the program has read the signal, and `close()` has aborted it. */
