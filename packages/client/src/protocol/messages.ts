@@ -794,6 +794,11 @@ export interface NameInfo {
   /** Total number of waiters. `waiters` may list only the first ones. */
   readonly waiterCount: number;
   /**
+   * About how often callers of the Redis adapter polled the name in the last minute, and found it taken. Only in
+   * `inspect`. Absent if none did, and before 0.5.0.
+   */
+  readonly pollCount?: number;
+  /**
    * Periods in which the lock stays unavailable after a holder has released or lost it, because of `minHold` or
    * `lockDelay`. Absent if there are none.
    */
@@ -893,6 +898,11 @@ export interface NodeStatus {
    * applied since it started.
    */
   readonly lostCount?: number | undefined;
+  /**
+   * The part of `lostCount` that were keys of the Redis adapter, and expired without a heartbeat, such as cooldowns.
+   * Absent before 0.5.0.
+   */
+  readonly keyExpiryCount?: number | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
   /**
@@ -962,6 +972,9 @@ export interface MemberView {
   readonly conditions?: readonly Condition[] | undefined;
   /** Requests that the member has refused since it started. Absent without a connection, and before 0.4.0. */
   readonly refusedCount?: number | undefined;
+  /** The member's latencies as in `NodeStatus`, but rounded. Absent where `conditions` is, and before 0.5.0. */
+  readonly syncMs?: number | undefined;
+  readonly eventLoopDelayMs?: number | undefined;
 }
 
 /**

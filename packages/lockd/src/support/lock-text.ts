@@ -54,7 +54,7 @@ export function keyList(keys: readonly string[], total: number): string {
 }
 
 /**
- * An edge of the wait-for graph. It leads to the lock that a holder waits for, or else to the lock that blocks the next
+ * An edge of the wait-for graph. It leads to the lock that a holder certainly waits for, or else to the lock that blocks the next
  * waiter's `acquireAll`.
  */
 interface Link {
@@ -107,11 +107,11 @@ function nextWaiter({ waiters }: NameInfo): Waiter | undefined {
 function linkOf(info: NameInfo): Link | undefined {
   const links = info.holders.flatMap((holder) =>
     (holder.waitsFor ?? [])
-      .filter((wait) => wait.latchCount === undefined && mayDelay(wait, info.name))
+      .filter((wait) => wait.latchCount === undefined && wait.isCertain)
       .map((wait) => ({ name: wait.name, holder, wait })),
   );
   const other = info.holderCount === 0 ? nextWaiter(info)?.blockedOn : undefined;
-  return links.find(({ wait }) => wait.isCertain) ?? links[0] ?? (other === undefined ? undefined : { name: other });
+  return links[0] ?? (other === undefined ? undefined : { name: other });
 }
 
 function isSameLink(first: Link | undefined, second: Link | undefined): boolean {
@@ -136,7 +136,7 @@ function isCertainCycle(cycle: readonly NameInfo[]): boolean {
   const isStuck = (info: NameInfo, at: number): boolean => {
     const { holder, wait } = linkOf(info) ?? {};
     // A disconnected holder may have crashed, so its wait does not prove a deadlock.
-    if (wait?.isCertain !== true || wait.isStealing === true || holder?.isDisconnected === true) return false;
+    if (wait === undefined || wait.isStealing === true || holder?.isDisconnected === true) return false;
     return excludes(cycle[(at + 1) % cycle.length] as NameInfo, wait);
   };
   return cycle.length > 0 && cycle.every(isStuck);
@@ -168,6 +168,7 @@ export function explain(names: readonly NameInfo[], nowMs: number, isDeadlock = 
     stateOf(info, since),
     ...limitOf(info),
     ...queueOf(info, since),
+    ...pollsOf(info),
     ...holderWaitsOf(info),
   ]);
   if (names[0] !== undefined) sentences.push(...jobsOf(names[0]), ...latchWaitersOf(names[0], since));
@@ -216,6 +217,14 @@ function queueOf(info: NameInfo, since: (time: number | undefined) => string): s
   if (next !== undefined && need !== undefined)
     sentences.push(`That request ${need}.${next.position < waiterCount ? ' Later requests wait behind it.' : ''}`);
   return sentences;
+}
+
+function pollsOf({ name, pollCount }: NameInfo): string[] {
+  if (pollCount === undefined) return [];
+  const times = pollCount === 1 ? 'once' : `about ${pollCount} times`;
+  return [
+    `Callers of the Redis adapter were polling ${printable(name, 'name')} in the last minute, and found it taken ${times}.`,
+  ];
 }
 
 /** Describes why the next waiter is not granted a lock that looks available. */

@@ -129,6 +129,19 @@ test('lockd why does not count waiting as a standby in a leader election as part
   expect(await whyOf('scheduler')).not.toContain('deadlock');
 });
 
+test('lockd why names a wait of an independent task in one line, and neither follows it nor advises on it', async () => {
+  const { one, two, start, whyOf } = await setUp();
+  await start(
+    () => one.withLock('a', forever),
+    () => two.withLock('b', forever),
+    () => one.withLock('b', forever),
+    () => two.withLock('a', forever),
+  );
+  expect((await whyOf('a')).trim().split('\n').slice(2)).toEqual([
+    'The holder of a is itself waiting for b, possibly in an unrelated task.',
+  ]);
+});
+
 type Take = (client: LockClient, body: () => Promise<unknown>) => Promise<unknown>;
 const lock =
   (name: string, options: object = {}): Take =>

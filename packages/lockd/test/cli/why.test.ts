@@ -81,12 +81,12 @@ describe('lockd why', () => {
     [
       'a wait may belong to another task',
       [held('a', 1, 'b'), held('b', 2, 'a', false)],
-      /^These waits lead back to a,/,
+      /^The holder of b is itself waiting for a, possibly in an unrelated task/,
     ],
     [
-      'only a wait outside the cycle is uncertain',
+      'an uncertain wait leads to a cycle',
       [held('a', 1, 'b', false), held('b', 2, 'b')],
-      /^This is a deadlock/,
+      /^The holder of a is itself waiting for b, possibly/,
     ],
   ])('lockd why reports a deadlock only if it is certain (case: %s)', async (_case, infos, last) => {
     const { names, isDeadlock } = await chainFrom(

@@ -5,13 +5,18 @@ import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
 import type { Request } from './scope.ts';
 
-/** Throws a `Violation` if the explanation of a contended lock mentions a deadlock, and the programs had none. */
+/** Throws a `Violation` if the explanation of a contended lock follows an uncertain wait, or invents a deadlock. */
 export async function checkWhy(auditor: LockClient, witness: Observer, nowMs: number): Promise<void> {
   if (witness.pendingSince(nowMs).length === 0) return;
   for (const { name, waiterCount } of await auditor.list()) {
     if (waiterCount === 0) continue;
     const { names, isDeadlock } = await chainFrom(name, (next) => auditor.inspect(next));
     const text = explain(names, 0, isDeadlock).join(' ');
+    for (const [place, { name: next }] of names.slice(1).entries()) {
+      const holders = names[place]?.holders ?? [];
+      const isCertain = holders.some(({ waitsFor }) => waitsFor?.some((wait) => wait.name === next && wait.isCertain));
+      if (holders.length > 0 && !isCertain) throw new Violation('why follows only certain waits', text);
+    }
     if (!isDeadlock && !/deadlock/i.test(text)) continue;
     const shown = new Set(names.map((info) => info.name));
     // After a fault, also count lock requests that the clients have already given up, because the cluster may still

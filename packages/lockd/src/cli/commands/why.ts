@@ -1,3 +1,4 @@
+import { LockdError, type NameInfo } from '@lockd/client';
 import { realClock } from '../../support/clock.ts';
 import { chainFrom, explain, isCycle } from '../../support/lock-text.ts';
 import {
@@ -10,14 +11,20 @@ import {
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { zonedTime } from '../common/local-time.ts';
-import { print, printJson, table } from '../common/output.ts';
+import { print, printError, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
+import { prefixedNames, suggestionOf } from './prefixed-names.ts';
 
 /** `lockd why NAME`: explains what blocks a lock, and how the runs of a schedule have ended. */
 export async function why(name: string, settings: Settings): Promise<number> {
   const { names, isDeadlock } = await withClient(settings, async (client) => {
-    const chain = await chainFrom(name, (next) => client.inspect(next));
+    const chain = await chainFrom(name, (next) => client.inspect(next)).catch(async (error: unknown) => {
+      const isDenied = error instanceof LockdError && error.code === 'LOCKD_UNAUTHORIZED';
+      const allowed = isDenied ? await prefixedNames(name, settings, true) : [];
+      if (allowed.length > 0) printError(`lockd: ${suggestionOf(allowed)}`);
+      throw error;
+    });
     if (chain.names[0] !== undefined) await noteCopiedName(client, chain.names[0]);
     return chain;
   });
@@ -25,9 +32,17 @@ export async function why(name: string, settings: Settings): Promise<number> {
   const schedule = names[0] && scheduleOf(names[0], nowMs);
   const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, zonedTime);
   const sentences = [...runs, ...explain(names, nowMs, isDeadlock)];
-  if (settings.isJson) printJson({ name, sentences, isCycle: isCycle(names), isDeadlock, names, schedule });
+  const suggestions = names.every(isUnused) ? await prefixedNames(name, settings) : [];
+  if (suggestions.length > 0) sentences.push(suggestionOf(suggestions));
+  if (settings.isJson)
+    printJson({ name, sentences, isCycle: isCycle(names), isDeadlock, names, schedule, suggestions });
   else print(...sentences, ...(schedule === undefined ? [] : tickLines(schedule)));
   return EXIT.ok;
+}
+
+function isUnused(info: NameInfo): boolean {
+  const { holderCount, waiterCount, reservationCount = 0, completionCount = 0, latchWaiterCount = 0, latch } = info;
+  return holderCount + waiterCount + reservationCount + completionCount + latchWaiterCount === 0 && latch === undefined;
 }
 
 function tickLines(schedule: ScheduleReport): string[] {
