@@ -1,7 +1,10 @@
 import type { NodeStatus } from '@lockd/client/protocol';
 
 /** What a node or an embedded instance reports about itself. */
-export type NodeSummary = Pick<NodeStatus, 'name' | 'role' | 'reason' | 'version' | 'warnings' | 'conditions'>;
+export type NodeSummary = Pick<
+  NodeStatus,
+  'name' | 'role' | 'reason' | 'version' | 'warnings' | 'conditions' | 'syncMs' | 'eventLoopDelayMs'
+>;
 
 /** The result of the page's `status` request. */
 export interface DashboardStatus extends NodeStatus {

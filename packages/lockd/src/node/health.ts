@@ -132,6 +132,7 @@ export class Health implements StatusSource {
       warnings: conditions.filter(({ code }) => WARNINGS.has(code)).map(({ message }) => message),
       conditions,
       lostCount: this.#dependencies.sink.lostCount,
+      keyExpiryCount: this.#dependencies.sink.keyExpiryCount,
       ...vitals.status(members),
       ...(succession === undefined ? undefined : { succession }),
       ...(usage && { usage }),

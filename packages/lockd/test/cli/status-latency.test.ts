@@ -8,6 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ClusterStatus, StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { main } from '../../src/cli/main.ts';
+import { verdictOf } from '../../src/dashboard/browser/health.ts';
 import { describeSlowness } from '../../src/support/slowness.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { TestNodes } from '../support/nodes.ts';
@@ -60,6 +61,11 @@ test('lockd status distinguishes a slow disk from a slow network', async () => {
   disk.ms = 400;
   await reports(/in term \d+\.\nSlow disk: a log write takes \d+ ms on n3\.\n$/);
   expect(output).toMatch(/ VERSION +LAG +DISK +RTT +NOTE\n/);
+  await until('the same finding on the dashboard of every node', async () => {
+    await status();
+    const verdicts = [...cluster.nodes.values()].map((node) => verdictOf(node.status()));
+    return verdicts.every(({ sentences }) => /Slow disk: .* on n3/.test(sentences.join()));
+  });
   // The lag is unknown until n3 has acknowledged an entry since its restart.
   await reports(new RegExp(`^n3 .* ${VERSION} +\\d+ +\\d{2,} ms +\\S+ ms$`, 'm'));
   await until('a lag', async () => (JSON.parse(await status('-o', 'json')) as ClusterStatus).nodes[2]?.lag !== 0);

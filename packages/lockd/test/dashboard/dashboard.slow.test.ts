@@ -109,7 +109,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.locator('.chart .line[d^=M]').first().waitFor({ state: 'attached' });
     // The first connection was refused for lack of an auth token.
     expect(sockets).toHaveLength(2);
-    expect(await page.title()).toBe('Healthy · lockd');
+    expect(await page.title()).toMatch(/^Healthy.* · lockd$/);
     // The 10,000 locks without waiters are not contended.
     expect(await page.getByRole('link', { name: /^order:\d/ }).allTextContents()).toEqual(['order:10007']);
     if (SCREENSHOTS !== undefined) await sleep(32_000);

@@ -1,6 +1,6 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
-import { troubleIn, verdictOf } from '../../src/dashboard/browser/health.ts';
+import { disksIn, troubleIn, verdictOf } from '../../src/dashboard/browser/health.ts';
 import type { DashboardStatus } from '../../src/dashboard/dashboard-status.ts';
 import { condition } from '../../src/support/conditions.ts';
 
@@ -35,6 +35,24 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     'Any further failure',
   ],
   ['a member without a list of conditions', { conditions: [], memberViews: [VIEW] }, 'Healthy', 'tolerates'],
+  [
+    'a slow disk of another member',
+    { syncMs: 15, memberViews: [{ ...VIEW, syncMs: 484 }] },
+    'Healthy, but slow',
+    '484 ms on n3',
+  ],
+  [
+    'a write delayed by the CPU',
+    { memberViews: [{ ...VIEW, syncMs: 230, eventLoopDelayMs: 200 }] },
+    'Healthy',
+    'tolerates',
+  ],
+  [
+    'failed authentication',
+    { conditions: [condition('unauthorized', 'expired')] },
+    'Healthy, but refusing some clients',
+    'n1: expired',
+  ],
   ['an election in progress', { leader: null }, 'No leader', 'until an election succeeds'],
   [
     'only a minority is reachable',
@@ -81,4 +99,14 @@ test('the dashboard’s chart sums the newly refused requests of all members, an
     [0, 0],
     [1, 0],
   ]);
+});
+
+test('the dashboard’s charts omit key expiries from the lost locks, and show the slowest disk that is known', () => {
+  const status = (more: Partial<DashboardStatus>) => ({ ...HEALTHY, isReady: true, ...more }) as DashboardStatus;
+  const samples = [status({ lostCount: 3, keyExpiryCount: 2 }), status({ lostCount: 58, keyExpiryCount: 52 })];
+  expect(troubleIn(samples.map((each) => ({ atMs: 0, status: each })))[1]?.lost).toBe(5);
+  const disks = disksIn(
+    status({ syncMs: 15, memberViews: [{ ...VIEW, name: 'n2' }], others: [{ ...FULL, syncMs: 30 }] }),
+  );
+  expect(disks.map(({ name }) => name)).toEqual(['n3', 'n1']);
 });

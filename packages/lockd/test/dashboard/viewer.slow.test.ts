@@ -59,6 +59,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
     await other.acquire('billing/1', { steal: true });
     await page.getByRole('heading', { name: 'Refusing requests' }).waitFor();
     await expect.poll(() => page.locator('.bars strong').allTextContents(), { timeout: 20_000 }).toEqual(['3', '1']);
+    await page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'billing/1' }).waitFor();
     expect(await page.locator('.ticks').textContent()).toMatch(/(\d\d:\d\d:\d\d.*){4}/);
     const [card, axis] = [
       await page.locator('.card:has(.ticks)').boundingBox(),

@@ -50,7 +50,9 @@ async function setUp(more: object = {}) {
   const nodes = [...cluster.nodes.values()];
   await until('level 3', () => nodes.every((node) => node.status().level === 3));
   // The followers may not be connected to each other yet, and a node's last report to its peers may be from its startup.
-  await until('a healthy cluster', () => nodes.every((node) => verdictOf(node.status()).headline === 'Healthy'));
+  await until('a healthy cluster', () =>
+    nodes.every((node) => verdictOf(node.status()).headline.startsWith('Healthy')),
+  );
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   const services: NodeService[] = await Promise.all(opened.mock.results.map(({ value }) => value));
   const service = services.find(({ name }) => name === leader.name) as NodeService;
@@ -255,13 +257,14 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
     },
   );
 
-  test('a healthy cluster raises no alert, and lockd status --check passes with a warning after a request was denied', async () => {
-    const { client, status, expectAlert } = await setUp();
+  test('a healthy cluster raises no alert, and lockd status --check passes with a warning after a request or an auth token was denied', async () => {
+    const { client, http, status, expectAlert } = await setUp();
     await expectAlert('.+', false);
     await client.acquire('search/1').catch(() => {});
+    await http('/v1/acquire', 'stranger', {});
     expect(await status('oncall', '--check')).toMatchObject({
       code: 0,
-      stdout: expect.stringMatching(/Warning: .*lacks a right.*One node may stop/s),
+      stdout: expect.stringMatching(/Warning: .*lacks a right.*a wrong auth token.*One node may stop/s),
     });
   });
 

@@ -117,14 +117,18 @@ export class ClusterReader {
     others.delete(`${best.status.name} ${best.status.pid}`);
     return {
       ...best.status,
-      others: [...others.values()].map(({ name, role, reason, version, warnings, conditions }) => ({
-        name,
-        role,
-        reason,
-        version,
-        warnings,
-        conditions,
-      })),
+      others: [...others.values()].map(
+        ({ name, role, reason, version, warnings, conditions, syncMs, eventLoopDelayMs }) => ({
+          name,
+          role,
+          reason,
+          version,
+          warnings,
+          conditions,
+          syncMs,
+          eventLoopDelayMs,
+        }),
+      ),
     };
   }
 

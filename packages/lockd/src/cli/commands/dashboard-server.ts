@@ -37,7 +37,15 @@ export const DASHBOARD_LIMITS = {
  * The only requests that are forwarded to the cluster. The command's credential may allow much more, so never add
  * `admin` or a request that uses a session.
  */
-const READS: ReadonlySet<ClientMessage[0]> = new Set(['status', 'inspect', 'list', 'sessions', 'top', 'history']);
+const READS: ReadonlySet<ClientMessage[0]> = new Set([
+  'status',
+  'inspect',
+  'list',
+  'sessions',
+  'top',
+  'history',
+  'search-history',
+]);
 
 export interface DashboardOptions {
   /** 0 selects a free port. */

@@ -1,5 +1,6 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
 import { conditionText, reportsIn, sharedConditions } from '../../support/conditions.ts';
+import { describeSlowDisks, type Latencies } from '../../support/slowness.ts';
 import { type DashboardStatus, isServing } from '../dashboard-status.ts';
 
 export interface Verdict {
@@ -32,10 +33,21 @@ export function troubleIn(samples: readonly Sample[]): { atMs: number; refused: 
     // Compare only counters of the same process. Behind a load balancer another node may respond, and a restarted node
     // counts lost locks again while it replays its log.
     const isComparable = before?.name === status.name && before.pid === status.pid;
-    const lost = isComparable ? Math.max(0, (status.lostCount ?? 0) - (before?.lostCount ?? 0)) : 0;
+    const lost = isComparable ? Math.max(0, lossesIn(status) - lossesIn(before)) : 0;
     if (status.isReady === true || isComparable) before = status;
     return { atMs, refused, lost };
   });
+}
+
+function lossesIn({ lostCount = 0, keyExpiryCount = 0 }: Partial<NodeStatus> = {}): number {
+  return lostCount - keyExpiryCount;
+}
+
+/** Returns the nodes whose disk latency is known, the slowest first. A node's own figure wins over a relayed one. */
+export function disksIn(status: DashboardStatus): Latencies[] {
+  const reports: Latencies[] = [...(status.memberViews ?? []), ...(status.others ?? []), status];
+  const byName = new Map(reports.filter(({ syncMs }) => typeof syncMs === 'number').map((each) => [each.name, each]));
+  return [...byName.values()].sort((a, b) => (b.syncMs ?? 0) - (a.syncMs ?? 0));
 }
 
 export function isReachable({ name: own, peers = [] }: NodeStatus, { name }: Member): boolean {
@@ -104,12 +116,17 @@ export function verdictOf(status: DashboardStatus): Verdict {
     `${leader} is the leader.`,
     tolerance,
   ].join(' ');
-  const sentences = [state, ...notes];
+  const slowDisks = describeSlowDisks(disksIn(status));
+  const sentences = [state, ...notes, ...slowDisks];
   if (withEffect('refuses-locks').includes(leader)) return { tone: 'bad', headline: 'Refusing locks', sentences };
   if (withEffect('refuses-jobs').length > 0) return { tone: 'warn', headline: 'Refusing jobs', sentences };
   if (missing.length > 0 || withEffect('refuses-locks').length > 0)
     return { tone: 'warn', headline: 'Degraded', sentences };
   if (withEffect('refuses-requests').length > 0) return { tone: 'warn', headline: 'Refusing requests', sentences };
-  if (notes.length > 0) return { tone: 'warn', headline: 'Needs attention', sentences };
+  // Anyone who reaches the port can cause this, so it must not look like a fault of the cluster.
+  const unauthorized = conditions.filter(({ code }) => code === 'unauthorized');
+  if (notes.length > unauthorized.length) return { tone: 'warn', headline: 'Needs attention', sentences };
+  if (unauthorized.length > 0) return { tone: 'warn', headline: 'Healthy, but refusing some clients', sentences };
+  if (slowDisks.length > 0) return { tone: 'warn', headline: 'Healthy, but slow', sentences };
   return { tone: 'good', headline: 'Healthy', sentences };
 }

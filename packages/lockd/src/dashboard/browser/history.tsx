@@ -13,10 +13,12 @@ import { useState } from 'preact/hooks';
 import { preciseDurationText } from '../../support/duration-text.ts';
 import { ownerParts } from '../../support/owner-text.ts';
 import { connection } from './connection.ts';
-import { Badge, Card, type Column, clockText, countText, Missing, Table, type Tone, Who } from './parts.tsx';
+import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Table, type Tone, Who } from './parts.tsx';
 import { usePoll } from './polling.ts';
 
 const HOLDS_SHOWN = 50;
+const LOSSES_SHOWN = 10;
+const HOUR_MS = 3_600_000;
 /**
  * Maximum number of rows in the timeline. Holders that overlap in time, as in a semaphore, are drawn in separate rows.
  */
@@ -44,12 +46,13 @@ const COLUMNS: readonly Column<Hold>[] = [
   { title: 'End', kind: 'short', cell: (hold) => <Badge tone={toneOf(hold)}>{endOf(hold)}</Badge> },
 ];
 
-function endOf({ cause }: Hold): string {
+function endOf({ cause, isKeyExpiry }: Hold): string {
+  if (isKeyExpiry === true) return 'key expired';
   return cause === undefined ? 'still held' : printable(cause.replace('-', ' '));
 }
 
-function toneOf({ cause }: Hold): Tone {
-  return cause === undefined ? 'info' : isLossCause(cause) ? 'bad' : 'good';
+function toneOf({ cause, isKeyExpiry }: Hold): Tone {
+  return cause === undefined ? 'info' : isLossCause(cause) && isKeyExpiry !== true ? 'bad' : 'good';
 }
 
 function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): string[] {
@@ -113,6 +116,39 @@ export function History({ name }: { readonly name: string }): JSX.Element {
         keyOf={({ session, handle, token, mode }) => `${session}/${handle}/${token}/${mode}`}
         empty="No holds are recorded."
       />
+    </Card>
+  );
+}
+
+/** Lists the latest lost locks that the credential may see. */
+export function LostLocks(): JSX.Element {
+  const polled = usePoll(
+    '',
+    () =>
+      connection.request<LockHistory>((id) => [
+        'search-history',
+        id,
+        '',
+        Date.now() - HOUR_MS,
+        null,
+        LOSSES_SHOWN,
+        true,
+        true,
+      ]),
+    { intervalMs: POLL_INTERVAL_MS },
+  );
+  return (
+    <Card title="Latest losses" aside={<small>for all, run lockd history --prefix --lost</small>}>
+      {polled.data === undefined ? (
+        <Missing polled={polled} />
+      ) : (
+        <Table<Hold>
+          rows={polled.data.holds}
+          columns={[{ title: 'Lock', cell: ({ name = '' }) => <LockLink name={name} /> }, ...COLUMNS]}
+          keyOf={({ name, session, handle, token }) => `${session}/${handle}/${token}/${name}`}
+          empty="No loss that you may see is recorded for the last hour."
+        />
+      )}
     </Card>
   );
 }

@@ -17,7 +17,8 @@ import { ownerParts } from '../../support/owner-text.ts';
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
 import { Chart, type Point } from './chart.tsx';
 import { connection, IS_FROM_COMMAND } from './connection.ts';
-import { isReachable, type Sample, type Verdict, verdictOf } from './health.ts';
+import { disksIn, isReachable, type Sample, troubleIn, type Verdict, verdictOf } from './health.ts';
+import { LostLocks } from './history.tsx';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { useViewData } from './polling.ts';
 import { RefusalsChart } from './refusals-chart.tsx';
@@ -34,6 +35,8 @@ interface OverviewProps {
 export function Overview({ status, samples }: OverviewProps): JSX.Element {
   const points = (valueOf: (now: NodeStatus) => number | null | undefined): Point[] =>
     samples.map((each) => ({ atMs: each.atMs, value: (each.status && valueOf(each.status)) ?? undefined }));
+  const [slowest, next] = disksIn(status);
+  const diskTitle = slowest && next ? `Disk write (slowest: ${printable(slowest.name, 'name')})` : 'Disk write';
   return (
     <>
       <Health status={status} />
@@ -41,9 +44,10 @@ export function Overview({ status, samples }: OverviewProps): JSX.Element {
         <Chart title="Locks held" points={points(({ held }) => held)} format={countText} />
         <Chart title="Waiting" points={points(({ waiting }) => waiting)} format={countText} />
         <Chart title="Commands/s" points={commandRates(samples)} format={countText} />
-        <Chart title="Disk write" points={points(({ syncMs }) => syncMs)} format={latencyText} />
+        <Chart title={diskTitle} points={points((each) => disksIn(each)[0]?.syncMs)} format={latencyText} />
       </div>
       <RefusalsChart samples={samples} />
+      {troubleIn(samples).some(({ lost }) => lost > 0) && <LostLocks />}
       <Contention />
       {status.usage !== undefined && <Usage usage={status.usage} />}
     </>
@@ -134,12 +138,14 @@ function MemberItem({ status, member, own }: MemberProps): JSX.Element {
   const isConnected = isReachable(status, member);
   const view = status.memberViews?.find((each) => each.name === name);
   const { version = own?.version, lag, roundTripMs } = view ?? {};
+  const syncMs = own?.syncMs ?? view?.syncMs;
   const assumed = name === status.leader ? 'leader' : member.role === 'voter' ? 'follower' : 'learner';
   const details = [
     isSource && !IS_FROM_COMMAND && 'serves this page',
     !isConnected && `no connection from ${status.name}`,
     isConnected && !isSource && typeof roundTripMs === 'number' && `${latencyText(roundTripMs)} round trip`,
     typeof lag === 'number' && !isSource && `lag ${countText(lag)}`,
+    typeof syncMs === 'number' && `${latencyText(syncMs)} disk`,
     typeof version === 'string' && `v${version}`,
   ];
   if (!isConnected && own === undefined)
