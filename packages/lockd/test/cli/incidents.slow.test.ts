@@ -3,6 +3,7 @@ import { inspect } from 'node:util';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import type { LockHistory, SessionInfo, TopReport } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
+import { redisForLocks } from 'lockd/redis';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { main } from '../../src/cli/main.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
@@ -100,6 +101,33 @@ test('lockd top shows the locks and name prefixes with the most waiting or grant
   expect(byGrants?.prefixes[0]).toMatchObject({ name: 'order:', grants: 1000 });
   expect((await lockd('top', 'stu', '--once'))[1]).toMatch(/\nLOCK .*\nstuck .* 200 .* by \S+ on \S+\n$/);
   await crowd.close();
+});
+
+const adapterOf = (of: LockClient) =>
+  redisForLocks<Record<'set' | 'get', (...args: unknown[]) => Promise<unknown>>>(of);
+
+test('lockd top and why show on a follower that callers of the Redis adapter poll a stuck lock', async () => {
+  const redis = adapterOf(await client('poller'));
+  await redis.set('migrate', 'stuck', 'NX', 'EX', 3600);
+  await redis.get('migrate');
+  for (let count = 0; count < 30; count++) await redis.set('migrate', `v${count}`, 'NX', 'EX', 5);
+  await expect.poll(async () => (await lockd('top', 'migrate'))[1], POLL).toMatch(/\nmigrate .* ~30 /);
+  expect((await lockd('why', 'migrate'))[1]).toContain('found it taken about 29 times');
+});
+
+test('lockd history --lost lists a lost lock that many expired cooldown keys have followed', async () => {
+  const mailer = await client('mailer');
+  const [redis, leader] = [adapterOf(mailer), await cluster.leader()];
+  const { lostCount = 0 } = leader.status();
+  await mailer.acquire('mail/batch');
+  await lockd('release', 'mail/batch', '--force', '--break', '0');
+  await Promise.all(Array.from({ length: 30 }, (_, user) => redis.set(`mail/${user}`, '1', 'NX', 'EX', 1)));
+  await expect.poll(() => leader.status(), POLL).toMatchObject({ lostCount: lostCount + 31, keyExpiryCount: 30 });
+  expect((await lockd('history', '--prefix', 'mail/', '--lost'))[1].match(/mail\/\w+/g)).toEqual(['mail/batch']);
+  expect((await lockd('history', 'mail/7'))[1]).toContain('\n    the Redis key expired\n');
+  const metrics = await (await fetch(`${leader.clientUrl.replace('ws:', 'http:')}/metrics`)).text();
+  expect(metrics).toContain('\nlockd_redis_key_expiries_total 30\n');
+  expect(metrics).toContain('\nlockd_holds_ended_total{cause="lease-expired"} 30\n');
 });
 
 test('lockd top and history print a hint for a name with a wildcard, an escape or a leading dash, and long values do not widen other table rows', async () => {

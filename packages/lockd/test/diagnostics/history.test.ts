@@ -202,6 +202,14 @@ describe('the merged history of two nodes', () => {
     expect(found?.holds).toMatchObject([{ since: 2000 }, { until: 2000 }]);
   });
 
+  test('a search for losses omits the key expiries of version 0.4, unless no later version has recorded their time', async () => {
+    const expiry = (until: number): PastHold => ({ ...hold(until, 0, until), cause: 'lease-expired', isKeyed: true });
+    const own = { marksKeyExpiries: true, holds: [expiry(200)], covered: [{ since: 100, until: 9999 }] } as const;
+    const old = { index: 5, holds: [400, 300, 200, 50].map(expiry) };
+    const found = await merge(own, old, { search: { isLostOnly: true } });
+    expect(found?.holds.map(({ token }) => token)).toEqual([200, 50]);
+  });
+
   test('a history search reports a node of version 0.3, which cannot search, as missing', async () => {
     const found = await merge({ index: 5 }, { holds: [hold(9, 0, 1)] }, { search: { isLostOnly: true } });
     expect(found).toMatchObject({ holds: [], missingNodes: ['n2'] });

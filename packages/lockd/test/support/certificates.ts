@@ -49,6 +49,20 @@ export class TestAuthority {
     return { cert, key, ca: this.ca };
   }
 
+  /** Issues a certificate that expired on 2 January 2020. Only `openssl ca` takes dates in every version. */
+  signExpired(name: string): SignedFiles {
+    const files = this.sign(name);
+    const [config, database, serial] = [this.#path('ca.cnf'), this.#path('index'), this.#path('serial')];
+    writeFileSync(config, `[own]\ndatabase=${database}\nserial=${serial}\npolicy=any\n[any]\ncommonName=supplied\n`);
+    writeFileSync(database, '');
+    writeFileSync(serial, '1000\n');
+    const authority = ['-config', config, '-name', 'own', '-cert', this.ca, '-keyfile', this.#path('ca.key')];
+    const paths = ['-in', files.cert.replace(/pem$/, 'csr'), '-out', files.cert, '-outdir', this.#directory];
+    const dates = ['-startdate', '200101000000Z', '-enddate', '200102000000Z'];
+    this.#openssl('ca', '-batch', '-notext', '-md', 'sha256', ...authority, ...paths, ...dates);
+    return files;
+  }
+
   #issue(request: string, cert: string, extension: string): void {
     writeFileSync(this.#path('extensions'), `${extension}\n`);
     const authority = ['-CA', this.ca, '-CAkey', this.#path('ca.key'), '-set_serial', String(++this.#count)];
