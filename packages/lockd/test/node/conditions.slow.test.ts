@@ -258,10 +258,10 @@ describe('three nodes with an access file', { timeout: 120_000 }, () => {
   );
 
   test('a healthy cluster raises no alert, and lockd status --check passes with a warning after a request or an auth token was denied', async () => {
-    const { client, http, status, expectAlert } = await setUp();
+    const { client, metrics, status, expectAlert } = await setUp();
     await expectAlert('.+', false);
     await client.acquire('search/1').catch(() => {});
-    await http('/v1/acquire', 'stranger', {});
+    await metrics('stranger');
     expect(await status('oncall', '--check')).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/Warning: .*lacks a right.*a wrong auth token.*One node may stop/s),
