@@ -4,9 +4,11 @@ import type { MetricsRegistry } from './registry.ts';
 
 /** Prometheus treats an older sample as stale too. */
 const MAX_AGE_MS = 300_000;
+/** Enough for about 50 schedules with new records, or thousands without. */
+const SLICES_IN_SCRAPE = 16;
 
 /**
- * Declares the gauge of the schedules. Each scrape starts a count. A count that takes more than one slice continues in
+ * Declares the gauge of the schedules. Each scrape starts a count. A count that takes longer than a few slices continues in
  * the background, and the scrape reports the previous one.
  */
 export function declareScheduleMetrics(
@@ -17,19 +19,20 @@ export function declareScheduleMetrics(
 ): void {
   let latest: { readonly counts: ScheduleCounts; readonly atMs: number } | undefined;
   let isCounting = false;
-  const proceed = (counting: ReturnType<typeof count>): void => {
+  const proceed = (counting: ReturnType<typeof count>, slices = 1): void => {
     const step = counting.next();
     isCounting = step.done !== true;
     if (step.done === true) latest = { counts: step.value, atMs: clock.nowMs() };
+    else if (slices > 1) proceed(counting, slices - 1);
     else clock.endOfTurn(() => proceed(counting));
   };
   metrics.gauge(
     'lockd_schedules',
-    'Schedules in the whole cluster. The label `state` is stuck, overdue, failed or ok. Absent while the node is not ready. With many schedules, the counts are those of the previous scrape.',
+    'Schedules in the whole cluster. The label `state` is stuck, overdue, failed or ok. Absent while the node is not ready. With many schedules, the counts are those begun by the previous scrape, and the first scrape has none.',
     () => {
       // A node that is cut off gets no records, so it would count every schedule as overdue.
       if (!isReady()) return undefined;
-      if (!isCounting) proceed(count());
+      if (!isCounting) proceed(count(), SLICES_IN_SCRAPE);
       if (latest === undefined || clock.nowMs() - latest.atMs > MAX_AGE_MS) return undefined;
       const { counts } = latest;
       return SCHEDULE_STATES.map((state) => ({ labels: { state }, value: counts[state] }));

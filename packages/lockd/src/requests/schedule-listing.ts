@@ -12,8 +12,8 @@ import type { Clock } from '../support/clock.ts';
 import { historyOf, type Progress, rowOf, scheduleOf, stateOf, TICKS_LISTED } from '../support/schedule-report.ts';
 import type { ListQuery } from './lock-search.ts';
 
-/** The work between two yields. Visiting a name costs 1. */
-const SLICE_COST = 4000;
+/** The work between two yields, of which a grant may wait for a few. Visiting a name costs 1. */
+const SLICE_COST = 500;
 const RECORD_COST = 8;
 /** Records that are read for a row, and for a row without a recent success. Records last about 100 ticks. */
 const RECORDS_READ = 3 * TICKS_LISTED + 6;

@@ -183,7 +183,7 @@ test('listing 10,000 schedules reads ten times as much as listing 1,000, and no 
     }
     expect([names.length, new Set(names).size]).toEqual([count, count]);
     expect(schedules.page({ limit: 0, order: 'state' }).counts?.ok).toBe(count);
-    expect(Math.max(...reads.flat())).toBeLessThanOrEqual(4000);
+    expect(Math.max(...reads.flat())).toBeLessThanOrEqual(500);
     return reads.reduce((sum, each) => sum + each);
   });
   expect(large / small).toBeCloseTo(10, 1);
@@ -203,23 +203,23 @@ test('the index of names stays sorted through additions and deletions', () => {
   expect(names).toEqual([...model].sort());
 });
 
-test('a scrape runs one slice of a long count, and reports neither an old count nor that of a node that is not ready', () => {
-  const [schedules, metrics] = [many(600), new MetricsRegistry()];
+test('a scrape runs only the start of a long count, and reports neither an old count nor that of a node that is not ready', () => {
+  const [schedules, metrics] = [many(1200), new MetricsRegistry()];
   const later: (() => void)[] = [];
   const clock = { nowMs: () => at(schedules.minute), endOfTurn: (next: () => void) => later.push(next) };
   const isReady = vi.fn<() => boolean>(() => true);
   declareScheduleMetrics(metrics, clock, () => schedules.listing.count(), isReady);
   const scrape = (): string[] => metrics.render().match(/\w+"\} [1-9]\d*/g) ?? [];
   const touchAll = (): void => {
-    for (let number = 0; number < 600; number++) schedules.record(`job/${number}`, [keys.exists(1)]);
+    for (let number = 0; number < 1200; number++) schedules.record(`job/${number}`, [keys.exists(1)]);
   };
   expect([scrape(), scrape(), later.length]).toEqual([[], [], 1]);
-  later.pop()?.();
+  while (later.length > 0) later.pop()?.();
   touchAll();
   schedules.minute = 3;
-  expect(scrape()).toEqual(['ok"} 600']);
-  later.pop()?.();
-  expect([scrape(), later]).toEqual([['overdue"} 600'], []]);
+  expect(scrape()).toEqual(['ok"} 1200']);
+  while (later.length > 0) later.pop()?.();
+  expect([scrape(), later]).toEqual([['overdue"} 1200'], []]);
   isReady.mockReturnValueOnce(false);
   expect(scrape()).toEqual([]);
   touchAll();
