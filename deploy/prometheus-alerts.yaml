@@ -115,8 +115,8 @@ groups:
           summary: "{{ $labels.instance }} could not restart ({{ $labels.code }})"
           description: A change of the file, such as a revocation, is not in force. Repair it before you stop a node.
       - alert: LockdNodeWarning
-        # LockdInstanceWarning reports the membership of embedded instances.
-        expr: max by (job, code) (lockd_condition{effect="warning", code!="membership"}) > 0
+        # LockdInstanceWarning reports the membership of embedded instances, and LockdAuthenticationFailures the other.
+        expr: max by (job, code) (lockd_condition{effect="warning", code!~"membership|unauthorized"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:

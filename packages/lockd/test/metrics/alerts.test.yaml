@@ -197,6 +197,7 @@ tests:
         }
       - { series: 'lockd_condition{job="lockd", code="forbidden", effect="refuses-requests"}', values: 0x10 1 0x10 }
       - { series: 'lockd_condition{job="lockd", code="access-file-invalid", effect="prevents-restart"}', values: 1x20 }
+      - { series: 'lockd_condition{job="lockd", code="unauthorized", effect="warning"}', values: 1x20 }
       - { series: 'lockd_condition{job="lockd", code="access-files-differ", effect="warning"}', values: 1x20 }
     promql_expr_test:
       - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
