@@ -5,6 +5,7 @@ import {
   isScheduleRecord,
   metadataWords,
   type NameInfo,
+  noteOf,
   printable,
   type ReservationInfo,
 } from '@lockd/client/protocol';
@@ -288,7 +289,7 @@ function latchWaitersOf(
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
   const sentences: string[] = [];
   // Skip the completion records of a schedule, because `explainSchedule` describes them.
-  if (completions.length > 0 && !completions.some(isScheduleRecord)) {
+  if (completions.length > 0 && !completions.some((record) => isScheduleRecord(record) || noteOf(record.key))) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
       `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To let one run again, use lockd reset --key KEY ${operandOf(name)}.`,

@@ -3,8 +3,6 @@ import { printable, type ScheduleRun } from '@lockd/client/protocol';
 import { durationText, elapsedText, preciseDurationText } from './duration-text.ts';
 import type { ScheduleReport, TickReport } from './schedule-report.ts';
 
-export { type ScheduleReport, scheduleOf } from './schedule-report.ts';
-
 /** Formats a time like `in 5 min` or `3 h ago`. */
 export function relativeText(time: number, nowMs: number): string {
   return time > nowMs ? `in ${durationText(time - nowMs)}` : `${elapsedText(time, nowMs)} ago`;

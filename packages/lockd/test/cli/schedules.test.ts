@@ -56,9 +56,10 @@ test.each([[['--json']], [['-o', 'json']]])('lockd schedules %j prints one sched
   expect(rows).toMatchObject([{ name: 'a/new', latestRun: null }, { state: 'failed' }, { lastSuccess: keys.at(0) }]);
 });
 
-test('lockd why explains the listed state, gaps and runNow()', async () => {
+test('lockd why explains the listed state, gaps and runNow(), without the keys of notes', async () => {
   const { stdout } = await lockd('why', 'a/new');
   expect(stdout).toContain('No run is recorded.\nIt is overdue. The tick due at');
+  expect(stdout).not.toMatch(/lockd:schedule|DUE/);
   expect((await lockd('why', 'a/mail')).stdout).toContain('It is listed as failed');
   const gap = noteKey({ type: 'gap', first: keys.at(-3), last: keys.at(-1) });
   await record('b', gap, ...keys.run(0, 'failed'), noteKey({ type: 'ran-now', tick: keys.at(0), ms: 1, host: 'ops' }));

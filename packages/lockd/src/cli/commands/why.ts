@@ -1,13 +1,8 @@
 import { LockdError, type NameInfo } from '@lockd/client';
 import { realClock } from '../../support/clock.ts';
 import { chainFrom, explain, isCycle } from '../../support/lock-text.ts';
-import {
-  explainSchedule,
-  placesOf,
-  type ScheduleReport,
-  scheduleOf,
-  ticksToList,
-} from '../../support/schedule-text.ts';
+import { type ScheduleReport, scheduleOf } from '../../support/schedule-report.ts';
+import { explainSchedule, placesOf, ticksToList } from '../../support/schedule-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { zonedTime } from '../common/local-time.ts';
@@ -47,5 +42,6 @@ function isUnused(info: NameInfo): boolean {
 
 function tickLines(schedule: ScheduleReport): string[] {
   const rows = ticksToList(schedule).map((tick) => [zonedTime(tick.scheduledAt), tick.outcome, placesOf(tick)]);
+  if (rows.length === 0) return [];
   return ['', 'Latest ticks, then older failures:', ...table([['DUE', 'OUTCOME', 'WHERE'], ...rows])];
 }
