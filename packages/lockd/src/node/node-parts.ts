@@ -416,7 +416,7 @@ export async function openParts(
 
 function driverOptions(
   configuration: ServiceConfiguration,
-  { tuning, newClusterId }: ServiceEnvironment,
+  { tuning, newClusterId, hasSeats, isSingleNode }: ServiceEnvironment,
 ): DriverOptions {
   const { snapshotMinBytes } = configuration;
   return {
@@ -427,6 +427,8 @@ function driverOptions(
     newClusterId,
     found: configuration.found ?? false,
     moved: configuration.moved ?? false,
+    // An embedded instance has its own start-up probe, and a single node has no peer port.
+    hasCopyCheck: hasSeats !== true && isSingleNode !== true,
     ...(snapshotMinBytes === undefined ? {} : { snapshotMinBytes }),
     raft: {
       ...tuning?.raft,

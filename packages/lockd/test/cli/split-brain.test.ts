@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -96,6 +96,34 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
       ]);
     },
   );
+
+  test('a restored only voter advises lockd recover from its learner, which keeps the completed jobs', async () => {
+    const startVoter = (dataDir: string): Promise<LockNode> => start('n1', dataDir, { initialCluster: listOf('n1') });
+    let runs = 0;
+    const runJob = async ({ clientUrl }: LockNode): Promise<void> => {
+      const client = await connect({ endpoints: [clientUrl] });
+      await client.once('job', { key: 'a' }, () => runs++);
+      await client.close();
+    };
+    const first = await startVoter('voter');
+    await lockd('member', 'add', 'n2', '--peer', `127.0.0.1:${ports.n2}`, '--endpoints', first.clientUrl);
+    await first.stop();
+    cpSync(at('voter'), at('restored'), { recursive: true });
+    const learner = await start('n2', 'learner', { join: listOf('n1') });
+    const voter = await startVoter('voter');
+    await runJob(voter);
+    await until('the learner has caught up', () => learner.status().commitIndex === voter.status().commitIndex);
+    await voter.stop();
+    const restored = await startVoter('restored');
+    await until('the advice', () => /n2 has committed.*lockd recover/.test(restored.status().reason ?? ''));
+    await stopAll();
+    const target = ['--name', 'n1', '--data-dir', at('anew'), '--initial-cluster', `n1=127.0.0.1:${ports.n1}`];
+    expect(await lockd('recover', at('learner'), ...target, '--pause', '0')).toMatchObject({ code: 0 });
+    // A recovered directory that is moved into place passes both checks.
+    cpSync(at('anew'), at('in-place'), { recursive: true });
+    await runJob(await startVoter('in-place'));
+    expect(runs).toBe(1);
+  });
 
   test('if lockd recover is run on two machines of one cluster, one node serves and the other is quarantined', async () => {
     const members: Name[] = ['n1', 'n2', 'n3'];
