@@ -94,13 +94,25 @@ export class Membership<Node extends Member> {
       else if (type === 'demote' && voters.length > 2)
         changes.push({ type: 'add-learner', node: chance.pick(voters).id });
     }
-    const result = changeConfiguration(configuration, changes);
-    // Like a careful operator, skip the membership change if a member with lost data has not been replaced yet, or if
-    // the change would leave no quorum.
-    if (lost.size > 0 || result.type !== 'changed' || !this.#losses.isQuorumLeft([result.configuration], [])) return;
-    if (changes.length === 0) return;
+    if (!this.#isSafe(configuration, changes)) return;
     this.#injector.record(drawn);
     this.#propose(leader, changes, chance);
+  }
+
+  /** Makes the leader the only voter. */
+  demoteOthers(leader: Node, chance: Chance): void {
+    const configuration = leader.status?.configuration;
+    if (configuration === undefined) return;
+    const others = configuration.voters.filter((node) => node !== leader.id);
+    const changes = others.map((node) => ({ type: 'add-learner', node }) as const);
+    if (this.#isSafe(configuration, changes)) this.#propose(leader, changes, chance);
+  }
+
+  /** A careful operator changes nothing before a member with lost data is replaced, or if no quorum would be left. */
+  #isSafe(configuration: Configuration, changes: readonly ConfigurationChange[]): boolean {
+    if (changes.length === 0 || this.#losses.lost.size > 0) return false;
+    const result = changeConfiguration(configuration, changes);
+    return result.type === 'changed' && this.#losses.isQuorumLeft([result.configuration], []);
   }
 
   /** The operator removes members whose data is lost, and adds them again with an empty disk. */

@@ -1,16 +1,17 @@
-import type { Message, NodeId, TraceEvent } from '@lockd/raft';
+import { type Message, type NodeId, type TraceEvent, votersOf } from '@lockd/raft';
 import { LogStore, StorageError } from '@lockd/raft/node';
 import { type Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
-import { addressesOf, openNode, type Party, silentLogger, startNode } from 'lockd/service';
+import { addressesOf, LATEST_LEVEL, openNode, type Party, silentLogger, startNode } from 'lockd/service';
 import { SECOND_US } from '../raft/member-faults.ts';
 import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { Violation } from '../world/violation.ts';
+import { CopyWitnesses } from './copy-witnesses.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 
 /**
  * Copies the data directories of running members, and starts the copies on other hosts with the same names and
  * settings. The copies can reach the members, but no member connects to them. A copy must never participate, whatever
- * happens to the originals.
+ * happens to the originals. The exception is a copy of an only voter that no witness contradicts.
  */
 export class Copies {
   readonly #context: NemesisContext;
@@ -33,8 +34,9 @@ export class Copies {
     this.#injector.struck(drawn);
     for (const node of chance.oneIn(2) ? running : chance.sample(running, 1)) {
       const disk = this.#copyOf(node, chance);
+      const witnesses = new CopyWitnesses(this.#context, node, nodes);
       this.#context.world.in(chance.between(1_000, 2 * SECOND_US), () => {
-        if (!this.#injector.isOver) this.#run(node.id, disk, chance);
+        if (!this.#injector.isOver) this.#run(node.id, disk, witnesses, chance);
       });
     }
   }
@@ -46,25 +48,28 @@ export class Copies {
     return disk;
   }
 
-  #run(id: NodeId, disk: SimulatedDisk, chance: Chance): void {
-    const { world, internet } = this.#context;
+  #run(id: NodeId, disk: SimulatedDisk, witnesses: CopyWitnesses, chance: Chance): void {
+    const { world } = this.#context;
     const process = new SimulatedProcess(`copy of ${id}`, world, { originMs: 0, ratePpm: 0 });
     const party: Party = { host: `${id}-copy-${(this.#count += 1)}`, process, usesPromises: false };
     this.#injector.log('starts', `a copy of ${id} on ${party.host}`);
     process.arrive(() => {
       world.touch();
-      this.#open(id, party, disk, chance).catch((error: unknown) => {
-        if (!(error instanceof StorageError)) world.fail(error);
+      this.#open(id, party, disk, witnesses, chance).catch((error: unknown) => {
+        if (!(error instanceof StorageError) || error.code === 'STORAGE_FORMAT_NEWER') world.fail(error);
       });
     });
-    this.#injector.later(chance.between(SECOND_US, 15 * SECOND_US), () => {
-      process.die();
-      internet.ended(process, 'closed');
-      disk.kill();
-    });
+    this.#injector.later(chance.between(SECOND_US, 15 * SECOND_US), () => this.#kill(party, disk));
   }
 
-  async #open(id: NodeId, party: Party, disk: SimulatedDisk, chance: Chance): Promise<void> {
+  #kill({ process }: Party, disk: SimulatedDisk): void {
+    if (!process.isAlive) return;
+    process.die();
+    this.#context.internet.ended(process, 'closed');
+    disk.kill();
+  }
+
+  async #open(id: NodeId, party: Party, disk: SimulatedDisk, witnesses: CopyWitnesses, chance: Chance): Promise<void> {
     const { world, internet, profile, counters } = this.#context;
     const { process } = party;
     const service = await openNode(
@@ -82,6 +87,7 @@ export class Copies {
         log: silentLogger,
         random: chance.below,
         storage: new LogStore(diskOf(process, disk.mount(), world), process.clock, {
+          latestFormat: LATEST_LEVEL,
           newInstanceId: () => `copy-${chance.below(1_000_000_000)}`,
         }),
         newClusterId: () => `cluster-of-copies-${chance.below(1_000_000_000)}`,
@@ -92,7 +98,14 @@ export class Copies {
         tuning: {
           raft: {
             trace: (event) => {
-              if (process.isAlive) this.#watch(party.host, event);
+              if (!process.isAlive) return;
+              this.#watch(party.host, event);
+              if (!electsItself(id, event)) return;
+              const objection = witnesses.objection();
+              if (objection === undefined) counters.add('copy of an only voter served without a witness');
+              else world.fail(new Violation('copies take no part', `${party.host} serves, although ${objection}`));
+              // From here on it would break guarantees that exclude this case.
+              world.in(0, () => this.#kill(party, disk));
             },
           },
         },
@@ -100,6 +113,7 @@ export class Copies {
     );
     if (!process.isAlive) return;
     startNode(internet, party, service);
+    witnesses.follow(process, service.driver.status().lastIndex);
     counters.add('copy of a directory started');
   }
 
@@ -110,6 +124,11 @@ export class Copies {
       new Violation('copies take no part', `${host} answers for the member: ${type} to ${to} in term ${term}`),
     );
   }
+}
+
+/** An only voter sends no message to become leader. */
+function electsItself(id: NodeId, { type, state }: TraceEvent): boolean {
+  return type === 'role' && state.role === 'candidate' && votersOf(state.configuration).every((voter) => voter === id);
 }
 
 /** Whether the message can count toward a quorum for an election, a commit or a read. */

@@ -230,6 +230,7 @@ export class ServiceNemesis {
         return;
       case COPIES:
         this.#copies.inject(this.#nodes, drawn);
+        if (profile.copiesOnlyVoter && leader.isLeader) this.#cluster.membership.demoteOthers(leader, chance);
         return;
       case 'crowd of acquires':
         // This fault is rare and happens at most once, because it costs as much CPU time as the rest of a run.

@@ -40,6 +40,8 @@ export interface ServiceProfile {
   readonly isMixed: boolean;
   /** Whether nodes are upgraded and rolled back during the run. */
   readonly isUpgrade: boolean;
+  /** Whether the `COPIES` fault also demotes every voter but the leader. */
+  readonly copiesOnlyVoter: boolean;
   /** The names of the node limits, such as queue sizes, that are lowered so that the run reaches them. */
   readonly smallBounds: readonly string[];
 }
@@ -84,6 +86,7 @@ export function drawServiceProfile(
     ttlMs: 4 * electionTimeoutMs * chance.pick([1, 1, 1, 2]),
     isMixed: seed % 8 === 0,
     isUpgrade: chance.oneIn(3),
+    copiesOnlyVoter: chance.split('only voter').oneIn(4),
     smallBounds: bounds.oneIn(2) ? [] : bounds.sample(SMALL_BOUNDS, bounds.between(1, 3)),
   };
 }

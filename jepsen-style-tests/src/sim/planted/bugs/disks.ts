@@ -116,4 +116,16 @@ export const DISKS_BUGS: readonly PlantedBug[] = [
     ],
     shownBy: { world: 'service', seed: 3, faults: ['copies of running directories', 'node killed', 'node paused'] },
   },
+  {
+    name: 'copied-only-voter-serves',
+    what: 'a copy of the only voter serves without asking its learners and its original',
+    edits: [
+      {
+        module: 'raft/dist/members/copy-detector',
+        find: 'this.#hasCopyCheck = hasCopyCheck;',
+        replace: 'this.#hasCopyCheck = false;',
+      },
+    ],
+    shownBy: { world: 'service', seed: 15, faults: ['copies of running directories'] },
+  },
 ];
