@@ -102,13 +102,10 @@ export {
 } from './reports.ts';
 export {
   byState,
-  SCHEDULE_STATES,
   type ScheduleCounts,
   type ScheduleInfo,
   type SchedulePage,
-  type ScheduleQuery,
   type ScheduleRun,
-  type ScheduleState,
   showsSchedule,
   type TickOutcome,
   tickTimeOf,
@@ -131,7 +128,14 @@ export {
   tickRecordType,
   ticksOf,
 } from './schedule-records.ts';
-export type { LockOrder, LockSearch, SessionOrder } from './search.ts';
+export {
+  type LockOrder,
+  type LockSearch,
+  SCHEDULE_STATES,
+  type ScheduleQuery,
+  type ScheduleState,
+  type SessionOrder,
+} from './search.ts';
 export { parseSettings, settingIn, variableName, withoutComments } from './settings-file.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

@@ -15,8 +15,7 @@
  */
 import type { Condition, CredentialUsage } from './conditions.ts';
 import type { ErrorCode, Outcome } from './error-codes.ts';
-import type { ScheduleQuery } from './schedule-list.ts';
-import type { LockSearch, SessionOrder } from './search.ts';
+import type { LockSearch, ScheduleQuery, SessionOrder } from './search.ts';
 
 export const PROTOCOL_VERSION = 1;
 export const SUBPROTOCOL_JSON = 'lockd.v1.json';

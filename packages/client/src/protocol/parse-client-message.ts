@@ -9,8 +9,7 @@ import type { AcquireOptions, ClientMessage, Hello, OpenOptions } from './messag
 import { shortened } from './printable.ts';
 import { ProtocolError } from './protocol-error.ts';
 import { TOP_ORDERS } from './reports.ts';
-import { SCHEDULE_ORDERS, SCHEDULE_STATES } from './schedule-list.ts';
-import { LOCK_ORDERS, SESSION_ORDERS } from './search.ts';
+import { LOCK_ORDERS, SCHEDULE_ORDERS, SCHEDULE_STATES, SESSION_ORDERS } from './search.ts';
 import { MAX_CREDENTIALS_LENGTH } from './tokens.ts';
 
 const MAX_NONCE_LENGTH = 64;

@@ -15,3 +15,32 @@ export interface LockSearch {
   /** The sort order. Paging with `after` works only with the order `name`. */
   readonly order: LockOrder;
 }
+
+/** In order of precedence, which is also the order of a listing. */
+export const SCHEDULE_STATES = ['stuck', 'overdue', 'failed', 'ok'] as const;
+
+/**
+ * The state of a schedule. The first that matches applies.
+ * - `stuck`: a run without `maxHold` has lasted an hour, and a later tick is due.
+ * - `overdue`: no regular run is in progress, and a tick has not ended a minute after it was due.
+ * - `failed`: a tick failed, crashed or was missed, and none has succeeded since.
+ * - `ok`: otherwise.
+ */
+export type ScheduleState = 'stuck' | 'overdue' | 'failed' | 'ok';
+
+export const SCHEDULE_ORDERS = ['name', 'state'] as const;
+
+/**
+ * Makes `list` return schedules instead of locks. It is no request of its own, because a node closes the connection on
+ * an unknown request. Nodes before 0.5.0 ignore it, and respond with an array.
+ */
+export interface ScheduleQuery {
+  /** Replaces the `limit` of `list`. Set that to 0, so that an older node does not scan its locks. */
+  readonly limit: number;
+  /** `name` reads only as far as the page reaches. `state` reads and counts all schedules that match. */
+  readonly order: (typeof SCHEDULE_ORDERS)[number];
+  /** Text that the names must contain, in upper or lower case. */
+  readonly contains?: string | null;
+  /** Selects the schedules in this state. It does not affect `counts`. */
+  readonly state?: ScheduleState | null;
+}
