@@ -94,7 +94,8 @@ export function historyOf(records: Records): History | undefined {
  */
 function ticksIn(records: Records, notes: Notes): TickReport[] {
   const { completions = [], completionCount = 0 } = records;
-  const times = completions.map(({ key }) => tickTimeOf(key));
+  const manuals = notes.filter((note) => note.type === 'ran-now');
+  const times = completions.map(({ key }) => tickTimeOf(key) ?? manuals.find((note) => note.key === key)?.tick);
   const all = ticksOf(records).sort((a, b) => times.indexOf(a.scheduledAt) - times.indexOf(b.scheduledAt));
   // A truncated list may lack the start of its oldest run.
   if (completionCount > completions.length && all.length > 1 && all.at(-1)?.runs.length === 0) all.pop();
@@ -104,7 +105,7 @@ function ticksIn(records: Records, notes: Notes): TickReport[] {
     all.push({ scheduledAt: exists.ended, state: 'finished', runs: [], recordedAt: undefined });
   return all.map(reportOf).map((tick) => {
     const { scheduledAt, runs } = tick;
-    const manual = notes.filter((note) => note.type === 'ran-now').find((note) => note.tick === scheduledAt);
+    const manual = manuals.find((note) => note.tick === scheduledAt);
     // A tick that was reset can start again after its `runNow()`.
     const last =
       manual &&

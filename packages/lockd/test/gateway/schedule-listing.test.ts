@@ -90,6 +90,7 @@ describe('the state of a schedule, in the listing, after a snapshot and in lockd
     ['a failure whose records have expired', 'failed', [keys.exists(1, { failing: at(0) })], 0.5],
     ['a failure and a success on 0.4', 'ok', [...failed, keys.exists(1, { failing: at(0) }), ...keys.run(1)], 2.5],
     ['a failure and runNow()', 'ok', [...failed, ranNow(0)], 0.5],
+    ['a failure and runNow() with a rarer pattern', 'ok', [...succeeded, ...keys.run(1, 'failed'), ranNow(0)], 1.5],
     ['runNow() and a later failure', 'failed', [...failed, ranNow(0), ...keys.run(1, 'failed')], 1.5],
     ['runNow() and a failed repetition', 'failed', [ranNow(0), ...failed], 0.5],
     ['a failure and no later run', 'overdue', failed, 3],
