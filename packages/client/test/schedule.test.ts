@@ -1,7 +1,7 @@
 import { Cron } from 'croner';
 import { describe, expect, test, vi } from 'vitest';
-import { decide } from '../src/api/schedule.ts';
-import { type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
+import { decide, historyOf, isNoteCurrent, mayHaveLostTick } from '../src/api/schedule-plan.ts';
+import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
 import { CronTimes } from '../src/time/cron-times.ts';
 
 const at = (time: string): number => Date.parse(`2027-${time}Z`);
@@ -215,7 +215,7 @@ describe('the holder of the lock of a job that runs at noon', () => {
       undefined,
       { isStartUp: true },
     ],
-    ['does not restart a crashed run of an earlier pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
+    ['restarts a crashed run of an earlier pattern', ['26T09 started attempt=1'], '26T12:00', '26 #2'],
   ])(
     'a daily schedule() decides from its stored history of runs which run is due (case: it %s)',
     (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
@@ -225,9 +225,61 @@ describe('the holder of the lock of a job that runs at noon', () => {
       const times = new CronTimes('0 12 * * *', 'UTC', NOW);
       const nowMs = at(`03-${now}`);
       const tickAtStart = times.latest(isStartUp ? nowMs : at('03-01T12:00'));
-      const decision = decide({ ticks: ticksOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
+      const decision = decide({ ...historyOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
       const action = decision?.type === 'run' ? `#${decision.attempt}` : decision?.type;
       expect(decision && `${new Date(decision.scheduledAt).getUTCDate()} ${action}`).toBe(expected);
+    },
+  );
+});
+
+test.each<[ScheduleNote, string]>([
+  [{ type: 'exists', next: NOW, ms: 0, pattern: '0 3 * * * UTC' }, 'exists next=@ ms=0 pattern=0 3 * * * UTC'],
+  [{ type: 'gap', first: NOW, last: NOW }, 'gap first=@ last=@'],
+  [{ type: 'ran-now', tick: NOW, ms: 5, host: 'a\n pid=9' }, 'ran-now tick=@ ms=5 host=a\n pid=9'],
+  [{ type: 'forgotten' }, 'forgotten'],
+])('the note %j has a fixed key, which is no record of a tick', (note, text) => {
+  const key = `lockd:schedule ${text.replaceAll('@', '2027-03-26T12:00:00.000Z')}`;
+  expect([noteKey(note), noteOf(key), ticksOf(infoOf([key]))]).toEqual([key, note, []]);
+});
+
+test.each([
+  [['0 9 1-7 * 1', '0 9 */1 * MON', '0 0 9 1 * MON'], 'restricts both'],
+  [['0 15 10 ? * 6L', '0 9 ? * 2-6', '0 9 ? * MON,3'], 'has ? with a n'],
+  [['@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'], undefined],
+])('the ambiguity of the patterns %j begins with %j', (patterns, text) => {
+  for (const pattern of patterns) expect(new CronTimes(pattern, 'UTC', NOW).ambiguity?.slice(0, 14)).toBe(text);
+});
+
+test('long patterns have short texts that still differ', () => {
+  const all = Array.from({ length: 60 }, (_, second) => second).join();
+  const [one, other] = [1, 2].map((hour) => new CronTimes(`${all} ${all} ${hour} * * *`, 'UTC', NOW).text);
+  expect(one).not.toBe(other);
+  expect(one?.length).toBeLessThan(150);
+});
+
+describe('an instance that starts a job for noon', () => {
+  const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+  const key = noteKey({ type: 'exists', next: times.next(NOW), pattern: times.text });
+  const situationAt = (time: string, restDays?: number) => ({
+    ...historyOf({ completions: restDays === undefined ? [] : [{ key, restMs: restDays * 86_400_000 }] }),
+    ...{ times, nowMs: at(`03-26T${time}`), catchUpMs: 3_600_000, tickAtStart: NOW },
+  });
+
+  test('renews a note that would not outlast the next tick by a week', () => {
+    expect([7.5, 8].map((days) => isNoteCurrent(situationAt('12:30', days)))).toEqual([false, true]);
+  });
+
+  test.each([
+    ['12:30', '12:10', 'pods', undefined, true],
+    ['12:30', '11:50', 'pods', undefined, false],
+    ['13:30', '12:10', 'pods', undefined, false],
+    ['12:30', '12:10', undefined, undefined, false],
+    ['12:30', '12:10', 'pods', 8, false],
+  ])(
+    'at %s, in a cluster from %s (family %s, note %s), may have lost a tick: %s',
+    (now, created, nextFamily, days, is) => {
+      const succession = { family: 'pods', firstIndex: 1000 * at(`03-26T${created}`) };
+      expect(mayHaveLostTick(situationAt(now, days), { succession, ...(nextFamily && { nextFamily }) })).toBe(is);
     },
   );
 });

@@ -6,7 +6,7 @@ import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
-import type { ScheduleOptions } from './schedule.ts';
+import type { ScheduleOptions } from './schedule-options.ts';
 import type { CloseOptions } from './shutdown.ts';
 import type { WatchOptions } from './watch.ts';
 
@@ -82,7 +82,7 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   acquire: ACQUIRE,
   once: ONCE,
   cronJob: { ...ONCE, skipIfRunning: 'flag' } satisfies Kinds<CronJobOptions>,
-  schedule: { timeZone: 'any', catchUp: 'any', onError: 'any' } satisfies Kinds<ScheduleOptions>,
+  schedule: { timeZone: 'any', catchUp: 'any', onError: 'any', maxHold: 'any' } satisfies Kinds<ScheduleOptions>,
   resetCompletion: FORCE,
   unreserve: FORCE,
   revokePermit: { ...FORCE, lockDelay: 'any' } satisfies Kinds<RevokeOptions>,

@@ -34,6 +34,7 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
   [/^(remember|retention|keep\w*)$/, ['keep']],
   [/^(https?)?(proxy|agent)\w*$/, ['agent']],
   [/^(tz|zone|utcoffset)$/, ['timeZone']],
+  [/^(timeout|timelimit|ttl|lease|max(duration|(run)?time)|lockatmostfor)(ms|sec\w*)?$/, ['maxHold']],
   [/^lazy\w*$/, ['background']],
   [/^(grace\w*)$/, ['drain']],
 ];

@@ -38,6 +38,8 @@ const MAX_NAMES_SHOWN = 10;
 
 /** Graceful shutdown: closes the client without releasing locks whose callbacks are still running. */
 export class Shutdown {
+  /** Called just before `close()` aborts the signals, while the locks are still held. */
+  readonly beforeAbort: Set<() => void> = new Set();
   readonly #core: ClientCore;
   readonly #sections: CriticalSections;
   readonly #done: Deferred<void> = new Deferred<void>();
@@ -130,6 +132,7 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'stopping';
     this.#stoppedAtMs = now.monotonicMs;
+    for (const listener of this.beforeAbort) listener();
     this.#core.calls.endWatches();
     this.#sections.jobs.endDrain();
     if (this.#isForced || !this.#isBusy(now)) {

@@ -25,10 +25,30 @@ export function warnOf({ message, code }: LockdError, consequence: string): void
 export function warnOfError(what: string, error: unknown): void {
   const text =
     error instanceof Error ? (error.stack ?? error.message) : typeof error === 'string' ? error : typeof error;
-  const message = printableLines(`${what}: ${text}`);
+  warn(`${what}: ${text}`);
+}
+
+/** The codes of the warnings about a schedule. docs/reference/jobs.md explains them. */
+export type ScheduleWarning =
+  `LOCKD_SCHEDULE_${'AMBIGUOUS' | 'GAP' | 'LONG_RUN' | 'MISMATCH' | 'NEW_CLUSTER' | 'REPLACED' | 'UNRECORDED'}`;
+
+export type WarnOfSchedule = (code: ScheduleWarning, predicate: string) => void;
+
+/** Returns a function that warns about the schedule `name`, once for each code. */
+export function scheduleWarner(name: string): WarnOfSchedule {
+  const codes = new Set<ScheduleWarning>();
+  return (code, predicate) => {
+    if (codes.has(code)) return;
+    codes.add(code);
+    warn(`the schedule ${JSON.stringify(name)} ${predicate}`, code);
+  };
+}
+
+function warn(text: string, code?: string): void {
+  const message = printableLines(text);
   const { process, console } = globalThis as Runtime;
   if (process?.emitWarning === undefined) console?.warn(message);
-  else process.emitWarning(message, { type: 'LockdWarning' });
+  else process.emitWarning(message, { type: 'LockdWarning', ...(code !== undefined && { code }) });
 }
 
 /** Escapes unprintable characters line by line, so that a stack trace keeps its line breaks. */

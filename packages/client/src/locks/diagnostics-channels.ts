@@ -41,6 +41,20 @@ export interface LostMessage extends HeldMessage {
   readonly reason: LossReason;
 }
 
+/** The message of the diagnostics channel `lockd:ran`, published when a run of a schedule ends. Since 0.5. */
+export interface RanMessage {
+  readonly name: string;
+  readonly scheduledAt: Date;
+  readonly durationMs: number;
+  /** `timed-out`: the run reached `maxHold`. `interrupted`: it was ended by `close()` or by the loss of its lock. */
+  readonly outcome: 'succeeded' | 'failed' | 'timed-out' | 'interrupted';
+  /** Why the run did not succeed. */
+  readonly error: unknown;
+  /** Whether `runNow()` started the run. */
+  readonly isRunNow: boolean;
+}
+
+const ran = channel('lockd:ran');
 const waited = channel('lockd:waited');
 const held = channel('lockd:held');
 const lost = channel('lockd:lost');
@@ -102,4 +116,8 @@ export function publishHoldEnd({ name, token, heldMs }: HeldMessage, reason: Los
   if (reason === undefined || reason === 'client-closed') return;
   const loss: LostMessage = { ...message, reason };
   lost?.publish(loss);
+}
+
+export function publishRun(message: RanMessage): void {
+  ran?.publish(message);
 }

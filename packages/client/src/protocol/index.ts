@@ -120,13 +120,16 @@ export {
   type ScheduleNote,
 } from './schedule-notes.ts';
 export {
+  decisiveTicks,
   isScheduleRecord,
+  MAX_SKEW_MS,
   RECORDS_PER_RUN,
   type TickInfo,
   type TickRecord,
   tickKey,
   tickRecordType,
   ticksOf,
+  unfinishedTick,
 } from './schedule-records.ts';
 export {
   type LockOrder,

@@ -115,3 +115,20 @@ export function ticksOf(info: Pick<NameInfo, 'completions' | 'completionCount'>)
   }
   return [...ticks.values()].sort((a, b) => b.scheduledAt - a.scheduledAt);
 }
+
+/** The clocks of the instances may differ by this much. */
+export const MAX_SKEW_MS = 60_000;
+
+/**
+ * Returns the ticks that decide what runs next. Future and missed ones do not count: otherwise one instance with a
+ * wrong clock or a shorter `catchUp` could keep all the others from running the job.
+ */
+export function decisiveTicks(ticks: readonly TickInfo[], nowMs: number): TickInfo[] {
+  return ticks.filter(({ scheduledAt, state }) => scheduledAt <= nowMs + MAX_SKEW_MS && state !== 'missed');
+}
+
+/** Returns the tick that is running, or that the next holder of the lock resumes. */
+export function unfinishedTick(ticks: readonly TickInfo[], nowMs: number): TickInfo | undefined {
+  const [newest] = decisiveTicks(ticks, nowMs);
+  return newest?.state === 'started' || newest?.state === 'interrupted' ? newest : undefined;
+}

@@ -6,6 +6,7 @@ const FULL_NAME =
   /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
 const FORMS =
   "use five fields (minute, hour, day, month, weekday) such as '0 3 * * *', six with seconds first, or @hourly, @daily, @weekly, @monthly or @yearly";
+const MAX_TEXT_LENGTH = 100;
 
 /** A cache of the cron pattern that was used last. Only one is kept, because a parsed pattern takes 86 kB. */
 let parsed: { readonly source: string; readonly cron: Cron } | undefined;
@@ -28,6 +29,25 @@ export class CronTimes {
     this.#pattern = pattern.trim().replace(FULL_NAME, (name) => name.slice(0, 3));
     const problem = this.#problem(nowMs);
     if (problem !== undefined) throw invalid(`the cron pattern ${JSON.stringify(pattern)} ${problem}`);
+  }
+
+  /** The pattern and the zone, such as `0 3 * * * UTC`. Short enough for the key of a record. */
+  get text(): string {
+    const pattern = this.#pattern.replace(/\s+/g, ' ');
+    if (pattern.length <= MAX_TEXT_LENGTH) return `${pattern} ${this.#timeZone}`;
+    let hash = 0;
+    for (const character of pattern) hash = (31 * hash + character.charCodeAt(0)) >>> 0;
+    return `${pattern.slice(0, MAX_TEXT_LENGTH)}...${hash.toString(16)} ${this.#timeZone}`;
+  }
+
+  /** Describes how other schedulers read the pattern differently, if they do. */
+  get ambiguity(): string | undefined {
+    const [weekday = '*', , day = '*'] = this.#pattern.split(/\s+/).toReversed();
+    if (day === '?' && /(?:^|[,+-])\d/.test(weekday))
+      return 'has ? with a numeric weekday. Here 1 is Monday, but in Quartz and AWS it is Sunday: write weekdays as names, such as MON';
+    // A weekday that begins with + asks for both fields to match.
+    if (/^[*?]$/.test(day) || /^[*?]$|^\+/.test(weekday)) return undefined;
+    return 'restricts both the day and the weekday. It runs when either matches, but some schedulers require both: set one of them to *, and write MON#1 for the first Monday of a month';
   }
 
   /** Returns the first scheduled time after `ms`. */

@@ -1,54 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { LockClient, ScheduledJob, ScheduleOptions, Tick } from '@lockd/client';
+import type { ScheduledJob, Tick } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
-import { TestCluster } from 'lockd/service';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
-
-const MINUTELY = '* * * * *';
-const DAILY = '0 3 * * *';
-const timeOf = (date: Date | number): string => new Date(date).toISOString().slice(8, 16);
-
-/** Starts a simulated cluster with two clients, at 02:59:58 on 1 March. */
-async function setUp(level?: number) {
-  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
-  onTestFinished(() => cluster.close());
-  await cluster.setDate('2027-03-01T02:59:58Z');
-  const connect: TestCluster['connect'] = (options) => cluster.connect({ onReleaseError: () => {}, ...options });
-  const [a, b] = [await connect({ sessionTtl: '4s' }), await connect({ sessionTtl: '4s' })];
-  /** The ticks that were started, as day and time. */
-  const starts: string[] = [];
-  const errors: unknown[] = [];
-  const schedule = (
-    client: LockClient,
-    pattern: string,
-    body: (tick: Tick) => unknown = () => {},
-    options?: ScheduleOptions,
-  ): ScheduledJob =>
-    client.schedule('job', pattern, { onError: (error) => errors.push(error), ...options }, (tick) => {
-      starts.push(timeOf(tick.scheduledAt));
-      return body(tick);
-    });
-  /** Disconnects a client, as a crash of its machine does. Returns a function that reconnects it. */
-  const cutOff = (client: LockClient): (() => void) => {
-    for (const node of nodes) {
-      internet.cut(hostOf(client), node);
-      internet.cut(node, hostOf(client));
-    }
-    return () => internet.mendHost(hostOf(client));
-  };
-  const states = async (): Promise<string[]> =>
-    ticksOf(await (await connect()).inspect('job')).map(({ scheduledAt, state }) => `${timeOf(scheduledAt)} ${state}`);
-  /** Jumps to a time in March, and lets the clients open new sessions. */
-  const jumpTo = async (time: string): Promise<void> => {
-    await cluster.setDate(`2027-03-${time}Z`);
-    await cluster.advance('3s');
-  };
-  return { cluster, connect, a, b, starts, errors, schedule, cutOff, states, jumpTo };
-}
-
-function untilAborted({ signal }: Tick): Promise<never> {
-  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(new Error('aborted'))));
-}
+import { describe, expect, test, vi } from 'vitest';
+import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
 
 describe('ticks', () => {
   test('schedule() runs each tick on one client despite clock skew, with the scheduled time as the job key', async () => {
@@ -60,7 +14,7 @@ describe('ticks', () => {
     expect(starts).toEqual(['01T03:00', '01T03:01']);
     expect(tokens[1]).toBeGreaterThan(tokens[0] as number);
     expect(await states()).toEqual(['01T03:01 finished', '01T03:00 finished']);
-    expect((await a.inspect('job')).completions?.[0]?.key).toBe('2027-03-01T03:01:00.000Z');
+    expect((await a.inspect('job')).completions?.[1]?.key).toBe('2027-03-01T03:01:00.000Z');
   });
 
   test('schedule() uses UTC by default, whatever the machine’s time zone', async () => {
@@ -141,7 +95,7 @@ describe('ticks', () => {
     for (const prefix of ['x:', 'x:', 'y:']) schedule(await connect({ prefix }), DAILY);
     await cluster.advance('3s');
     expect(starts).toHaveLength(2);
-    expect((await a.inspect('x:job')).completionCount).toBe(2);
+    expect((await a.inspect('x:job')).completionCount).toBe(3);
   });
 
   test('cronJob() with the scheduled time as its key and schedule() with the same name do not both run a tick', async () => {
@@ -162,7 +116,7 @@ describe('ticks', () => {
     const { cluster, a, schedule } = await setUp();
     schedule(a, pattern);
     await cluster.advance('2.5s');
-    expect((await a.inspect('job')).completions?.slice(0, 2)).toMatchObject([{ restMs }, { restMs }]);
+    expect((await a.inspect('job')).completions?.slice(1, 3)).toMatchObject([{ restMs }, { restMs }]);
   });
 });
 

@@ -230,10 +230,10 @@ const LOCKS = {
   /** Runs a scheduled job every second for `forMs`. If `isShared`, another client runs the same schedule. */
   schedule: call({
     weight: 2,
-    args: { ...LOCK, forMs: [2500, 1200, 5000], isShared: [true, false] },
+    args: { ...LOCK, forMs: [2500, 1200, 5000], isShared: [true, false], runsNow: [false, true] },
     options: OPTIONS.SCHEDULE,
     body: 'locked',
-    async run(scope, { options, forMs, isShared, ...step }) {
+    async run(scope, { options, forMs, isShared, runsNow, ...step }) {
       const { stage, actor } = scope;
       const own = { ...step, call: 'schedule', options, forMs, isShared: false } as Step;
       if (isShared) stage.startElsewhere?.(actor, own);
@@ -244,9 +244,23 @@ const LOCKS = {
           stage.fail(violation);
         }
       };
-      stage.witness.scheduling?.(clusterName(actor, step.name));
-      const job = actor.client.schedule(step.name, '* * * * * *', { ...options, onError }, asTick(scope, step));
-      await stage.sleep(forMs);
+      stage.witness.scheduling?.(clusterName(actor, step.name), runsNow);
+      const job = actor.client.schedule(
+        step.name,
+        '* * * * * *',
+        { ...options, onError },
+        asTick(scope, step, options?.maxHold),
+      );
+      await stage.sleep(forMs / 2);
+      // The call also rejects if `stop()` comes first.
+      if (runsNow)
+        stage.spawn(
+          job.runNow().then(
+            () => {},
+            (error: unknown) => job.next && onError(error),
+          ),
+        );
+      await stage.sleep(forMs / 2);
       // Do not await `stop()`: it waits for the running job, which may be waiting for a lock that this step's caller
       // holds.
       stage.spawn(job.stop());

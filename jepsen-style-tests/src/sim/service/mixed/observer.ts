@@ -65,6 +65,8 @@ export class Observer implements Witness {
   /** Clients whose `close({ drain })` may interrupt a job, because one of the documented exceptions applies. */
   readonly #mayInterrupt = new Set<Actor>();
   readonly #scheduled = new Set<string>();
+  /** The schedules with a `runNow()`, which may repeat a tick. */
+  readonly #repeatable = new Set<string>();
   /**
    * The latest run of each scheduled job. `next` records what the following run must be: a retry for the same scheduled
    * time (`same tick`), or a run for a later time (`later tick`).
@@ -257,7 +259,8 @@ export class Observer implements Witness {
       throw new Violation('no undue refusal', `${name} ${key} is skipped, and no other key was requested`);
   }
 
-  scheduling(name: string): void {
+  scheduling(name: string, runsNow: boolean): void {
+    if (runsNow) this.#repeatable.add(name);
     this.#scheduled.add(name);
   }
 
@@ -268,7 +271,7 @@ export class Observer implements Witness {
     this.#ticks.set(name, { run });
     // Do not check the order of scheduled runs after a fault or a steal. A run that has lost its lock may start late,
     // or finish without the cluster recording it.
-    if (last === undefined || this.isDisturbed || this.#isStolenSince(name, 0)) return;
+    if (last === undefined || this.#repeatable.has(name) || this.isDisturbed || this.#isStolenSince(name, 0)) return;
     const what = `${describe(request)} runs the tick ${run.key} after ${last.run.key}`;
     if (run.key < last.run.key || (run.key === last.run.key && last.next === 'later tick'))
       throw new Violation('a recorded job never reruns', what);
@@ -284,7 +287,7 @@ export class Observer implements Witness {
     const last = this.#ticks.get(request.names[0] as string);
     if (last?.run !== run || lock?.held !== true) return;
     if (!actor.isClosing || (this.#isDraining(actor) && !this.#mayInterrupt.has(actor))) last.next = 'later tick';
-    else if (run.isCutShort && !hasThrown) last.next = 'same tick';
+    else if (run.isCutShort && !hasThrown && request.options.maxHold === undefined) last.next = 'same tick';
   }
 
   resetting(job: string): void {

@@ -107,6 +107,7 @@ const OF_THE_OBSERVER = skipped('set by the runner, which observes it');
 export const SCHEDULE = {
   timeZone: ['Asia/Kathmandu'],
   catchUp: [0],
+  maxHold: [600, 3000],
   onError: OF_THE_OBSERVER,
 } as const satisfies Table;
 

@@ -205,6 +205,7 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
 export function asTick(
   caller: Scope,
   step: Omit<LockStep<never>, 'options'> & { readonly name: string },
+  maxHold: RequestOptions['maxHold'],
 ): (tick: Tick) => Promise<void> {
   const { stage } = caller;
   const askedMs = stage.nowMs();
@@ -226,7 +227,12 @@ export function asTick(
       }
     };
     const wanted: Wanted = { names: [step.name], style: 'body', askedMs, around };
-    return underLock({ ...caller, grants: [], jobs: [] }, { ...step, key }, wanted, ({ body }) => body(tick));
+    return underLock(
+      { ...caller, grants: [], jobs: [] },
+      { ...step, key, options: maxHold === undefined ? {} : { maxHold } },
+      wanted,
+      ({ body }) => body(tick),
+    );
   };
 }
 

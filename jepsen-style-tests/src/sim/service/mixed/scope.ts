@@ -89,7 +89,7 @@ export interface Witness {
    * Called before `client.schedule()` starts a job with this name. From then on, the scheduler may hold the lock of the
    * same name.
    */
-  scheduling?(name: string): void;
+  scheduling?(name: string, runsNow: boolean): void;
   tickStarted?(run: JobRun): void;
   tickEnded?(run: JobRun, hasThrown: boolean): void;
   resetting?(job: string): void;

@@ -140,6 +140,6 @@ members<sdk.Election>()({
   name: DESCRIPTIVE,
 });
 
-members<sdk.ScheduledJob>()({ stop: READ, next: READ, name: DESCRIPTIVE });
+members<sdk.ScheduledJob>()({ stop: READ, runNow: READ, next: READ, name: DESCRIPTIVE });
 
 members<sdk.WebLocks>()({ request: CALLS.webLock, query: CALLS.queryWebLocks });

@@ -1,0 +1,98 @@
+/** The arguments and the result of `schedule`. */
+import { invalid } from '../errors/errors.ts';
+import { type Duration, LIMITS } from '../protocol/index.ts';
+import { CronTimes } from '../time/cron-times.ts';
+import { MIN_LEASE_MS } from '../time/lease-clock.ts';
+import { checkDuration, checkIsObject, shown } from './checks.ts';
+import type { HeldLock } from './held-lock.ts';
+import { checkOptions } from './known-options.ts';
+
+/** Options of `schedule`. */
+export interface ScheduleOptions {
+  /**
+   * The IANA time zone in which the pattern is read, such as `'Europe/Berlin'`.
+   *
+   * @defaultValue `'UTC'`, not the machine's zone
+   */
+  readonly timeZone?: string | undefined;
+  /**
+   * How late the most recent scheduled run (tick) may still start if no application instance could run it on time, up
+   * to 366 days. A delay of up to 5 seconds counts as on time. A tick that has started is resumed however late it is.
+   *
+   * @defaultValue `'1h'`
+   */
+  readonly catchUp?: Duration | undefined;
+  /**
+   * The longest time that a run may take, up to 7 days. At the limit, `signal` aborts and the tick fails. The lock is
+   * freed when the function returns, or after `releaseTimeout`; then `onError` gets a `LockLost` with the reason
+   * `max-hold`. A function that ignores `signal` can overlap later runs. Since 0.5.
+   *
+   * @defaultValue no limit
+   */
+  readonly maxHold?: Duration | undefined;
+  /**
+   * Called on one application instance when a scheduled run (a tick) fails, or with LOCKD_WAIT_TIMEOUT when a tick is
+   * missed because it is later than `catchUp` allows. Also called on each instance that cannot request the schedule's
+   * lock, for example because it lacks access rights; that instance keeps trying. An unreachable cluster is not
+   * reported.
+   *
+   * @defaultValue emits a process warning
+   */
+  readonly onError?:
+    | ((error: unknown, tick: { readonly name: string; readonly scheduledAt: Date }) => unknown)
+    | undefined;
+}
+
+/** The argument of a scheduled function: the schedule's lock, and the instant for which this run was scheduled. */
+export type Tick = HeldLock & { readonly scheduledAt: Date };
+
+/** The result of `schedule`. */
+export interface ScheduledJob {
+  readonly name: string;
+  /**
+   * The time of the next scheduled run. Undefined once the schedule is stopped or replaced, or the client is closed.
+   */
+  readonly next: Date | undefined;
+  /**
+   * Stops the schedule on this client; other instances keep running it. Resolves when a tick that runs here has ended,
+   * or immediately if that tick is the caller. Does not abort the tick's `signal`. In a browser, or with
+   * `trackHolding: false`, a tick must not await this call, because it would wait for itself.
+   */
+  stop(): Promise<void>;
+  /**
+   * Waits for the schedule's lock, and runs the function in this process for the latest tick, even if that tick has
+   * ended. Settles as the function does, without calling `onError`, and obeys `maxHold`. An unfinished earlier tick is
+   * resumed first. Only success is recorded: it finishes the tick, and clears its failure in `lockd schedules`.
+   *
+   * Rejects with LOCKD_CLOSED after `stop()`, and with LOCKD_DEADLOCK inside the scheduled function. In a browser, or
+   * with `trackHolding: false`, the latter is not detected, and the function would wait for itself. Since 0.5.
+   */
+  runNow(): Promise<unknown>;
+}
+
+export interface ScheduleSettings {
+  readonly times: CronTimes;
+  readonly catchUpMs: number;
+  readonly maxHoldMs: number | undefined;
+  readonly body: (tick: Tick) => unknown;
+  readonly onError: ScheduleOptions['onError'];
+}
+
+/** Validates the arguments of `schedule` that follow the name. */
+export function settingsOf(pattern: unknown, rest: readonly unknown[], nowMs: number): ScheduleSettings {
+  const usage = "as in schedule('report', '0 3 * * *', { timeZone: 'UTC' }, fn)";
+  const [given, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
+  if (typeof pattern !== 'string') throw invalid(`\`schedule\` needs a name and then a cron pattern, ${usage}`);
+  if (typeof body !== 'function' || typeof given === 'function')
+    throw invalid(`\`schedule\` needs one function as its last argument, after the options, ${usage}`);
+  checkIsObject(given, "{ timeZone: 'Europe/Berlin' }");
+  checkOptions('schedule', given, true);
+  const { timeZone = 'UTC', catchUp = '1h', maxHold, onError }: ScheduleOptions = given ?? {};
+  if (typeof timeZone !== 'string')
+    throw invalid(`\`timeZone\` must be a name such as 'Europe/Berlin', not ${shown(timeZone)}`);
+  if (onError !== undefined && typeof onError !== 'function') throw invalid('`onError` must be a function');
+  const catchUpMs = checkDuration(catchUp, '`catchUp`', 0, LIMITS.maxKeepMs);
+  const maxHoldMs = maxHold === undefined ? undefined : checkDuration(maxHold, '`maxHold`', MIN_LEASE_MS);
+  const times = new CronTimes(pattern, timeZone, nowMs);
+  return { times, catchUpMs, maxHoldMs, body: body as ScheduleSettings['body'], onError };
+}

@@ -1,0 +1,213 @@
+/** Decides from a schedule's records what an instance must do. The functions here are pure. */
+import {
+  decisiveTicks,
+  type ExistsNote,
+  LIMITS,
+  MAX_SKEW_MS,
+  type NameInfo,
+  noteKey,
+  noteOf,
+  notesOf,
+  type ScheduleNote,
+  type TickInfo,
+  ticksOf,
+  unfinishedTick,
+  type Welcome,
+} from '../protocol/index.ts';
+import type { CronTimes } from '../time/cron-times.ts';
+
+export const MINUTE_MS = 60_000;
+export const DAY_MS = 86_400_000;
+export const MAX_CRASHES = 2;
+/** A tick that starts within this time is not late. It is long enough for a leader failover. */
+const ON_TIME_MS = 5000;
+/** Two patterns may run side by side for this long without a warning. */
+const DEPLOY_MS = 30 * MINUTE_MS;
+
+/** The parsed records of a schedule. */
+export interface History {
+  /** Latest first. */
+  readonly ticks: readonly TickInfo[];
+  readonly exists: (ExistsNote & { readonly key: string; readonly restMs: number }) | undefined;
+  readonly isForgotten: boolean;
+}
+
+export function historyOf(info: Pick<NameInfo, 'completions' | 'completionCount'>): History {
+  const notes = notesOf(info);
+  return {
+    ticks: ticksOf(info),
+    exists: notes.find((note) => note.type === 'exists'),
+    isForgotten: notes[0]?.type === 'forgotten' && noteOf(info.completions?.[0]?.key ?? '') !== undefined,
+  };
+}
+
+export interface Situation extends History {
+  readonly nowMs: number;
+  readonly times: Pick<CronTimes, 'latest' | 'next' | 'text'>;
+  readonly catchUpMs: number;
+  /** The latest tick at the moment when `schedule` was called. */
+  readonly tickAtStart: number;
+  /** The last tick that this instance is done with. */
+  readonly settled?: number | undefined;
+  /** Since when this instance has waited in the lock's queue without a break. */
+  readonly queuedAt?: number | undefined;
+}
+
+/** What to do about one tick: run it, or record and report that it crashed too often or was missed. */
+export type Decision =
+  | { readonly type: 'run'; readonly scheduledAt: number; readonly attempt: number; readonly next: number }
+  | { readonly type: 'crashed'; readonly scheduledAt: number; readonly attempt: number }
+  | { readonly type: 'missed'; readonly scheduledAt: number };
+
+/** Returns what the holder of the schedule's lock must do, or undefined if nothing is due. */
+export function decide(situation: Situation): Decision | undefined {
+  const { ticks, exists, nowMs, times } = situation;
+  const unfinished = unfinishedTick(ticks, nowMs);
+  if (unfinished !== undefined) {
+    const { scheduledAt, runs, next = times.next(scheduledAt) } = unfinished;
+    const attempt = runs[0]?.attempt ?? 0;
+    // A reset deletes the record of a tick's end, after which its runs would look like crashes.
+    const endedAttempt = exists?.ended === scheduledAt ? (exists.attempt ?? 0) : 0;
+    const crashes = runs.filter((run) => !run.isInterrupted && run.attempt > endedAttempt);
+    if (crashes.length >= MAX_CRASHES) return { type: 'crashed', scheduledAt, attempt };
+    return { type: 'run', scheduledAt, attempt: attempt + 1, next };
+  }
+  const scheduledAt = dueTick(situation);
+  if (scheduledAt === undefined) return undefined;
+  return isInTime(scheduledAt, situation)
+    ? { type: 'run', scheduledAt, attempt: 1, next: times.next(scheduledAt) }
+    : { type: 'missed', scheduledAt };
+}
+
+function isInTime(tick: number, { nowMs, catchUpMs }: Situation): boolean {
+  return nowMs - tick <= Math.max(catchUpMs, ON_TIME_MS);
+}
+
+/** Returns the latest tick if it has yet to be started, or reported as missed. */
+function dueTick(situation: Situation): number | undefined {
+  const { ticks, nowMs, times, tickAtStart, settled } = situation;
+  const tick = times.latest(nowMs);
+  if (tick === settled || (decisiveTicks(ticks, nowMs)[0]?.scheduledAt ?? 0) >= tick) return undefined;
+  const missed = ticks.find(({ scheduledAt }) => scheduledAt === tick);
+  if (missed !== undefined && !isInTime(tick, situation)) return undefined;
+  // A first deploy, or a changed pattern, does not make up a tick that was due before `schedule` was called.
+  const existed =
+    tick !== tickAtStart ||
+    missed?.next === times.next(tick) ||
+    (awaitedTick(situation) ?? Number.POSITIVE_INFINITY) <= tick ||
+    ticksFitPattern(situation);
+  return existed ? tick : undefined;
+}
+
+function ticksFitPattern({ ticks, nowMs, times }: Situation): boolean {
+  const past = decisiveTicks(ticks, nowMs);
+  const [newest] = past;
+  if (newest === undefined || times.latest(newest.scheduledAt) !== newest.scheduledAt) return false;
+  const run = past.find(({ runs }) => runs.length > 0);
+  return run?.next === undefined || run.next === times.next(run.scheduledAt);
+}
+
+/** A tick's own time is not enough to tell its pattern, because the ticks of a daily pattern also match an hourly one. */
+function isOfPattern({ scheduledAt, next }: TickInfo, { times }: Situation): boolean {
+  return times.latest(scheduledAt) === scheduledAt && next === times.next(scheduledAt);
+}
+
+function pastTicks({ ticks, nowMs }: Situation): TickInfo[] {
+  return ticks.filter(({ scheduledAt }) => scheduledAt <= nowMs + MAX_SKEW_MS);
+}
+
+/** Returns the `exists` note, unless an instance with another pattern or a wrong clock wrote it. */
+export function ownNote({ exists, nowMs, times }: Situation): History['exists'] {
+  if (exists?.pattern !== times.text) return undefined;
+  return exists.next <= times.next(nowMs) || exists.next <= times.next(nowMs + MAX_SKEW_MS) ? exists : undefined;
+}
+
+/** Returns the first tick that the records do not account for. Undefined unless they are of this pattern. */
+function awaitedTick(situation: Situation): number | undefined {
+  const { exists, times } = situation;
+  const past = pastTicks(situation);
+  const newest = past[0]?.scheduledAt ?? 0;
+  if (exists !== undefined && exists.next > newest) return ownNote(situation)?.next;
+  // The note lags behind the ticks during a run, and while instances of 0.4 run them.
+  const telling = past.find(({ next }) => next !== undefined);
+  return telling !== undefined && isOfPattern(telling, situation) ? times.next(newest) : undefined;
+}
+
+/** Returns the ticks before the latest that were neither run nor skipped, if the first is over a minute old. */
+export function gapOf(situation: Situation): Extract<ScheduleNote, { type: 'gap' }> | undefined {
+  const { ticks, isForgotten, nowMs, times, tickAtStart, settled = tickAtStart, queuedAt = nowMs } = situation;
+  const latest = times.latest(nowMs);
+  const first =
+    (isForgotten ? undefined : awaitedTick(situation)) ??
+    times.next(Math.max(settled, pastTicks(situation)[0]?.scheduledAt ?? 0));
+  if (first >= latest || nowMs - first <= MINUTE_MS) return undefined;
+  // A run that crashes records no skipped ticks. It was in progress for as long as this instance was queued behind it.
+  const last = times.latest(unfinishedTick(ticks, nowMs) === undefined ? latest - 1 : Math.min(latest - 1, queuedAt));
+  return first <= last ? { type: 'gap', first, last } : undefined;
+}
+
+/** Returns the `exists` note that describes the situation, once its gap is recorded. */
+export function existsNoteOf(situation: Situation): ExistsNote {
+  const { exists, nowMs, times } = situation;
+  const past = pastTicks(situation);
+  const next = dueTick(situation) ?? times.next(Math.max(nowMs, past[0]?.scheduledAt ?? 0));
+  let { ended, attempt, ms, failing }: Partial<ExistsNote> = exists ?? {};
+  for (const { scheduledAt, state, runs } of past.toReversed()) {
+    if (scheduledAt < (exists?.next ?? 0) || ['started', 'interrupted', 'skipped'].includes(state)) continue;
+    failing = state === 'finished' ? undefined : scheduledAt;
+    if (runs[0] !== undefined) [ended, attempt, ms] = [scheduledAt, runs[0].attempt, undefined];
+  }
+  // An instance with a slow clock must not move the note back.
+  const latestNext = Math.max(next, ownNote(situation)?.next ?? 0);
+  return { type: 'exists', next: latestNext, ended, attempt, ms, failing, pattern: times.text };
+}
+
+/** Returns how long an `exists` note must last, so that a schedule that has stopped stays listed for a week. */
+export function listedForMs(next: number, nowMs: number): number {
+  return Math.ceil(Math.max(0, next - nowMs)) + 7 * DAY_MS;
+}
+
+/** Whether the recorded `exists` note needs neither a change nor a renewal. */
+export function isNoteCurrent(situation: Situation): boolean {
+  const { exists, isForgotten, nowMs } = situation;
+  if (isForgotten || exists?.key !== noteKey(existsNoteOf(situation))) return false;
+  return exists.restMs >= Math.min(listedForMs(exists.next, nowMs), LIMITS.maxKeepMs);
+}
+
+/** Whether the latest tick would have been made up, had Kubernetes not replaced the cluster and its records since. */
+export function mayHaveLostTick(situation: Situation, welcome: Pick<Welcome, 'succession' | 'nextFamily'>): boolean {
+  const { ticks, exists, nowMs, times } = situation;
+  // Only nodes in pods announce `nextFamily`.
+  if (welcome.nextFamily === undefined || ticks.length > 0 || exists !== undefined) return false;
+  // The first index of such a cluster is the time of its creation, in microseconds.
+  const createdAt = (welcome.succession?.firstIndex ?? 0) / 1000;
+  const tick = times.latest(nowMs);
+  return createdAt > tick && isInTime(tick, situation) && dueTick(situation) === undefined;
+}
+
+/** Another pattern under which instances may be running this name, as they do during a deploy. */
+export interface Rival {
+  /** When this instance first saw it in the records. */
+  readonly since: number;
+  /** Its next tick. */
+  readonly next: number;
+  /** When to read the records again, to stand by for that tick. */
+  readonly reviewAt: number;
+  /** A tick that it ran although a deploy would have ended by then. */
+  readonly lateTick: number | undefined;
+}
+
+/** Updates what is known about another pattern. Returns undefined once a tick of that pattern has passed unrun. */
+export function rivalOf(situation: Situation, known: Rival | undefined): Rival | undefined {
+  const { ticks, exists, nowMs, times } = situation;
+  const newest = pastTicks(situation).find(({ next }) => next !== undefined);
+  const tick = newest === undefined || isOfPattern(newest, situation) ? undefined : newest;
+  const isRunning = tick !== undefined && tick === unfinishedTick(ticks, nowMs);
+  const noted = exists?.pattern === times.text ? undefined : exists?.next;
+  const recorded = [noted, tick?.next].find((time) => time !== undefined && time + MAX_SKEW_MS > nowMs);
+  const next = isRunning ? nowMs : (recorded ?? known?.next ?? 0);
+  const reviewAt = [next + ON_TIME_MS, next + ON_TIME_MS + MAX_SKEW_MS].find((time) => time > nowMs);
+  if (reviewAt === undefined) return undefined;
+  const isLate = known !== undefined && (tick?.scheduledAt ?? 0) >= Math.max(known.next, known.since + DEPLOY_MS);
+  return { since: known?.since ?? nowMs, next, reviewAt, lateTick: isLate ? tick?.scheduledAt : undefined };
+}

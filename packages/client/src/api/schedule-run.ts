@@ -1,0 +1,88 @@
+/** Calls a scheduled function once, within its `maxHold`. */
+import { Deferred } from '../errors/deferred.ts';
+import { closedError, LockdError } from '../errors/errors.ts';
+import type { WarnOfSchedule } from '../errors/warnings.ts';
+import { publishRun, type RanMessage } from '../locks/diagnostics-channels.ts';
+import type { NameInfo } from '../protocol/index.ts';
+import { dateOf } from '../time/clock.ts';
+import type { ClientParts } from './acquiring.ts';
+import { HeldLock } from './held-lock.ts';
+import type { ScheduleSettings } from './schedule-options.ts';
+
+/** The parts of the client that `schedule` uses. */
+export interface ScheduleParts extends ClientParts {
+  readonly inspect: (name: string) => Promise<NameInfo>;
+}
+
+/** One schedule on one client. */
+export interface Schedule extends ScheduleParts, ScheduleSettings {
+  readonly name: string;
+  readonly warn: WarnOfSchedule;
+}
+
+export interface RunResult extends Pick<RanMessage, 'outcome' | 'error' | 'durationMs'> {
+  readonly value: unknown;
+}
+
+interface Run {
+  readonly scheduledAt: number;
+  readonly isRunNow: boolean;
+  /** Called at `maxHold`, just before the signal aborts. */
+  readonly onLimit?: () => void;
+}
+
+/** Resolves when the function has settled, or is abandoned `releaseTimeout` after its `maxHold`. Never rejects. */
+export async function runFunction(schedule: Schedule, lock: HeldLock, run: Run): Promise<RunResult> {
+  const { core, sections, shutdown, name, body, maxHoldMs } = schedule;
+  const { timers } = core;
+  const hold = HeldLock.holdOf(lock);
+  const startMs = timers.now().monotonicMs;
+  const abandoned = new Deferred<void>();
+  let hasEnded = false;
+  let cancelAlarm: (() => void) | undefined;
+  const alarmIn = (ms: number, action: () => void): void => {
+    cancelAlarm = timers.lastingAlarmIn(ms, () => hasEnded || action(), false);
+  };
+  if (maxHoldMs !== undefined)
+    alarmIn(maxHoldMs, () => {
+      alarmIn(core.releaseTimeoutMs, abandoned.resolve);
+      // A run that was interrupted earlier stays interrupted.
+      if (hold.signal.aborted) return;
+      run.onLimit?.();
+      hold.overrun();
+    });
+
+  let outcome: RunResult['outcome'] = 'succeeded';
+  let value: unknown;
+  let error: unknown;
+  try {
+    if (shutdown.hasBegun) throw closedError('not-applied');
+    lock.assertHeld();
+    const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt) });
+    value = await sections.jobs.run([], lock, () =>
+      Promise.race([body(tick), abandoned.promise.then(() => hold.signal.throwIfAborted())]),
+    );
+  } catch (thrown) {
+    error = thrown;
+    outcome = lock.signal.aborted || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';
+  }
+  hasEnded = true;
+  cancelAlarm?.();
+  const { overrunLoss } = hold;
+  if (overrunLoss !== undefined) {
+    [outcome, error] = ['timed-out', overrunLoss];
+    // A re-entry of the abandoned function would keep the lock held.
+    for (const reentry of [...core.holds(timers.now())].filter((each) => each !== hold && each.root === hold)) {
+      reentry.lose('max-hold');
+      reentry.discard();
+    }
+  }
+  const durationMs = Math.round(timers.now().monotonicMs - startMs);
+  publishRun({ name, scheduledAt: dateOf(run.scheduledAt), durationMs, outcome, error, isRunNow: run.isRunNow });
+  return { outcome, value, error, durationMs };
+}
+
+/** Whether `close()` can cause this error in a scheduled function whose own signal has not aborted. */
+function isOfClose(error: unknown): boolean {
+  return error instanceof LockdError && (error.code === 'LOCKD_CLOSED' || error.code === 'LOCKD_LOST');
+}

@@ -1,0 +1,293 @@
+import type { ClientCore } from '../core/client-core.ts';
+import { markExpected, rejection, settledAs } from '../errors/deferred.ts';
+import { finalError, LockdError } from '../errors/errors.ts';
+import { warnOfError } from '../errors/warnings.ts';
+import { type ErrorCode, HOLD_METADATA, LIMITS, type NameInfo, tickKey, unfinishedTick } from '../protocol/index.ts';
+import { dateOf } from '../time/clock.ts';
+import { Alarm } from '../time/deadline-heap.ts';
+import type { HeldLock } from './held-lock.ts';
+import { LOCK } from './results.ts';
+import type { ScheduledJob } from './schedule-options.ts';
+import {
+  decide,
+  gapOf,
+  historyOf,
+  isNoteCurrent,
+  listedForMs,
+  MINUTE_MS,
+  ownNote,
+  type Rival,
+  rivalOf,
+  type Situation,
+} from './schedule-plan.ts';
+import type { Schedule } from './schedule-run.ts';
+import { iso, Turn } from './schedule-turn.ts';
+
+const MIN_RETRY_MS = 500;
+const MAX_RETRY_MS = 15_000;
+/** Errors that only mean that the lock or the session has ended. */
+const LOSSES: readonly ErrorCode[] = ['LOCKD_LOST', 'LOCKD_NOT_HELD', 'LOCKD_OUTCOME_UNKNOWN'];
+
+/**
+ * The loop of one schedule on one client. At each tick it requests the lock as `once` does, with the tick as the job
+ * key. It therefore waits as a standby while another instance runs the tick, and gets the lock only if the tick has not
+ * finished. Between ticks it reads the records only when a review is due.
+ */
+export class ScheduleRunner implements ScheduledJob {
+  readonly name: string;
+  readonly #schedule: Schedule;
+  readonly #onStop: () => void;
+  readonly #stopping = new AbortController();
+  readonly #tickAtStart: number;
+  /** The loop, and the pending calls of `runNow`. */
+  readonly #work = new Set<Promise<unknown>>();
+  readonly #locks = new Set<HeldLock>();
+  #wake: () => void = () => {};
+  #settled: number | undefined;
+  #rival: Rival | undefined;
+  #reviewAt = 0;
+  /** The ID of the cluster in which the schedule was last seen to be recorded. */
+  #recordedIn: string | undefined;
+  /** The tick before which this instance last announced the schedule. */
+  #announcedFor: number | undefined;
+  #existsKey: string | undefined;
+
+  constructor(schedule: Schedule, onStop: () => void) {
+    this.name = schedule.name;
+    this.#schedule = schedule;
+    this.#onStop = onStop;
+    this.#tickAtStart = schedule.times.latest(this.#nowMs);
+    this.#work.add(this.#loop());
+  }
+
+  get next(): Date | undefined {
+    return this.#isStopped ? undefined : dateOf(this.#schedule.times.next(this.#nowMs));
+  }
+
+  readonly stop = async (): Promise<void> => {
+    if (!this.#isStopped) {
+      this.#onStop();
+      const message = `the schedule ${JSON.stringify(this.name)} was stopped or replaced, or its client was closed`;
+      this.#stopping.abort(markExpected(finalError('LOCKD_CLOSED', message)));
+      this.#wake();
+    }
+    const isInside = this.#schedule.sections.enclosing().some((lock) => this.#locks.has(lock));
+    if (!isInside) await Promise.allSettled(this.#work);
+  };
+
+  readonly runNow = (): Promise<unknown> => {
+    const { sections, holding, name } = this.#schedule;
+    if (sections.enclosing().some((lock) => lock.names.includes(name))) {
+      const message = `runNow() of the schedule ${JSON.stringify(name)} would wait for its caller, which holds the schedule's lock: call it outside the scheduled function`;
+      return rejection(finalError('LOCKD_DEADLOCK', message));
+    }
+    const run: Promise<unknown> = holding.outsideOf(() => this.#runNow()).finally(() => this.#work.delete(run));
+    this.#work.add(run);
+    return settledAs(run, []);
+  };
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  get #nowMs(): number {
+    return this.#schedule.core.timers.now().wallMs;
+  }
+
+  get #clusterId(): string | undefined {
+    return this.#schedule.core.connector.link?.welcome?.clusterId ?? this.#recordedIn;
+  }
+
+  async #loop(): Promise<void> {
+    const { core, times } = this.#schedule;
+    let reported: number | undefined;
+    let retryMs = MIN_RETRY_MS;
+    while (!this.#isStopped) {
+      const tick = times.latest(this.#nowMs);
+      try {
+        if (tick !== this.#settled) {
+          if (await this.#contend(tick)) this.#settled = tick;
+        } else if (this.#nowMs >= this.#reviewAt || this.#clusterId !== this.#recordedIn) await this.#review();
+        else await this.#sleep(tick, Math.min(MINUTE_MS, this.#reviewAt - this.#nowMs));
+        retryMs = MIN_RETRY_MS;
+      } catch (error) {
+        // Also check `isClosing`: when the user leaves a browser page, the client closes without a call of `close()`.
+        if (this.#isStopped || core.isClosing) return void this.stop();
+        if (tick === this.#settled) this.#reviewAt = 0;
+        else if (!isTransient(error) && reported !== tick) {
+          reported = tick;
+          this.#report({ error, tick, what: 'cannot start, and will be tried again' });
+        }
+        await this.#sleep(tick, retryMs);
+        retryMs = Math.min(2 * retryMs, MAX_RETRY_MS);
+      }
+    }
+  }
+
+  /** Resolves at the tick after `tick`, or earlier: after `maxMs`, on `stop()`, or when the wall clock jumps. */
+  #sleep(tick: number, maxMs: number): Promise<void> | undefined {
+    if (this.#isStopped) return undefined;
+    const { timers } = this.#schedule.core;
+    const { monotonicMs, wallMs } = timers.now();
+    return new Promise((resolve) => {
+      const alarm = new Alarm(() => resolve());
+      timers.leases.add(alarm, monotonicMs + Math.max(1, Math.min(maxMs, this.#schedule.times.next(tick) - wallMs)));
+      timers.wakeAt(alarm.dueMs);
+      this.#wake = () => {
+        timers.leases.remove(alarm);
+        resolve();
+      };
+    });
+  }
+
+  /** Takes a turn for whatever is due, unless `tick` has finished. Resolves with false if `tick` needs another turn. */
+  async #contend(tick: number, mustWait?: true): Promise<boolean> {
+    const isSettled = await this.#takeTurn(tick, mustWait, async (turn) => {
+      const { situation } = turn;
+      const decision = decide(situation);
+      this.#recordedIn = this.#clusterId;
+      if (decision === undefined) {
+        if (!isNoteCurrent(situation)) turn.announce();
+        return true;
+      }
+      // Announcing takes a turn of its own, because a node of 0.4 reserves room for a turn's first four records. It is
+      // tried once, so that a refused note does not hold up the tick.
+      const needsNotes = ownNote(situation) === undefined || gapOf(situation) !== undefined;
+      if (needsNotes && this.#announcedFor !== tick) {
+        this.#announcedFor = tick;
+        turn.announce();
+        return false;
+      }
+      this.#announcedFor = undefined;
+      return (await turn.carryOut(decision)) && decision.scheduledAt === tick;
+    });
+    return isSettled ?? true;
+  }
+
+  /** Stands by for an unfinished tick, which may be of another pattern, and brings the `exists` note up to date. */
+  async #review(): Promise<void> {
+    const situation = this.#observe(await this.#schedule.inspect(this.name));
+    const clusterId = this.#clusterId;
+    const unfinished = unfinishedTick(situation.ticks, situation.nowMs);
+    if (unfinished !== undefined) await this.#resume(unfinished.scheduledAt);
+    const staysForgotten = situation.isForgotten && clusterId === this.#recordedIn;
+    if (!staysForgotten && !isNoteCurrent(situation))
+      await this.#takeTurn('notes', undefined, async (turn) => {
+        if (!isNoteCurrent(turn.situation)) turn.announce();
+      });
+    this.#recordedIn = clusterId;
+  }
+
+  async #resume(tick: number, mustWait?: true): Promise<void> {
+    while (!(await this.#contend(tick, mustWait)));
+  }
+
+  async #runNow(): Promise<unknown> {
+    for (let resumed: number | undefined; ; ) {
+      const result = await this.#takeTurn('runNow', true, async (turn) => {
+        const { ticks, times, nowMs } = turn.situation;
+        const latest = times.latest(nowMs);
+        const first = unfinishedTick(ticks, nowMs)?.scheduledAt ?? latest;
+        if (first !== latest && first !== resumed) return first;
+        if (gapOf(turn.situation) !== undefined) turn.announce();
+        return turn.runNow(latest);
+      });
+      if (typeof result !== 'number') {
+        if (result?.outcome === 'succeeded') return result.value;
+        throw result?.error;
+      }
+      await this.#resume(result, true);
+      resumed = result;
+    }
+  }
+
+  /**
+   * Acquires the lock, reads the records, and calls `action`. If `purpose` is a tick, resolves with undefined instead as
+   * soon as that tick has finished. Rejects after `stop()`.
+   */
+  async #takeTurn<Value>(
+    purpose: number | 'runNow' | 'notes',
+    mustWait: true | undefined,
+    action: (turn: Turn) => Promise<Value>,
+  ): Promise<Value | undefined> {
+    const { core, acquiring, sections, inspect, name, maxHoldMs } = this.#schedule;
+    const { signal } = this.#stopping;
+    signal.throwIfAborted();
+    const isTick = typeof purpose === 'number';
+    const metadata = {
+      [HOLD_METADATA.purpose]: isTick ? 'tick' : purpose,
+      ...(maxHoldMs !== undefined && { [HOLD_METADATA.maxHold]: String(maxHoldMs) }),
+    };
+    // A waiting request would keep the process alive, so after `client.unref()` the loop polls instead of waiting.
+    const wait = (mustWait ?? !core.isUnreferenced) ? Number.POSITIVE_INFINITY : 0;
+    let queued: { readonly session: number; readonly at: number } | undefined;
+    const onWaiting = (): void => {
+      if (queued?.session !== core.session.id) queued = { session: core.session.id, at: this.#nowMs };
+    };
+    const job = isTick ? { onceKey: tickKey(purpose, { type: 'finished' }) } : undefined;
+    const lock = await acquiring.acquire(LOCK, name, { wait, signal, metadata }, job, { onWaiting });
+    if (lock === undefined) return undefined;
+    this.#locks.add(lock);
+    let turn: Turn | undefined;
+    try {
+      return await sections.within(lock, async () => {
+        checkLevel(core);
+        const info = await inspect(name);
+        signal.throwIfAborted();
+        const situation = {
+          ...this.#observe(info),
+          queuedAt: queued?.session === lock.session ? queued.at : undefined,
+        };
+        turn = new Turn(this.#schedule, lock, info, situation, this.#existsKey);
+        return action(turn);
+      });
+    } finally {
+      this.#locks.delete(lock);
+      this.#existsKey = turn?.existsKey ?? this.#existsKey;
+      turn?.end();
+      // Report a failure only after it is recorded and the lock is released, because `onError` may exit the process.
+      if (turn?.failure !== undefined) this.#report(turn.failure);
+    }
+  }
+
+  /** Parses the records, and sets the time of the next review. */
+  #observe(info: NameInfo): Situation {
+    const { times, catchUpMs, warn } = this.#schedule;
+    const [nowMs, tickAtStart, settled] = [this.#nowMs, this.#tickAtStart, this.#settled];
+    const situation = { ...historyOf(info), nowMs, times, catchUpMs, tickAtStart, settled };
+    this.#rival = rivalOf(situation, this.#rival);
+    if (this.#rival?.lateTick !== undefined)
+      warn(
+        'LOCKD_SCHEDULE_MISMATCH',
+        `has the pattern "${times.text}" here, but another instance ran ${iso(this.#rival.lateTick)} with a different pattern or time zone. The job runs at the times of both: give all instances the same pattern and \`timeZone\``,
+      );
+    // The note of a yearly schedule cannot be kept for long enough at once.
+    const isNoteShort = listedForMs(times.next(nowMs), nowMs) > LIMITS.maxKeepMs;
+    const renewAt = isNoteShort ? nowMs + LIMITS.maxKeepMs / 12 : Number.POSITIVE_INFINITY;
+    this.#reviewAt = Math.min(renewAt, this.#rival?.reviewAt ?? renewAt);
+    return situation;
+  }
+
+  #report({ error, tick, what }: NonNullable<Turn['failure']>): void {
+    const { name, onError } = this.#schedule;
+    const subject = `the tick ${iso(tick)} of the schedule ${JSON.stringify(name)}`;
+    if (onError === undefined) return warnOfError(`${subject} ${what} (set \`onError\` to handle this)`, error);
+    new Promise((resolve) => resolve(onError(error, { name, scheduledAt: dateOf(tick) }))).catch((thrown: unknown) =>
+      warnOfError(`\`onError\` threw for ${subject}`, thrown),
+    );
+  }
+}
+
+/**
+ * Throws LOCKD_UNSUPPORTED below cluster level 3, where `inspect` does not return the records of finished jobs. Does
+ * nothing while the level is unknown.
+ */
+export function checkLevel(core: ClientCore): void {
+  const error = core.calls.levelError([3, '`schedule`']);
+  if (error !== undefined) throw error;
+}
+
+function isTransient(error: unknown): boolean {
+  if (!(error instanceof LockdError)) return false;
+  return LOSSES.includes(error.code) || (error.retryable && error.code !== 'LOCKD_OVERLOADED');
+}

@@ -1,0 +1,281 @@
+import { countAsHandled } from '../errors/deferred.ts';
+import { LockdError } from '../errors/errors.ts';
+import {
+  type ExistsNote,
+  LIMITS,
+  type NameInfo,
+  noteKey,
+  notesOf,
+  RETIRED_KEEP_MS,
+  type ScheduleNote,
+  type TickRecord,
+  tickKey,
+} from '../protocol/index.ts';
+import { dateOf } from '../time/clock.ts';
+import { checkName } from './checks.ts';
+import type { HeldLock } from './held-lock.ts';
+import {
+  DAY_MS,
+  type Decision,
+  existsNoteOf,
+  gapOf,
+  listedForMs,
+  MAX_CRASHES,
+  MINUTE_MS,
+  mayHaveLostTick,
+  type Situation,
+} from './schedule-plan.ts';
+import { type RunResult, runFunction, type Schedule } from './schedule-run.ts';
+
+/** How often a run that does not end renews the `exists` note, which lasts a week. */
+const RENEW_MS = 6 * DAY_MS;
+
+/** One hold of a schedule's lock, during which an instance carries out a decision and writes its records. */
+export class Turn {
+  readonly situation: Situation;
+  /** What `onError` must get once the lock is released. */
+  failure: { readonly error: unknown; readonly tick: number; readonly what: string } | undefined;
+  /** The key of the `exists` note, as far as this instance knows. */
+  existsKey: string | undefined;
+  readonly #schedule: Schedule;
+  readonly #lock: HeldLock;
+  readonly #info: NameInfo;
+  readonly #ended = new AbortController();
+  #note: ExistsNote;
+
+  /** `existsKey` is that of the previous turn. It is needed if ticks of 0.4 have pushed the note out of `info`. */
+  constructor(schedule: Schedule, lock: HeldLock, info: NameInfo, situation: Situation, existsKey: string | undefined) {
+    this.#schedule = schedule;
+    this.#lock = lock;
+    this.#info = info;
+    this.situation = situation;
+    this.existsKey = situation.exists?.key ?? existsKey;
+    this.#note = existsNoteOf(situation);
+  }
+
+  /** Call after the release. A note that the node has refused is then no longer resent. */
+  end(): void {
+    this.#ended.abort(null);
+  }
+
+  /** Records that the schedule exists, and reports the ticks that nobody ran. */
+  announce(): void {
+    const { core, times, warn } = this.#schedule;
+    const gap = gapOf(this.situation);
+    if (gap !== undefined) {
+      this.#writeNote(noteKey(gap), Math.max(DAY_MS, this.#keepMs(gap.last)));
+      warn(
+        'LOCKD_SCHEDULE_GAP',
+        `did not run its ticks from ${iso(gap.first)} to ${iso(gap.last)}, because no instance was running or could get its lock. Only the latest tick is made up: check whether the job has work left from that period`,
+      );
+    }
+    if (mayHaveLostTick(this.situation, core.connector.link?.welcome ?? {}))
+      warn(
+        'LOCKD_SCHEDULE_NEW_CLUSTER',
+        `has no records, because the cluster was created after the tick ${iso(times.latest(this.situation.nowMs))}. An earlier cluster may have left that tick unfinished. It does not run now: check its result, and call runNow() if it is missing`,
+      );
+    this.#noteExists({});
+  }
+
+  /** Resolves with false if the run was interrupted. Rejects if the lock is lost. */
+  async carryOut(decision: Decision): Promise<boolean> {
+    if (decision.type === 'run') return this.#run(decision);
+    const tick = decision.scheduledAt;
+    if (decision.type === 'missed') {
+      const next = this.#schedule.times.next(tick);
+      await this.#record(tick, { type: 'missed', next });
+      this.#noteExists({ next, failing: tick });
+      const message = `no instance could start this tick within \`catchUp\`, so it does not run: to make it up, call runNow() or schedule the job with a longer \`catchUp\` before its next tick`;
+      const error = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: false, outcome: 'not-applied' });
+      this.failure = { error, tick, what: 'was missed' };
+    } else {
+      const message = `${MAX_CRASHES} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
+      const error = new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' });
+      this.failure = { error, tick, what: 'has failed' };
+      await this.#record(tick, { type: 'crashed' }, { type: 'finished' });
+      this.#noteExists({ ended: tick, attempt: decision.attempt, ms: undefined, failing: tick });
+    }
+    return true;
+  }
+
+  async #run({ scheduledAt: tick, attempt, next }: Extract<Decision, { type: 'run' }>): Promise<boolean> {
+    const { shutdown, times } = this.#schedule;
+    // `close()` and `maxHold` record their outcome at once, because the function may never return. The first one counts.
+    let early: Promise<void> | undefined;
+    const interrupt = (): void => {
+      if (early !== undefined) return;
+      early = this.#record(tick, { type: 'interrupted', attempt });
+      // The ticks that were due during this run are no gap.
+      if (times.latest(this.#nowMs) > startedAt) this.#noteExists({ next: times.next(this.#nowMs) });
+    };
+    const fail = (): void => {
+      early ??= this.#record(tick, { type: 'failed' }, { type: 'finished' });
+    };
+    let startedAt = Number.POSITIVE_INFINITY;
+    let result: RunResult;
+    shutdown.beforeAbort.add(interrupt);
+    try {
+      await this.#record(tick, { type: 'started', attempt, next, ...this.#place });
+      startedAt = Math.max(tick, this.#nowMs);
+      const unwatch = this.#watch(tick);
+      result = await runFunction(this.#schedule, this.#lock, { scheduledAt: tick, isRunNow: false, onLimit: fail });
+      unwatch();
+    } finally {
+      shutdown.beforeAbort.delete(interrupt);
+    }
+
+    const { outcome, error, durationMs } = result;
+    if (outcome === 'interrupted') {
+      interrupt();
+      await early;
+      return false;
+    }
+    const hasSucceeded = outcome === 'succeeded';
+    if (!hasSucceeded) {
+      this.failure = { error, tick, what: 'has failed' };
+      fail();
+    } else if (early !== undefined) {
+      // Records of one log entry lose their order in a snapshot, and `interrupted` after the end would repeat the tick.
+      await early;
+    }
+    const ended = hasSucceeded ? this.#record(tick, { type: 'finished' }) : early;
+    const latest = times.latest(this.#nowMs);
+    const skipped = latest > startedAt && this.#record(latest, { type: 'skipped', next: times.next(latest) });
+    this.#noteExists({
+      next: this.#nextAfter(skipped === false ? tick : latest),
+      ended: tick,
+      attempt,
+      ms: durationMs,
+      failing: hasSucceeded ? undefined : tick,
+    });
+    await ended;
+    await skipped;
+    return true;
+  }
+
+  /** Runs the function for `tick`, and records only a success. */
+  async runNow(tick: number): Promise<RunResult> {
+    const result = await runFunction(this.#schedule, this.#lock, { scheduledAt: tick, isRunNow: true });
+    if (result.outcome !== 'succeeded') return result;
+    const isFinished = this.#info.completions?.some(({ key }) => key === tickKey(tick, { type: 'finished' }));
+    if (isFinished !== true) await this.#record(tick, { type: 'finished' });
+    const key = noteKey({ type: 'ran-now', tick, ms: result.durationMs, ...this.#place });
+    this.#replace(
+      this.#keysOf((note) => note.type === 'ran-now' && note.tick === tick),
+      key,
+      this.#keepMs(tick),
+    );
+    const run = this.situation.ticks.find(({ scheduledAt }) => scheduledAt === tick)?.runs[0];
+    this.#noteExists({
+      next: this.#nextAfter(tick),
+      failing: undefined,
+      ...(isFinished !== true && run !== undefined && { ended: tick, attempt: run.attempt, ms: undefined }),
+    });
+    return result;
+  }
+
+  /** Warns if the run outlasts the next tick, and keeps the schedule listed. Returns a function that ends both. */
+  #watch(tick: number): () => void {
+    const { core, times, maxHoldMs, warn } = this.#schedule;
+    const next = times.next(this.#nowMs);
+    const warnIfLong = (): void => {
+      if (maxHoldMs === undefined && this.#nowMs >= next)
+        warn(
+          'LOCKD_SCHEDULE_LONG_RUN',
+          `skips ticks, because its run of ${iso(tick)} has outlasted the next one. A run that hangs stops the job on every instance: set \`maxHold\` to the longest time that a run may take`,
+        );
+    };
+    let cancel: (() => void) | undefined;
+    const wait = (): void => {
+      const restMs = next - this.#nowMs;
+      const check = (): void => {
+        if (cancel === undefined || core.isClosing) return;
+        if (restMs <= 0) this.#noteExists({});
+        warnIfLong();
+        wait();
+      };
+      cancel = core.timers.lastingAlarmIn(restMs > 0 ? Math.min(Math.ceil(restMs), RENEW_MS) : RENEW_MS, check, false);
+    };
+    wait();
+    return () => {
+      cancel?.();
+      cancel = undefined;
+      // The alarm cannot fire during a function that blocks the event loop.
+      if (this.#lock.held) warnIfLong();
+    };
+  }
+
+  get #nowMs(): number {
+    return this.#schedule.core.timers.now().wallMs;
+  }
+
+  get #place(): { readonly pid: number | undefined; readonly host: string | undefined } {
+    const { pid, host } = this.#info.holders[0]?.identity ?? {};
+    return { pid, host };
+  }
+
+  #nextAfter(tick: number): number {
+    return Math.max(this.#note.next, this.#schedule.times.next(tick));
+  }
+
+  /** Writes records of a tick, in order. Rejects if the lock is lost. The result may be awaited later. */
+  #record(tick: number, ...records: readonly TickRecord[]): Promise<void> {
+    const write = async (): Promise<void> => {
+      this.#lock.assertHeld();
+      await Promise.all(records.map((record) => this.#complete(tickKey(tick, record), this.#keepMs(tick))));
+    };
+    const written = write();
+    countAsHandled(written);
+    return written;
+  }
+
+  /** Records last 100 intervals. A tick's end must also outlast its start, which a rarer pattern may have recorded. */
+  #keepMs(tick: number): number {
+    const prefix = tickKey(tick, { type: 'finished' });
+    const earlier = (this.#info.completions ?? []).flatMap(({ key, restMs }) => (key.startsWith(prefix) ? restMs : []));
+    return Math.max(100 * (this.#schedule.times.next(tick) - tick), 2 * MINUTE_MS, ...earlier);
+  }
+
+  #noteExists(changes: Partial<ExistsNote>): void {
+    if (!this.#lock.held) return;
+    this.#note = { ...this.#note, ...changes };
+    const key = noteKey(this.#note);
+    const earlier = [this.existsKey ?? key, ...this.#keysOf(({ type }) => type === 'exists' || type === 'forgotten')];
+    // With the margin, an instance whose clock is slow does not find the note too short.
+    this.#replace(earlier, key, listedForMs(this.#note.next, this.#nowMs) + MINUTE_MS);
+    this.existsKey = key;
+  }
+
+  #keysOf(matches: (note: ScheduleNote) => boolean): string[] {
+    return notesOf(this.#info).flatMap((note) => (matches(note) ? note.key : []));
+  }
+
+  #replace(earlier: readonly string[], key: string, keepMs: number): void {
+    for (const old of new Set(earlier)) if (old !== key) this.#writeNote(old, RETIRED_KEEP_MS);
+    this.#writeNote(key, keepMs);
+  }
+
+  /** Nothing waits for a note, so that a refused one delays no tick. The release is sent after it. */
+  #writeNote(key: string, keepMs: number): void {
+    if (!this.#lock.held) return;
+    const { core, warn } = this.#schedule;
+    const { signal } = this.#ended;
+    this.#complete(key, keepMs, signal).catch((error: unknown) => {
+      const isRefused = error instanceof LockdError ? error.code === 'LOCKD_LIMIT' : !core.isClosing;
+      if (isRefused)
+        warn(
+          'LOCKD_SCHEDULE_UNRECORDED',
+          'may be missing or out of date in lockd schedules, because the cluster is full or did not confirm a record. The next tick tries again: check lockd status',
+        );
+    });
+  }
+
+  async #complete(key: string, keepMs: number, signal?: AbortSignal): Promise<void> {
+    const fields = [this.#lock.handle, checkName(key), Math.min(keepMs, LIMITS.maxKeepMs)] as const;
+    await this.#schedule.core.calls.call('complete', fields, { signal });
+  }
+}
+
+export function iso(time: number): string {
+  return dateOf(time).toISOString();
+}

@@ -1,0 +1,56 @@
+import type { LockClient, ScheduledJob, ScheduleOptions, Tick } from '@lockd/client';
+import { notesOf, ticksOf } from '@lockd/client/protocol';
+import { TestCluster } from 'lockd/service';
+import { onTestFinished, vi } from 'vitest';
+
+export const MINUTELY = '* * * * *';
+export const DAILY = '0 3 * * *';
+const timeOf = (date: Date | number): string => new Date(date).toISOString().slice(8, 16);
+
+/** Starts a simulated cluster with two clients, at 02:59:58 on 1 March. */
+export async function setUp(level?: number) {
+  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
+  onTestFinished(() => cluster.close());
+  await cluster.setDate('2027-03-01T02:59:58Z');
+  const connect: TestCluster['connect'] = (options) => cluster.connect({ onReleaseError: () => {}, ...options });
+  const [a, b] = [await connect({ sessionTtl: '4s' }), await connect({ sessionTtl: '4s' })];
+  /** The ticks that were started, as day and time. */
+  const starts: string[] = [];
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  /** The process warnings, each as its code and its message. */
+  const warnings = (): string[] => warn.mock.calls.map(([message, options]) => `${options?.code} ${String(message)}`);
+  const errors: unknown[] = [];
+  const schedule = (
+    client: LockClient,
+    pattern: string,
+    body: (tick: Tick) => unknown = () => {},
+    options?: ScheduleOptions,
+  ): ScheduledJob =>
+    client.schedule('job', pattern, { onError: (error) => errors.push(error), ...options }, (tick) => {
+      starts.push(timeOf(tick.scheduledAt));
+      return body(tick);
+    });
+  /** Disconnects a client, as a crash of its machine does. Returns a function that reconnects it. */
+  const cutOff = (client: LockClient): (() => void) => {
+    for (const node of nodes) {
+      internet.cut(hostOf(client), node);
+      internet.cut(node, hostOf(client));
+    }
+    return () => internet.mendHost(hostOf(client));
+  };
+  const states = async (): Promise<string[]> =>
+    ticksOf(await (await connect()).inspect('job')).map(({ scheduledAt, state }) => `${timeOf(scheduledAt)} ${state}`);
+  /** Jumps to a time in March, and lets the clients open new sessions. */
+  const jumpTo = async (time: string): Promise<void> => {
+    await cluster.setDate(`2027-03-${time}Z`);
+    await cluster.advance('3s');
+  };
+  const notes = async () => notesOf(await (await connect()).inspect('job'));
+  return { warnings, notes, cluster, connect, a, b, starts, errors, schedule, cutOff, states, jumpTo };
+}
+
+export function untilAborted({ signal }: Tick): Promise<never> {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(new Error('aborted'))));
+}
+
+export const never = (): Promise<never> => new Promise(() => {});

@@ -1,0 +1,162 @@
+import { noteKey } from '@lockd/client/protocol';
+import { describe, expect, test, vi } from 'vitest';
+import { Connection } from '../../src/gateway/connection.ts';
+import { MemoryGuard } from '../../src/requests/memory-guard.ts';
+import { RecordAdmission } from '../../src/requests/record-admission.ts';
+import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
+
+const HOURLY = '0 * * * *';
+const at = (time: string): number => Date.parse(`2027-03-${time}Z`);
+
+describe('the record that a schedule exists', () => {
+  test('lets the first tick be made up, also after a change of the pattern', async () => {
+    const { cluster, a, starts, schedule, jumpTo, warnings } = await setUp();
+    for (const [pattern, restart] of [
+      [DAILY, '01T03:10'],
+      ['0 3,5 * * *', '01T05:10'],
+    ] as const) {
+      let job = schedule(a, pattern);
+      await cluster.advance(100);
+      await job.stop();
+      await jumpTo(restart);
+      job = schedule(a, pattern);
+      await cluster.advance(100);
+      await job.stop();
+    }
+    expect([starts, warnings()]).toEqual([['01T03:00', '01T05:00'], []]);
+  });
+
+  test('is the only one that restarts and ticks leave behind, and outlasts the next tick by a week', async () => {
+    const { cluster, a, starts, schedule, notes } = await setUp();
+    for (let restart = 0; restart < 15; restart++) {
+      schedule(a, '* * * * * *');
+      await cluster.advance(710);
+    }
+    expect((await a.inspect('job')).completionCount).toBe(2 * starts.length + 1);
+    const [note] = await notes();
+    expect(note).toMatchObject({ next: at('01T03:00:09'), ended: at('01T03:00:08') });
+    expect(note?.restMs).toBeGreaterThan(7 * 86_400_000);
+  });
+
+  test('is renewed before the tick of a yearly job', async () => {
+    const { cluster, a, schedule, notes, jumpTo } = await setUp();
+    schedule(a, '0 0 29 2 *');
+    await cluster.advance(100);
+    await a.resetCompletion('job', (await notes())[0]?.key as string);
+    await jumpTo('31T23:00');
+    expect(await notes()).toMatchObject([{ type: 'exists' }]);
+  });
+
+  test('replaces a note that the schedule is forgotten when an instance starts', async () => {
+    const { cluster, a, schedule, notes } = await setUp();
+    schedule(a, DAILY);
+    await cluster.advance('3s');
+    await a.once('job', { key: noteKey({ type: 'forgotten' }) }, () => {});
+    schedule(a, DAILY);
+    await cluster.advance(100);
+    expect(await notes()).toMatchObject([{ type: 'exists' }]);
+  });
+
+  test('causes a warning if it is refused, and neither stops nor repeats a tick', async () => {
+    const { cluster, a, starts, errors, schedule, notes, warnings } = await setUp();
+    const claims = vi.spyOn(RecordAdmission.prototype, 'claimReserved');
+    vi.spyOn(MemoryGuard.prototype, 'hasRoomFor').mockImplementation(
+      () => !JSON.stringify(claims.mock.lastCall).includes('lockd:schedule'),
+    );
+    schedule(a, '* * * * * *');
+    await cluster.advance('5.5s');
+    await cluster.advanceUntil(a.close());
+    claims.mock.calls.push([[] as never]);
+    expect([starts.length, errors, await notes()]).toEqual([5, [], []]);
+    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_UNRECORDED/)]);
+  });
+});
+
+test('in a Kubernetes cluster that is younger than the latest tick, the first instance warns and runs nothing', async () => {
+  const { cluster, connect, starts, errors, schedule, warnings, jumpTo } = await setUp();
+  const ofPods = { nextFamily: 'pods', succession: { family: 'pods', firstIndex: 1000 * at('01T03:05') } };
+  const send = Reflect.get(Connection.prototype, 'send');
+  vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, message) {
+    send.call(this, message[0] === 'welcome' ? ['welcome', { ...message[1], ...ofPods }] : message);
+  });
+  await jumpTo('01T03:10');
+  for (const client of [await connect(), await connect()]) schedule(client, DAILY);
+  await cluster.advance(100);
+  expect([starts, errors, warnings()]).toEqual([
+    [],
+    [],
+    [expect.stringMatching(/^LOCKD_SCHEDULE_NEW_CLUSTER .*T03:00/)],
+  ]);
+});
+
+describe('gaps', () => {
+  test.each([
+    ['finished', undefined],
+    ['interrupted', untilAborted],
+  ])('downtime after a run that was %s is recorded, and one instance warns', async (_, body) => {
+    const { cluster, connect, a, b, starts, errors, schedule, notes, warnings, jumpTo } = await setUp();
+    schedule(a, HOURLY, body);
+    await cluster.advance('3s');
+    await a.close();
+    await jumpTo('01T09:20');
+    for (const client of [b, await connect()]) schedule(client, HOURLY);
+    await cluster.advance(100);
+    expect([starts.at(-1), errors]).toEqual(['01T09:00', []]);
+    expect(await notes()).toMatchObject([{ type: 'exists' }, { first: at('01T04:00'), last: at('01T08:00') }]);
+    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_GAP .*T04:00.* to .*T08:00/)]);
+  });
+
+  test.each([
+    ['a short downtime', '*/5 * * * * *', '01T03:00:55'],
+    ['a changed pattern', MINUTELY, '01T09:20'],
+  ])('%s is no gap', async (_, pattern, restart) => {
+    const { cluster, a, b, schedule, warnings, jumpTo } = await setUp();
+    schedule(a, '*/5 * * * * *');
+    await cluster.advance('3s');
+    await a.close();
+    await jumpTo(restart);
+    schedule(b, pattern);
+    await cluster.advance(100);
+    expect(warnings()).toEqual([]);
+  });
+
+  test.each(['crashes', 'is closed'])('the ticks during a long run that %s are no gap', async (end) => {
+    const { cluster, a, b, schedule, cutOff, starts, warnings } = await setUp();
+    schedule(a, '*/5 * * * * *', untilAborted, { maxHold: '1h' });
+    if (end === 'crashes') schedule(b, '*/5 * * * * *');
+    await cluster.advance('75s');
+    if (end === 'crashes') cutOff(a);
+    else await a.close().then(() => schedule(b, '*/5 * * * * *'));
+    await cluster.advance('6s');
+    expect([starts.slice(0, 3), warnings()]).toEqual([['01T03:00', '01T03:00', '01T03:01'], []]);
+  });
+});
+
+describe('mistakes', () => {
+  test('a second pattern under one name, and an ambiguous pattern, each warn once', async () => {
+    const { a, schedule, warnings } = await setUp();
+    schedule(a, DAILY);
+    await schedule(a, DAILY).stop();
+    schedule(a, HOURLY);
+    expect(warnings()).toEqual([]);
+    for (const pattern of ['0 9 1-7 * 1', '0 9 1-7 * 2']) schedule(a, pattern);
+    expect(warnings()).toEqual([
+      expect.stringMatching(/^LOCKD_SCHEDULE_AMBIGUOUS /),
+      expect.stringMatching(/^LOCKD_SCHEDULE_REPLACED .*"0 \* \* \* \* UTC"/),
+    ]);
+  });
+
+  test.each([true, false])(
+    'instances with different zones warn unless a deploy replaces one (deploy: %s)',
+    async (isDeploy) => {
+      const { cluster, a, b, schedule, warnings, jumpTo } = await setUp();
+      schedule(a, DAILY);
+      schedule(b, DAILY, undefined, { timeZone: 'Europe/Berlin' });
+      await cluster.advance('10s');
+      expect(warnings()).toEqual([]);
+      if (isDeploy) await a.close();
+      for (const time of ['02T02:00', '02T03:00', '03T02:00']) await jumpTo(time);
+      expect(warnings()).toEqual(Array(isDeploy ? 0 : 2).fill(expect.stringMatching(/^LOCKD_SCHEDULE_MISMATCH /)));
+    },
+  );
+});
