@@ -3,7 +3,7 @@
  * locks. A job is refused when it acquires its lock, because a job whose `complete` fails would run again. The decision
  * is made before the command is proposed, because members have different heaps.
  */
-import type { Condition, CredentialUsage } from '@lockd/client/protocol';
+import { type Condition, type CredentialUsage, HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../lock-table/commands/definitions.ts';
@@ -35,6 +35,13 @@ const SHARE_FACTOR = 8;
  * twice the account's share, and half of the memory that is kept free.
  */
 const LATCH_LENIENCE = 2;
+/**
+ * A schedule's records are bounded, so its ticks may use this part of the memory and of the records that are kept free.
+ * They then keep running when other jobs have filled the table.
+ */
+const SCHEDULE_RESERVE = 1 / 2;
+/** Replaces `SHARE_FACTOR` for ticks. It covers a credential at its share after a second one has used up its own. */
+const SCHEDULE_SHARE_FACTOR = 128;
 const ORDINARY_JOB: RecordDemand = { records: 1, bytes: ORDINARY_BYTES };
 
 /** The number of job or latch records, and their bytes, that a request would add. */
@@ -42,6 +49,8 @@ export interface RecordDemand {
   /** Number of new records. 0 if the request only counts another key on an existing latch. */
   readonly records: number;
   readonly bytes: number;
+  /** Whether the request is for a tick of a schedule. */
+  readonly isTick?: boolean;
 }
 
 /** One node's view of the remaining capacity for job completion records and latches. */
@@ -71,29 +80,32 @@ export interface RecordRefusal {
 /** Returns why there is no room for `demand`, or undefined. */
 export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRefusal | undefined {
   const { stored, reserved, limit, memory, inFlight, memberCount, isLeader, account } = room;
+  const [reserve, factor] = demand.isTick === true ? [SCHEDULE_RESERVE, SCHEDULE_SHARE_FACTOR] : [0, SHARE_FACTOR];
   const usable = limit - Math.floor(limit * SPARE_SHARE);
   const free = usable - stored - reserved;
   // All members admit jobs concurrently, so each may use only an equal share of the free record capacity. The leader
   // also gets the remainder of the division.
-  const share = Math.floor(free / memberCount) + (isLeader ? free % memberCount : 0);
+  const open = free + Math.floor((limit - usable) * reserve);
+  const share = Math.floor(open / memberCount) + (isLeader ? open % memberCount : 0);
   if (demand.records > 0 && inFlight + demand.records > share) {
     const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${stored} are stored, and ${reserved + inFlight} are reserved for running and waiting jobs. Locks still work. Try again when some have expired, and use a shorter \`keep\``;
     return { cause: 'count', message };
   }
   const lenience = demand.records === 0 ? LATCH_LENIENCE : 1;
   const usedBytes = memory.tableBytes + memory.inFlightBytes + demand.bytes;
-  const restBytes = memory.budgetBytes * (1 - FREE_SHARE / lenience) - usedBytes;
+  const restBytes = memory.budgetBytes * (1 - (FREE_SHARE * (1 - reserve)) / lenience) - usedBytes;
   if (restBytes < 0) {
     const message = `the cluster refuses new jobs and latches, because the last tenth of the lock table's memory is kept for locks and sessions: ${memoryText(memory)}`;
     return { cause: 'memory', message };
   }
   if (account === undefined) return undefined;
-  if (demand.records > 0 && account.records > SHARE_FACTOR * (free - inFlight - demand.records))
+  const taken = inFlight + demand.records;
+  if (demand.records > 0 && account.records > Math.max(factor * (free - taken), SHARE_FACTOR * (open - taken)))
     return { cause: 'count', isShare: true, message: shareText('these names', 'count') };
   const freeBytes = Math.max(0, memory.budgetBytes * (1 - FREE_SHARE) - usedBytes);
   // Even if other credentials have used up the room for new records, a credential with few records can still count down
   // its existing latches.
-  return account.bytes > Math.max(SHARE_FACTOR * lenience * freeBytes, restBytes)
+  return account.bytes > Math.max(factor * lenience * freeBytes, restBytes)
     ? { cause: 'memory', isShare: true, message: shareText('these names', 'memory') }
     : undefined;
 }
@@ -179,7 +191,7 @@ export class RecordAdmission {
     const { clock, log } = this.#dependencies;
     const name = command[command[OPCODE] === OP.countDown ? COMMAND.countDown.name : COMMAND.acquire.name] as string;
     const account = this.#usedBy(name, credential, demand);
-    const refusal = recordRefusal(demand, { ...this.#room(), account });
+    const refusal = recordRefusal({ ...demand, isTick: this.#isTick(command, name) }, { ...this.#room(), account });
     if (refusal !== undefined && clock.nowMs() - this.#warnedMs >= WARN_EVERY_MS) {
       this.#warnedMs = clock.nowMs();
       log.warn('refusing new jobs and latches', {
@@ -188,6 +200,13 @@ export class RecordAdmission {
       });
     }
     return refusal;
+  }
+
+  /** A `cronJob` can have a tick's key too. A schedule of 0.4 sets no metadata, and is recognized by its records. */
+  #isTick(command: Command, name: string): boolean {
+    if (command[OPCODE] !== OP.acquire || tickRecordType(jobKeyOf(command)) !== 'finished') return false;
+    const isMarked = command[COMMAND.acquire.options]?.[OPTION.metadata].includes(HOLD_METADATA.purpose) === true;
+    return isMarked || (this.#dependencies.table.completionList(name)?.scheduleCount ?? 0) > 0;
   }
 
   /**
@@ -291,6 +310,7 @@ export class RecordAdmission {
     const request = this.#dependencies.table.requestOf(command[at.session], command[at.handle]);
     if (request?.isGranted !== true) return false;
     const key = command[at.key];
+    if (noteOf(key) !== undefined && key !== request.extra?.onceKey) return false;
     const keys = this.#completed.get(request) ?? [];
     if (keys.includes(key)) return true;
     // A scheduled job that first finishes an earlier, interrupted run spends its reserved records on that run's keys.

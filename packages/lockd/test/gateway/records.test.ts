@@ -1,6 +1,7 @@
-import { tickKey } from '@lockd/client/protocol';
+import { HOLD_METADATA, noteKey, tickKey } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
+import { recordRefusal } from '../../src/requests/record-admission.ts';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 import { Caller } from './caller.ts';
 
@@ -15,6 +16,7 @@ const RUN_KEYS = [
 ];
 /** The acquire options of the schedule's next run, which resumes the run that `RUN_KEYS` record. */
 const RUN = { onceKey: tickKey(TICK + 60_000, { type: 'finished' }) };
+const MARKED_RUN = { ...RUN, metadata: { [HOLD_METADATA.purpose]: 'tick' } };
 
 const start = (caller: Caller, name: string): unknown => caller.call('acquire', name, 0, null, { onceKey: 'key' });
 const lastError = ({ connection }: Caller) => connection.all('error').at(-1)?.slice(3, 7);
@@ -96,8 +98,20 @@ describe('when completions have filled the memory budget', () => {
     const { fixture, early } = full();
     fixture.budgets.set('n2', BUDGET / 10);
     fixture.node('n1').follow();
+    expect(early.call('complete', 1, noteKey({ type: 'forgotten' }), KEEP_MS)).toBe('LOCKD_OVERLOADED');
     for (const key of [...RUN_KEYS, ...RUN_KEYS]) expect(early.call('complete', 1, key, KEEP_MS)).toBe('ok');
     expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
+  });
+
+  test('schedules, also those of 0.4, may use half of the free tenth, but a cronJob with the same key may not', () => {
+    const { early, node } = full();
+    for (const key of RUN_KEYS) early.call('complete', 1, key, KEEP_MS);
+    early.call('release', 1);
+    expect(early.call('acquire', 'cron', 0, null, RUN)).toBe('LOCKD_OVERLOADED');
+    expect(early.call('acquire', 'nightly', 0, null, RUN)).toBe('granted');
+    const answers = Array.from({ length: 20 }, (_, job) => early.call('acquire', `new ${job}`, 0, null, MARKED_RUN));
+    expect([answers[0], answers.at(-1)]).toEqual(['granted', 'LOCKD_OVERLOADED']);
+    expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.95 * BUDGET);
   });
 
   test('a node admits new jobs again after the stored keys of completed jobs have been deleted to free memory', () => {
@@ -198,3 +212,29 @@ describe('near the limit of completions', () => {
     for (const key of RUN_KEYS) expect(caller.call('complete', 1, key, KEEP_MS)).toBe('ok');
   });
 });
+
+test.each([
+  ['the table is full', 995_000, undefined, true],
+  ['half of the spare records are used too', 997_500, undefined, false],
+  ['its credential has used up its share', 885_000, 885_000, true],
+  ['a second credential has used up its share too', 983_000, 885_000, true],
+  ['its credential would leave no room for others', 990_000, 990_000, false],
+])(
+  'if %s, a job is refused (%d records, %s of the credential), and a tick is admitted: %s',
+  (_, stored, own, isAdmitted) => {
+    const memory = { tableBytes: 0, recordBytes: 0, inFlightBytes: 0, budgetBytes: BUDGET, member: undefined };
+    const account = own === undefined ? undefined : { records: own, bytes: 0 };
+    const room = {
+      stored,
+      reserved: 0,
+      limit: 1_000_000,
+      memory,
+      inFlight: 0,
+      memberCount: 3,
+      isLeader: true,
+      account,
+    };
+    const admits = (isTick: boolean): boolean => recordRefusal({ records: 4, bytes: 1, isTick }, room) === undefined;
+    expect([admits(false), admits(true)]).toEqual([false, isAdmitted]);
+  },
+);
