@@ -165,3 +165,16 @@ test('lockd inspect and why show completed job keys and latch counts, and lockd 
   expect(await lockd('reset', 'invoices', '--latch', '-o', 'json')).toEqual([0, '{"ok":true,"name":"invoices"}\n']);
   expect(await lockd('why', 'invoices')).toEqual([0, 'invoices is free.\n']);
 });
+
+test.each([
+  [['03:00 started attempt=1', '03:00'], /runs again when an instance starts .* before the next tick/],
+  [['03:00 started attempt=1', '03:00 failed', '03:00'], /Nothing will run, .* failed.*runNow\(\)/],
+  [['03:00 started attempt=1', '03:00', '03:01 skipped'], /Nothing will run, .* later tick.*runNow\(\)/],
+  [['02:59 skipped', '03:00'], /Nothing runs now.* within catchUp/],
+  [['03:00'], /is reset\n$/],
+])('lockd reset of a tick with the records %j prints what will run', async (records, text) => {
+  const { client, lockd } = await setUp();
+  const keyOf = (record: string): string => `2020-01-01T${record.slice(0, 5)}:00.000Z${record.slice(5)}`;
+  for (const record of records) await client.once('job', { key: keyOf(record) }, () => {});
+  expect(await lockd('reset', 'job', '--key', keyOf('03:00'))).toEqual([0, expect.stringMatching(text)]);
+});
