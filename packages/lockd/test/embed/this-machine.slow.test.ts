@@ -369,3 +369,16 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(warnings).toEqual([expect.stringContaining('"blog" shares its locks and `once` records with "shop"')]);
   });
 });
+
+test('one prefixed name that is scheduled on two clients of a process causes one warning', async () => {
+  const [first, second, prefixed] = [await embed(), await embed(), await embed({ prefix: 'a:' })];
+  const schedule = (client: EmbeddedClient, name: string) => client.schedule(name, '@yearly', () => {});
+  const duplicates = (): string[] => warnings.filter((warning) => warning.includes('two clients'));
+  await schedule(second, 'a:job').stop();
+  for (const client of [first, first, prefixed]) schedule(client, 'a:job');
+  expect(duplicates()).toEqual([]);
+  schedule(prefixed, 'job');
+  expect(duplicates()).toEqual([expect.stringContaining('"a:job"')]);
+  schedule(second, 'a:job');
+  expect(duplicates()).toHaveLength(1);
+});
