@@ -23,6 +23,7 @@ declare module 'croner';
 declare module 'node-cron';
 declare module 'node-schedule';
 declare module 'redlock';
+declare module 'p-retry';
 declare module 'https-proxy-agent';
 declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;

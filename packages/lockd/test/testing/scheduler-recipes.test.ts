@@ -6,7 +6,7 @@ import type { LockClient } from '@lockd/client';
 import { testCluster } from 'lockd/testing';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 
-const PAGE = readFileSync(new URL('../../../../docs/guides/scheduled-jobs.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../../docs/guides/other-schedulers.md', import.meta.url), 'utf8');
 const SNIPPETS = [...PAGE.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code]) => code as string);
 /**
  * Two scheduled times of the recipes, which run at midnight in London on the first of each month. In UTC, both fall in
