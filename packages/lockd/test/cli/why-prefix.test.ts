@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { HotNames } from '../../src/diagnostics/hot-names.ts';
 import { directory } from '../diagnostics/activity-fixture.ts';
 import { accessText, tokenOf } from '../security/access-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
@@ -21,7 +22,10 @@ test('lockd why suggests the prefixed names of an unused name, as far as the cre
   expect((await why('released')).stdout).toContain('Did you mean billing/released?');
   expect((await why('unknown')).stdout).toBe('unknown is free.\n');
 
-  // These fill the first page of the search, and the rows of `top`.
+  // Keep the following locks out of `top`, as if they had been granted long ago.
+  const granted = vi.spyOn(HotNames.prototype, 'granted').mockReturnValue();
+  onTestFinished(() => granted.mockRestore());
+  // These fill the first page of the search.
   await client.acquireAll(Array.from({ length: 1000 }, (_, at) => `a/report:${at}`));
   await client.acquireAll(['billing/report', 'hidden\n/report', 'misreport']);
   expect((await why('report')).stdout).toContain(String.raw`Did you mean billing/report or "hidden\n/report"?`);

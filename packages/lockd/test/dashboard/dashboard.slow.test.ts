@@ -78,8 +78,9 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await web1.withLock(HOT, () => sleepOn(clock, 2500));
     await web2.acquire(HOT);
     await sleep(1500);
-    await worker.acquire(HOT, { steal: true, metadata: { job: 'restock' } });
-    worker.acquire('order:10007', { wait: '1h' }).catch(() => {});
+    const restock = () => worker.acquire('order:10007', { wait: '1h' });
+    worker.withLock(HOT, { steal: true, metadata: { job: 'restock' } }, restock).catch(() => {});
+    await until('the nested wait', async () => (await worker.inspect('order:10007')).waiterCount === 1);
     for (let n = 0; n < 200; n++) (n % 2 === 0 ? web1 : web2).acquire(HOT, { wait: '1h' }).catch(() => {});
     if (SCREENSHOTS !== undefined) {
       for (let n = 0; n < 40; n++) keepBusy(n % 2 === 0 ? web1 : web2, 'invoice:numbering', 100, 1500);
