@@ -11,16 +11,16 @@ const HOUR_MS = 3_600_000;
 const keys = new ScheduleKeys(Math.floor(Date.now() / 1000) * 1000 - 6 * HOUR_MS, 24 * HOUR_MS);
 let cluster: TestNodes;
 let client: LockClient;
-let endpoints: string;
+let endpoint: string;
 
-const lockd = (...args: string[]) => runMain(...args, '--endpoints', endpoints);
+const lockd = (...args: string[]) => runMain(...args, '--endpoints', endpoint);
 const record = (name: string, ...records: string[]) =>
   Promise.all(records.map((key) => client.once(name, { key }, () => {})));
 
 beforeAll(async () => {
   cluster = await TestNodes.start(1);
-  endpoints = (await cluster.leader()).clientUrl;
-  client = await connect({ endpoints });
+  endpoint = (await cluster.leader()).clientUrl;
+  client = await connect({ endpoints: [endpoint] });
   await until('level 3', async () => (await client.status()).level === 3);
   await record('a/good', ...keys.run(0), keys.exists(1, { ended: keys.at(0), attempt: 1, ms: 1500 }));
   await record('a/mail', ...keys.run(-1), ...keys.run(0, 'failed', 'web-2'));
@@ -98,7 +98,7 @@ test('lockd schedules forget refuses an unknown name and a held lock', async () 
 test('listSchedules() reads every page, sorts across pages, and applies the prefix of its client', async () => {
   const names = Array.from({ length: 201 }, (_, number) => `${100 + number}\ud800`);
   await Promise.all(names.map((name, at) => record(`team/${name}`, keys.exists(at === 200 ? 0 : 1))));
-  await using team = await connect({ endpoints, prefix: 'team/' });
+  await using team = await connect({ endpoints: [endpoint], prefix: 'team/' });
   expect((await team.listSchedules()).map(({ name }) => name)).toEqual([names.pop(), ...names]);
   await expect(team.listSchedules({ timeout: 1 } as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
 });

@@ -157,7 +157,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
       { bin: release.bin },
     );
     onTestFinished(() => old.stop().then(() => release.remove()));
-    await using own = await connect({ endpoints: address, connectTimeout: '60s' });
+    await using own = await connect({ endpoints: [address], connectTimeout: '60s' });
     let disconnects = 0;
     own.on('disconnected', () => disconnects++);
     await expect(own.listSchedules()).rejects.toMatchObject({ code: 'LOCKD_UNSUPPORTED' });
