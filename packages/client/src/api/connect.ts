@@ -104,6 +104,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       // A custom `clock` indicates a simulation, which must not depend on the real host name or process ID.
       identity: options.identity === false || options.clock !== undefined ? undefined : ownIdentity(),
       connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
+      hasDefaultConnectTimeout: options.connectTimeout === undefined,
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),
       releaseTimeoutMs: bound(options.releaseTimeout, '`releaseTimeout`', 5000),
       maxPending: options.maxPending ?? 100_000,

@@ -69,12 +69,12 @@ export async function askUntilAnswered<Result>(
 export async function withinWait(
   timers: Pick<TimerQueue, 'now'>,
   options: { readonly wait?: Duration | undefined; readonly signal?: AbortSignal | undefined } | undefined,
-  ask: (wait: Duration) => Promise<unknown>,
+  ask: (wait: Duration | undefined) => Promise<unknown>,
 ): Promise<void> {
   const wait = options?.wait ?? DEFAULT_WAIT_MS;
   const waitMs = checkWait(wait);
   const untilMs = timers.now().monotonicMs + waitMs;
-  for (let restOfWait = wait; ; ) {
+  for (let restOfWait = options?.wait ?? undefined; ; ) {
     try {
       await ask(restOfWait);
       return;

@@ -119,6 +119,7 @@ export class KeyedLocks {
     const leaseMs = checkKeyedLease(options.lease);
     const wait = options.wait ?? DEFAULT_WAIT_MS;
     const waitMs = wait === Number.POSITIVE_INFINITY ? wait : checkWait(wait);
+    const extension = options.wait === undefined ? core.startupPause.extension() : undefined;
     const signal = checkSignal(options.signal);
     const { mode, metadata, permits } = options;
     if (permits !== undefined) checkLimit(permits);
@@ -134,6 +135,7 @@ export class KeyedLocks {
         {
           names: wireName,
           waitMs,
+          extension,
           signal,
           // Delay a retry until the background release of the same key has finished. Otherwise that release could free
           // the lock that the retry has just returned to the caller.

@@ -25,6 +25,8 @@ export interface CallSpec extends CallBounds {
    * For a keyed acquire, how long it waits for the lock, and so how long the node may take to respond. May be infinite.
    */
   readonly waitMs?: number;
+  /** Returns by how much the client's `StartupPause` has extended a default wait. */
+  readonly extension?: (() => number) | undefined;
   /** Whether the call is a background cleanup that no caller awaits. Such a call does not keep the process alive. */
   readonly isCleanup?: boolean;
   /**
@@ -146,4 +148,9 @@ export class CallOperation extends Operation {
 export function messageOf(call: Call, header: readonly number[]): ClientMessage {
   // The cast is safe, because the signature of `CallPipeline.call` checks the fields against the request type.
   return [call.type, ...header, ...(call.request(call.sentWaitMs) as readonly unknown[])] as unknown as ClientMessage;
+}
+
+/** Returns how long a keyed acquire may wait in total, and 0 for other calls. */
+export function waitOf({ spec }: Call): number {
+  return (spec.waitMs ?? 0) + (spec.extension?.() ?? 0);
 }

@@ -1,6 +1,6 @@
 import type { ClientMessage } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
-import { type Call, messageOf } from './call.ts';
+import { type Call, messageOf, waitOf } from './call.ts';
 
 /**
  * At most this many reads are sent and unanswered. A node refuses to open a session once the connection's sessions and
@@ -123,7 +123,7 @@ export class PendingRequests {
   }
 
   #nextRequest(call: Call, nowMs: number): ClientMessage {
-    const { waitMs = 0 } = call.spec;
+    const waitMs = waitOf(call);
     const restMs = waitMs === 0 ? 0 : Math.max(1, Math.ceil(call.startMs + waitMs - nowMs));
     this.forget(call);
     call.id = this.#host.nextId();

@@ -14,7 +14,8 @@ import {
 import { LIMITS, type Outcome } from '../protocol/index.ts';
 import { isWorthRetrying } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
-import { type Call, CallOperation, type CallResult, type CallSpec, outcomeOf } from './call.ts';
+import type { Instant } from '../time/clock.ts';
+import { type Call, CallOperation, type CallResult, type CallSpec, outcomeOf, waitOf } from './call.ts';
 import { PendingRequests, type RequestsHost } from './pending-requests.ts';
 import { type Barrier, PendingWrites, type WireNames } from './pending-writes.ts';
 import {
@@ -205,8 +206,7 @@ export class CallPipeline {
     this.#pending.add(call);
     this.#count(call, 1);
     const timeoutMs = this.#timeoutOf(call);
-    if (Number.isFinite(timeoutMs))
-      call.deadline = timers.alarmIn(timeoutMs, now, () => this.#timeOut(call, timeoutMs));
+    if (Number.isFinite(timeoutMs)) this.#setDeadline(call, timeoutMs, now);
     if (spec.signal?.aborted === true) this.#abort(call);
     else if (spec.signal !== undefined) onAbort(spec.signal, call);
     if (this.#host.isClosing && policy.close === 'await') this.#finishBeforeClose(call);
@@ -251,6 +251,15 @@ export class CallPipeline {
   #count({ policy, spec }: Call, change: 1 | -1): void {
     this.#counts.set(policy.counts, this.#countOf(policy) + change);
     if (spec.isCleanup === true) this.#cleanupCount += change;
+  }
+
+  #setDeadline(call: Call, timeoutMs: number, now: Instant, extendedMs = 0): void {
+    const delayMs = call.startMs - now.monotonicMs + timeoutMs + extendedMs;
+    call.deadline = this.#host.timers.alarmIn(delayMs, now, (due) => {
+      const extensionMs = call.spec.extension?.() ?? 0;
+      if (extensionMs > extendedMs) this.#setDeadline(call, timeoutMs, due, extensionMs);
+      else this.#timeOut(call, timeoutMs + extendedMs);
+    });
   }
 
   #timeoutOf({ policy, spec }: Call): number {
@@ -542,11 +551,11 @@ function repeatOf({ policy, spec }: Call): CallPolicy['repeat'] {
 }
 
 function isRepeatedAfter(call: Call, refusal: Refusal): boolean {
-  const { policy, spec } = call;
+  const { policy } = call;
   if (policy.lane === 'watch') return refusal.retryable;
   // A long wait is split into several shorter requests. Retry if this request has timed out but the whole wait has not.
   if (refusal.code === 'LOCKD_BUSY')
-    return call.sentWaitMs > 0 && call.sentMs + call.sentWaitMs < call.startMs + (spec.waitMs ?? 0) - 1;
+    return call.sentWaitMs > 0 && call.sentMs + call.sentWaitMs < call.startMs + waitOf(call) - 1;
   // An acquire that exceeds a quota fails immediately. But if an earlier attempt of this acquire may already be in the
   // lock's wait queue, retry instead, so that the acquire keeps its place there.
   if (refusal.code === 'LOCKD_OVERLOADED' && policy.failsAtOverload === true && call.uncertainCount === 0) return false;

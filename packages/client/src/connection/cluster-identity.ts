@@ -24,8 +24,10 @@ export class ClusterIdentity {
   #lostIndex: number | undefined;
   /** The cluster IDs of endpoints that belong to other clusters. */
   readonly #foreignEndpoints = new Map<string, string>();
+  readonly #isEmbedded: boolean;
 
-  constructor(wanted: string | undefined) {
+  constructor(wanted: string | undefined, isEmbedded = false) {
+    this.#isEmbedded = isEmbedded;
     this.#wanted = wanted;
   }
 
@@ -53,7 +55,10 @@ export class ClusterIdentity {
    */
   get rollback(): string | undefined {
     if (this.#lostIndex === undefined) return undefined;
-    return `this cluster runs with an older copy of its data, or was bootstrapped again: it lacks log entry ${this.#lostIndex}, which this client has seen, so it would reissue fencing tokens. An operator must start a new cluster with lockd recover --successor. If an embedded cluster has set a copied disk aside, restart this process instead`;
+    const remedy = this.#isEmbedded
+      ? 'A data directory was restored or copied. Check the resources that the locks protect, and restart this process'
+      : 'An operator must start a new cluster with lockd recover --successor. If an embedded cluster has set a copied disk aside, restart this process instead';
+    return `this cluster runs with an older copy of its data, or was bootstrapped again: it lacks log entry ${this.#lostIndex}, which this client has seen, so it would reissue fencing tokens. ${remedy}`;
   }
 
   /**

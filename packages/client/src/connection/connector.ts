@@ -126,14 +126,19 @@ export class Connector implements LinkOwner {
     owner: ConnectorOwner,
     options: ConnectorOptions,
     routing: LeaderRouting,
-    parts: { readonly timers: TimerQueue; readonly transport: Transport; readonly random: () => number },
+    parts: {
+      readonly timers: TimerQueue;
+      readonly transport: Transport;
+      readonly random: () => number;
+      readonly isEmbedded?: boolean;
+    },
   ) {
     this.#owner = owner;
     this.#options = options;
     this.#routing = routing;
     this.#timers = parts.timers;
     this.#transport = parts.transport;
-    this.#identity = new ClusterIdentity(options.clusterId);
+    this.#identity = new ClusterIdentity(options.clusterId, parts.isEmbedded);
     this.#failureDetector = new FailureDetector(parts.random);
     this.#resolver = options.resolveEndpoints && new EndpointResolver(this, options.resolveEndpoints);
   }

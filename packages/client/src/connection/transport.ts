@@ -56,3 +56,15 @@ export interface ConnectionHandler {
  * losing a lock. `embed()` calls that function before it closes a client's connection.
  */
 export const MAY_MOVE: symbol = Symbol.for('lockd.mayMove');
+
+/** The property under which a transport of `embed()` has its {@link Embedding}. */
+export const EMBEDDING: symbol = Symbol.for('lockd.embedding');
+
+export interface Embedding {
+  /** Returns for how long, in total, lockd itself has kept the client from getting a session. */
+  readonly pausedMs?: (() => number) | undefined;
+}
+
+export function embeddingOf(transport: Transport): Embedding | undefined {
+  return Reflect.get(transport, EMBEDDING) as Embedding | undefined;
+}

@@ -4,7 +4,7 @@ import { ClusterIdCheck, type ClusterIdCheckOptions } from '../connection/cluste
 import { Connector, type ConnectorOptions } from '../connection/connector.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
-import type { Transport } from '../connection/transport.ts';
+import { embeddingOf, type Transport } from '../connection/transport.ts';
 import { UnrefTransport } from '../connection/unref-transport.ts';
 import { countAsHandled, Deferred, rejection, settledAs } from '../errors/deferred.ts';
 import {
@@ -34,6 +34,7 @@ import { SessionManager, type SessionManagerOptions, STALL_MS } from '../session
 import type { Clock, Instant } from '../time/clock.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { Random } from '../time/random.ts';
+import { StartupPause } from '../time/startup-pause.ts';
 import { TimerQueue } from '../time/timer-queue.ts';
 import { IncomingMessages } from './incoming-messages.ts';
 
@@ -46,6 +47,7 @@ export interface CoreOptions
   /** The endpoints as error messages show them. */
   readonly endpointsText: string;
   readonly connectTimeoutMs: number;
+  readonly hasDefaultConnectTimeout?: boolean;
   readonly requestTimeoutMs: number;
   readonly maxPending: number;
   readonly onReleaseError: (error: unknown) => void;
@@ -72,6 +74,7 @@ export class ClientCore implements RequestHost {
   readonly isStrict: boolean;
   readonly events: Emitter;
   readonly timers: TimerQueue;
+  readonly startupPause: StartupPause;
   readonly connector: Connector;
   readonly sessions: SessionManager;
   readonly incoming: IncomingMessages;
@@ -127,6 +130,8 @@ export class ClientCore implements RequestHost {
     this.isStrict = options.isStrict;
     this.#clock = parts.clock;
     this.#transport = new UnrefTransport(parts.transport);
+    const embedding = embeddingOf(parts.transport);
+    this.startupPause = new StartupPause(embedding?.pausedMs);
     this.keepContext = parts.keepContext;
     this.random = parts.random;
     this.events = new Emitter(options.onListenerError, parts.keepContext);
@@ -137,6 +142,7 @@ export class ClientCore implements RequestHost {
       timers: this.timers,
       transport: this.#transport,
       random,
+      isEmbedded: embedding !== undefined,
     });
     this.connector.ttlMs = options.ttlMs;
     this.sessions = new SessionManager(this, options, parts.random);
@@ -162,10 +168,14 @@ export class ClientCore implements RequestHost {
   connect(): Promise<void> {
     const opening = new Deferred<void>();
     this.#opening = opening;
-    const now = this.timers.now();
-    const timeout = this.timers.alarmIn(this.#options.connectTimeoutMs, now, () => this.failOpening(this.#noSession()));
-    this.connector.start(now);
-    const done = (): void => this.timers.waits.remove(timeout);
+    const done = this.#afterConnectTimeout(
+      (delayMs, callback) => {
+        const alarm = this.timers.alarmIn(delayMs, this.timers.now(), callback);
+        return () => this.timers.waits.remove(alarm);
+      },
+      (error) => this.failOpening(error),
+    );
+    this.connector.start(this.timers.now());
     opening.promise.then(done, done);
     return opening.promise;
   }
@@ -175,16 +185,31 @@ export class ClientCore implements RequestHost {
     this.isReady = false;
     // Warn if no session opens in time. A client that only waits in an election has no call that would fail and reveal
     // a wrong address.
-    const warn = (): void => warnOf(this.#noSession(), 'The client keeps trying.');
-    if (this.isOnRealTime) this.#cancelConnectWarning = this.#clock.after(this.#options.connectTimeoutMs, warn, false);
+    if (this.isOnRealTime)
+      this.#cancelConnectWarning = this.#afterConnectTimeout(
+        (delayMs, callback) => this.#clock.after(delayMs, callback, false),
+        (error) => warnOf(error, 'The client keeps trying.'),
+      );
     this.connector.start(this.timers.now());
   }
 
-  #noSession(): LockdError {
-    const { connectTimeoutMs, endpointsText } = this.#options;
-    return this.#noAnswer(
-      `no session within ${connectTimeoutMs} ms at ${endpointsText}: ${this.connector.lastFailure}`,
-    );
+  /** Calls `onTimeout` on a timer of `after`, when `connectTimeout` has run out. Returns a function that cancels it. */
+  #afterConnectTimeout(
+    after: (delayMs: number, callback: () => void) => () => void,
+    onTimeout: (error: LockdError) => void,
+  ): () => void {
+    const { connectTimeoutMs, hasDefaultConnectTimeout, endpointsText } = this.#options;
+    const extension = hasDefaultConnectTimeout === true ? this.startupPause.extension() : undefined;
+    const onDue = (waitedMs: number): void => {
+      const timeoutMs = connectTimeoutMs + (extension?.() ?? 0);
+      if (timeoutMs > waitedMs) cancel = after(timeoutMs - waitedMs, () => onDue(timeoutMs));
+      else
+        onTimeout(
+          this.#noAnswer(`no session within ${timeoutMs} ms at ${endpointsText}: ${this.connector.lastFailure}`),
+        );
+    };
+    let cancel = after(connectTimeoutMs, () => onDue(connectTimeoutMs));
+    return () => cancel();
   }
 
   #checkReady(): void {
@@ -548,6 +573,7 @@ export class ClientCore implements RequestHost {
   // Callbacks of `IncomingMessages`.
 
   onOpened(now: Instant): void {
+    this.startupPause.end();
     this.#opening?.resolve();
     this.#opening = undefined;
     this.#cancelConnectWarning?.();

@@ -73,6 +73,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #hold: Hold | undefined;
   /** When the wait times out, on the monotonic clock. */
   #timeoutAtMs = 0;
+  /** The part of `spec.extension` that the deadlines include. */
+  #extendedMs = 0;
   /** The deadline for the server's first response (the `timeout` option), on the monotonic clock. */
   #answerUntilMs = Number.POSITIVE_INFINITY;
   /** When a wait for a lock that the caller itself holds fails as a self-deadlock, on the monotonic clock. */
@@ -479,6 +481,10 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#rejectWithTimeout('unknown', this.#blocker === undefined ? this.host.connector.silence : undefined);
       return;
     }
+    const moreMs = (this.spec.extension?.() ?? 0) - this.#extendedMs;
+    this.#extendedMs += moreMs;
+    this.#timeoutAtMs += moreMs;
+    this.#askFromMs += moreMs;
     if (this.#askFromMs <= now.monotonicMs) this.#findBlocker();
     const isUnanswered = this.#state === 'pending' && this.#answerUntilMs <= now.monotonicMs;
     const own = this.#ownLock;

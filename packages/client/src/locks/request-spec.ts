@@ -13,6 +13,8 @@ export interface RequestSpec {
   /** The name as it is sent to the server, or the names for `acquireAll`. */
   readonly wireNames: string | readonly string[];
   readonly waitMs: number;
+  /** Returns by how much the client's `StartupPause` has extended a default wait. */
+  readonly extension?: (() => number) | undefined;
   /**
    * Whether the wait is infinite. The request is then repeated after `waitMs`, so `tryAcquire` must not report that
    * timeout as a busy lock.

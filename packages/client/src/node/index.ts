@@ -1,4 +1,4 @@
 /** `@lockd/client/node`: what the SDK shares with the server and the CLI, and only Node.js can run. */
-export { MAY_MOVE } from '../connection/transport.ts';
+export { EMBEDDING, type Embedding, MAY_MOVE } from '../connection/transport.ts';
 export { addressesOf } from './dns.ts';
 export { readSecrets, type SecretTls, secretTls, takesSecretVariable, withSecureContext } from './secret.ts';
