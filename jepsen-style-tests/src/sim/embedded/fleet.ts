@@ -2,12 +2,13 @@ import type { NodeId } from '@lockd/raft';
 import { Chance, type World } from '@lockd/raft/testing';
 import type { RunParts } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';
+import type { PodSetup } from './context.ts';
 import { Dns } from './dns.ts';
 import { History } from './history.ts';
 import { Judge } from './judge.ts';
 import { Network } from './network.ts';
 import { Operator } from './operator.ts';
-import { Pod, type PodContext, type PodSetup } from './pod.ts';
+import { Pod, type PodContext } from './pod.ts';
 import { SplitMonitor } from './splits.ts';
 import { Volume } from './volume.ts';
 import { Witness } from './witness.ts';
@@ -151,7 +152,7 @@ export class Fleet {
     for (const pod of pods) this.world.in(this.chance.below(50_000), () => pod.terminate());
     // If all instances stop, none can take over the votes, so the shutdown lasts until the handover times out.
     const limitMs = pods.length < this.pods.length ? 8000 : 20_000;
-    await this.until('the instances to exit', limitMs, () => pods.every(({ process }) => !process.isAlive));
+    await this.until('the instances to exit', limitMs, () => pods.every(({ isAlive }) => !isAlive));
   }
 
   /** Waits until `cluster.settled()` would resolve on this instance, as a readiness probe does. Returns its state. */
@@ -181,11 +182,12 @@ export class Fleet {
     judge.mayShrink = false;
   }
 
-  /** Waits until each of these instances has got a lock. */
+  /** Waits until each process of these instances has got a lock. */
   expectGrants(pods: readonly Pod[]): Promise<void> {
-    const before = pods.map(({ grants }) => grants);
+    const processes = pods.flatMap(({ applications }) => applications);
+    const before = processes.map(({ grants }) => grants);
     return this.until(`grants to ${pods.map(({ host }) => host).join(', ')}`, 30_000, () =>
-      pods.every(({ grants }, at) => grants > (before[at] ?? 0)),
+      processes.every(({ grants }, at) => grants > (before[at] ?? 0)),
     );
   }
 

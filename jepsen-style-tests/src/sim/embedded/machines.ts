@@ -27,14 +27,19 @@ class Machines {
   }
 
   get stopped(): Pod[] {
-    return this.all.filter(({ process }) => !process.isAlive);
+    return this.all.filter(({ isAlive }) => !isAlive);
   }
 
   /** Starts a stopped machine again. */
   start(last: Pod): void {
     const { fleet } = this;
     const { host, volume, domain } = last;
-    const pod = fleet.start({ volume, domain, ...(!fleet.chance.oneIn(4) && { host }) });
+    const pod = fleet.start({
+      volume,
+      domain,
+      processes: fleet.chance.pick([1, 1, 1, 2]),
+      ...(!fleet.chance.oneIn(4) && { host }),
+    });
     if (pod.host !== host) fleet.context.counters.add('machine has a new address');
     this.all = this.all.map((machine) => (machine === last ? pod : machine));
   }
@@ -84,12 +89,20 @@ class Machines {
     internet.mendAll();
     internet.blockedPeerPorts.clear();
     for (const { volume } of this.all) volume.isFull = false;
-    await fleet.until('the shutdowns to end', 30_000, () => fleet.pods.every(({ isStopping }) => !isStopping));
+    await fleet.until('the shutdowns to end', 30_000, () =>
+      fleet.pods.every(
+        ({ isStopping, applications }) => !isStopping && !applications.some(({ isClosing }) => isClosing),
+      ),
+    );
     for (const machine of chance.sample(this.stopped, this.all.length)) {
       this.start(machine);
       await fleet.pass(chance.pick([0, 0, 300, 3000]));
     }
     await operator.finish();
+    // An only voter does not start again if its learners have followed a copy.
+    this.mayNeedOperator ||= judge.isForked;
+    // A leader that has just lost its quorum needs this long to step down.
+    if (this.mayNeedOperator) await fleet.pass(3000);
     const hasLeader = (): boolean =>
       fleet.pods.some(({ leads, volume }) => leads && volume.record?.cluster.id === fleet.clusterId);
     for (let attempt = 0; attempt < 8 && this.mayNeedOperator && !(await fleet.within(8000, hasLeader)); attempt++) {
@@ -126,7 +139,9 @@ class Machines {
    */
   #restartAfterRollback(): void {
     const { hasVanishedCluster } = this.fleet.context.judge;
-    const refuses = (pod: Pod): boolean => pod.sawRollback || (hasVanishedCluster && pod.sawEarlierCluster);
+    const refuses = (pod: Pod): boolean =>
+      pod.hasFailedWith('runs with an older copy of its data') ||
+      (hasVanishedCluster && pod.hasFailedWith('That cluster would reissue fencing tokens'));
     for (const pod of this.fleet.pods.filter(refuses)) {
       this.fleet.context.counters.add('client refused the other side of a fork');
       pod.crash();
@@ -142,11 +157,19 @@ const STEPS: Readonly<Record<string, Step>> = {
   stop: (_, pod) => pod.terminate(),
   'hanging shutdown': ({ fleet }, pod) => pod.terminate(fleet.chance.pick([300, 1600, 12_000])),
   kill: (_, pod) => pod.kill(),
-  stall: ({ fleet }, pod) => pod.process.stall(1000 * fleet.chance.between(100, 7000)),
+  stall: ({ fleet }, pod) => pod.stall(1000 * fleet.chance.between(100, 7000)),
+  'add or end a process'({ fleet: { chance, context } }, pod) {
+    if (pod.isStopping) return;
+    if (pod.applications.length === 1) return void pod.addProcess();
+    // The other process may not have registered yet.
+    context.judge.mayShrink = true;
+    if (chance.oneIn(2)) chance.pick(pod.applications).close();
+    else pod.endProcess(chance.pick(pod.applications), 'is killed');
+  },
   async 'stop in turn'({ fleet }) {
     for (const pod of fleet.chance.sample(fleet.pods, fleet.pods.length - fleet.chance.below(2))) {
       pod.terminate();
-      await fleet.within(3000, () => !pod.process.isAlive);
+      await fleet.within(3000, () => !pod.isAlive);
     }
   },
   'lose a disk'(machines, pod) {

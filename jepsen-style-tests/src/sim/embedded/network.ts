@@ -1,7 +1,16 @@
 import { Internet, type Party } from 'lockd/service';
+import type { Resolver } from 'lockd/simulator';
 
 /** A host that never answers. */
 const NOWHERE = 'nowhere';
+
+/** The address to which Debian resolves a machine's own name. */
+const OWN_LOOPBACK = '127.0.1.1';
+
+/** Returns the DNS name of a machine. Its host name, such as `h1`, stands for its private IP address. */
+export const nameOf = (machine: string): string => `${machine}.test`;
+/** Returns the address of a machine's default route, at which a firewall drops the connections of other machines. */
+const publicAddressOf = (machine: string): string => `public-${machine}`;
 
 type Group = (host: string) => boolean;
 
@@ -9,12 +18,18 @@ type Group = (host: string) => boolean;
 export class Network extends Internet {
   /** Hosts whose firewall drops new incoming connections to the peer port. Their outgoing connections still work. */
   readonly blockedPeerPorts: Set<string> = new Set();
+  /** Machines that resolve their own name to loopback. */
+  readonly debian: Set<string> = new Set();
+  /** Machines that cannot resolve names yet. */
+  readonly withoutDns: Set<string> = new Set();
+  readonly #withoutInterface = new Set<string>();
   readonly #cuts = new Set<string>();
   /** Groups of hosts that are partitioned from all other hosts, including hosts that start later. */
   #groups: Group[] = [];
   readonly #hosts = new Set<string>();
 
   override cut(from: string, to: string): () => void {
+    if (from === to) return () => {};
     this.#cuts.add(`${from}>${to}`);
     return super.cut(from, to);
   }
@@ -22,6 +37,8 @@ export class Network extends Internet {
   override mendAll(): void {
     this.#cuts.clear();
     this.#groups = [];
+    this.withoutDns.clear();
+    this.#withoutInterface.clear();
     super.mendAll();
   }
 
@@ -44,10 +61,46 @@ export class Network extends Internet {
     return !this.#cuts.has(`${one}>${other}`) && !this.#cuts.has(`${other}>${one}`);
   }
 
-  dialPeer(from: Party, address: string): ReturnType<Internet['dial']> {
-    const host = address.slice(0, address.indexOf(':'));
+  /** Takes a machine's private address away until `mendAll`. */
+  removeInterface(machine: string): void {
+    this.#withoutInterface.add(machine);
+    this.isolate([machine]);
+  }
+
+  resolverOf(machine: string): Resolver {
+    const own = (): string => (this.#withoutInterface.has(machine) ? publicAddressOf(machine) : machine);
+    return {
+      addressesOf: async (name) => {
+        const host = this.#resolve(machine, name);
+        if (host === NOWHERE) throw new Error(`getaddrinfo EAI_AGAIN ${name}`);
+        return [host];
+      },
+      isLocal: (host) => [OWN_LOOPBACK, publicAddressOf(machine), own()].includes(host),
+      sourceOf: async () => own(),
+      isListening: () => Promise.reject(new Error('only commands use this')),
+    };
+  }
+
+  /** `address` is `HOST:PORT`, where the host is one of the addresses of the listener's machine. */
+  override listen(address: string, listening: Parameters<Internet['listen']>[1]): void {
+    super.listen(`${listening.host} ${address}`, listening);
+  }
+
+  /** Resolves and routes `address`, a URL or `HOST:PORT`, as the caller's machine does. */
+  override dial(from: Party, _: string, address: string, offered?: readonly string[]): ReturnType<Internet['dial']> {
+    const [name = '', port] = address.replace(/^wss?:\/\//, '').split(':');
+    const host = this.#resolve(from.host, name);
+    const isLocal = host === OWN_LOOPBACK || host === publicAddressOf(from.host);
+    const isDropped = host.startsWith(publicAddressOf('')) || (port === '7201' && this.blockedPeerPorts.has(host));
+    const to = isLocal ? from.host : isDropped ? NOWHERE : host;
     this.wentDark(NOWHERE);
-    return this.dial(from, this.blockedPeerPorts.has(host) ? NOWHERE : host, address);
+    return super.dial(from, to, `${to} ${host}:${port}`, offered);
+  }
+
+  #resolve(machine: string, name: string): string {
+    if (!name.endsWith(nameOf(''))) return name;
+    if (name === nameOf(machine) && this.debian.has(machine)) return OWN_LOOPBACK;
+    return this.withoutDns.has(machine) ? NOWHERE : name.slice(0, -nameOf('').length);
   }
 
   #separate(group: Group, host: string): void {

@@ -1,8 +1,9 @@
 import { SimulatedProcess } from '@lockd/raft/testing';
 import { InitError, type InitRequest, type InitResult, initCluster } from 'lockd/service';
 import { Violation } from '../world/violation.ts';
+import { dialerOf, POD_TTL_MS } from './context.ts';
 import type { Fleet } from './fleet.ts';
-import { dialerOf, POD_TTL_MS, type Pod } from './pod.ts';
+import type { Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
 
 /**

@@ -1,3 +1,4 @@
+import { expectThat } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import type { Pod } from './pod.ts';
 
@@ -36,12 +37,46 @@ async function rollOut(fleet: Fleet, prepare: (pod: Pod) => void, deadlineMs = P
     }
     const stopping = old.splice(0, batchSize);
     for (const pod of stopping) pod.terminate();
-    await fleet.until('the instances to exit', 20_000, () => stopping.every(({ process }) => !process.isAlive));
+    await fleet.until('the instances to exit', 20_000, () => stopping.every(({ isAlive }) => !isAlive));
   }
 }
 
 /** Scenarios with deploys that wait for `settled()`. The cluster and its held locks must survive each of them. */
 export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
+  // The steps of `deploy.slow.test.ts`, on a machine that starves its threads.
+  'rollouts with stalls': {
+    instances: 3,
+    async run(fleet) {
+      const { chance, world, context } = fleet;
+      const longestMs = chance.pick([300, 1500, 3000]);
+      let next = world.in(0, function stall() {
+        const pod = chance.pick(fleet.pods);
+        const victim = chance.pick([pod, pod.thread?.process, pod.applications[0]?.process]);
+        victim?.stall(1000 * chance.between(20, longestMs));
+        next = world.in(1000 * chance.between(20, longestMs), stall);
+      });
+      const start = async (volume?: Pod['volume']): Promise<void> =>
+        expectThat((await fleet.settled(fleet.start({ volume }))) === 'ready', 'each new instance becomes ready');
+      const all = new Set<string>();
+      context.dns.list = () => [...fleet.pods.reduce((urls, { url }) => urls.add(url), all)];
+      fleet.reusesAddresses = false;
+      for (const keepsDisks of [false, chance.oneIn(2)])
+        for (const [at, old] of fleet.pods.entries()) {
+          if (keepsDisks) await fleet.heal(60_000);
+          else await start();
+          if (keepsDisks && at === 1) old.crash();
+          else old.terminate();
+          await fleet.until('the instance to exit', 30_000, () => !old.isAlive);
+          if (keepsDisks) await start(old.volume);
+        }
+      next.cancel();
+      await fleet.pass(longestMs);
+      await fleet.heal();
+      context.dns.list = undefined;
+      fleet.reusesAddresses = true;
+    },
+  },
+
   'rollout onto full disks': {
     async run(fleet) {
       await fleet.scaleTo(fleet.chance.pick([1, 2, 3, 7]));
@@ -88,7 +123,7 @@ export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
       const grants = (): number => blue.reduce((sum, pod) => sum + pod.grants, 0);
       const before = grants();
       await fleet.until('a grant to an instance that has left', GRACE_MS, () => grants() > before);
-      await fleet.until('the kills', GRACE_MS, () => blue.every(({ process }) => !process.isAlive));
+      await fleet.until('the kills', GRACE_MS, () => blue.every(({ isAlive }) => !isAlive));
     },
   },
 

@@ -1,5 +1,6 @@
 import { InitError, type InitRequest } from 'lockd/service';
-import { Violation } from '../world/violation.ts';
+import { expectThat } from '../world/violation.ts';
+import { BOOT_SCENARIOS } from './boots.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import { MACHINE_SCENARIOS } from './machines.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
@@ -12,7 +13,7 @@ export const BEGINNINGS: Readonly<Record<string, (fleet: Fleet) => Promise<void>
   async 'first deploy beside instances without lockd'(fleet) {
     const old = [1, 2, 3].map(() => fleet.start({ hasLockd: false }));
     for (const pod of old) {
-      expect((await fleet.settled(fleet.start())) === 'uninitialized', 'the first deploy is not stalled');
+      expectThat((await fleet.settled(fleet.start())) === 'uninitialized', 'the first deploy is not stalled');
       await fleet.terminate([pod]);
     }
     await fleet.operator.init({});
@@ -28,9 +29,9 @@ export const BEGINNINGS: Readonly<Record<string, (fleet: Fleet) => Promise<void>
     const runs = [first, fleet.operator.beginInit({ pauseMs })];
     await fleet.until('both commands to end', 30_000, () => runs.every(({ outcome }) => outcome !== undefined));
     const failures = runs.flatMap(({ outcome }) => (outcome instanceof InitError ? outcome.code : []));
-    expect(failures.length > 0, 'one of two inits fails');
+    expectThat(failures.length > 0, 'one of two inits fails');
     if (failures.length === 1) return;
-    expect(failures.includes('unreachable'), 'one of two inits succeeds');
+    expectThat(failures.includes('unreachable'), 'one of two inits succeeds');
     await fleet.operator.init({});
   },
 };
@@ -146,7 +147,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       leaving.terminate();
       await fleet.pass(fleet.chance.below(60));
       fleet.chance.pick(fleet.pods).kill();
-      await fleet.until('the handover to end', 20_000, () => !leaving.process.isAlive);
+      await fleet.until('the handover to end', 20_000, () => !leaving.isAlive);
     },
   },
 
@@ -160,7 +161,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const victim = fleet.chance.pick(fleet.pods);
       victim.kill();
       await restart(fleet, [victim]);
-      await fleet.until('the handover to end', 20_000, () => !leaving.process.isAlive);
+      await fleet.until('the handover to end', 20_000, () => !leaving.isAlive);
       while (fleet.pods.length < 3) fleet.start();
     },
   },
@@ -239,7 +240,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
         if (fault === 'start') all.push(fleet.start({ volume: chance.oneIn(2) ? unusedVolumes(all)[0] : undefined }));
         else if (fault === 'leave' && pod !== undefined) pod.terminate();
         else if (fault === 'kill') pod?.kill();
-        else if (fault === 'stall') pod?.process.stall(1000 * chance.between(100, 7000));
+        else if (fault === 'stall') pod?.stall(1000 * chance.between(100, 7000));
         else if (fault === 'cut') for (const { host } of others) context.internet.cut(pod?.host ?? '', host);
         else if (fault === 'mend') context.internet.mendAll();
         await fleet.pass(chance.pick([10, 200, 1100, 2500]));
@@ -275,6 +276,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   ...ROLLOUT_SCENARIOS,
   ...MACHINE_SCENARIOS,
+  ...BOOT_SCENARIOS,
 };
 
 export const EMBEDDED_FAULTS: readonly string[] = [...Object.keys(BEGINNINGS), ...Object.keys(SCENARIOS)];
@@ -293,7 +295,7 @@ function followersOf(fleet: Fleet): Pod[] {
 
 /** Returns the volumes that hold a member's data but are not used by a running instance. */
 function unusedVolumes(pods: readonly Pod[]): Volume[] {
-  const isUnused = (volume: Volume): boolean => !pods.some((pod) => pod.volume === volume && pod.process.isAlive);
+  const isUnused = (volume: Volume): boolean => !pods.some((pod) => pod.volume === volume && pod.isAlive);
   return [...new Set(pods.map(({ volume }) => volume))].filter(
     (volume) => volume.record !== undefined && isUnused(volume),
   );
@@ -313,8 +315,4 @@ async function interruptInit(fleet: Fleet, request: InitRequest): Promise<void> 
   const pod = chance.pick(fleet.pods);
   pod.kill();
   await restart(fleet, [pod]);
-}
-
-function expect(isTrue: boolean, promise: string): void {
-  if (!isTrue) throw new Violation(promise, 'it is not so');
 }

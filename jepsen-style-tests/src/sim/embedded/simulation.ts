@@ -48,12 +48,14 @@ export function runOf<Subject extends Fleet>(
         await fleet.scaleTo(scenario.instances ?? fleet.pods.length);
         announce(next);
         await play(fleet, scenario);
+        await keepOneProcess(fleet);
       }
     },
     conclude: async () => {},
     abandon() {
       fleet.witness.finish();
-      for (const { process } of fleet.pods) process.die();
+      for (const { applications, thread } of fleet.pods)
+        for (const each of [...applications, thread]) each?.process.die();
     },
   };
 }
@@ -76,4 +78,11 @@ async function play<Subject extends Fleet>(
   witness.isMeasuring = false;
   if (maxGapMs !== undefined && witness.longestMs > maxGapMs)
     throw new Violation('a short gap', `a grant took ${witness.longestMs} ms, and may take ${maxGapMs} ms`);
+}
+
+/** Closes all but one process of each machine, because the limits of other scenarios leave no time for a takeover. */
+async function keepOneProcess(fleet: Fleet): Promise<void> {
+  for (const { applications, thread } of fleet.pods)
+    for (const application of applications) if (application !== thread?.owner) application.close();
+  await fleet.until('the processes to exit', 20_000, () => fleet.pods.every((pod) => pod.applications.length === 1));
 }

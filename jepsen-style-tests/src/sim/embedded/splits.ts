@@ -48,12 +48,12 @@ export class SplitMonitor {
   }
 
   #reachable(pod: Pod): Pod[] {
-    if (pod.process.isStalled) return [];
+    if (pod.isStalled) return [];
     return this.#pods().filter(
       (other) =>
         other !== pod &&
         other.controller !== undefined &&
-        !other.process.isStalled &&
+        !other.isStalled &&
         pod.discovered.includes(other.url) &&
         this.#context.internet.connects(pod.host, other.host),
     );

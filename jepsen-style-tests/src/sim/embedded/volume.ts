@@ -74,6 +74,15 @@ export class Volume {
     return volume;
   }
 
+  /** Returns a function that reverts the member's directory to its current state, in place or as new files. */
+  backUp(isInPlace: boolean): () => void {
+    const { record, disk } = this.duplicate(isInPlace);
+    return () => {
+      this.#parts.counters.add('directory restored');
+      this.#member = record && disk && { record, disk };
+    };
+  }
+
   /**
    * Returns the volume as a `MemberStore` for `process`. Each change takes simulated time, and is lost if the process
    * dies before it completes.

@@ -1,5 +1,5 @@
 import type { Chance, SimulatedProcess, World } from '@lockd/raft/testing';
-import type { Pod as ApiPod, PodApi, PodQuery } from 'lockd/simulator';
+import type { Pod as ApiPod, PodApi, PodListener, PodQuery } from 'lockd/simulator';
 import type { RunParts } from '../world/run.ts';
 
 const TIMEOUT_MS = 5000;
@@ -9,6 +9,8 @@ export const SLOWEST_ANSWER_MS = 15_000;
 /** A container that calls the API. */
 export interface Caller {
   readonly process: SimulatedProcess;
+  /** Name of the caller's pod. Its service account token ends with it. */
+  readonly pod: string;
   readonly isConnected: () => boolean;
 }
 
@@ -26,7 +28,7 @@ export class ApiServer {
   readonly #chance: Chance;
   readonly #faultsPerMille: number;
   readonly #pods = new Map<string, ApiPod>();
-  readonly #watches = new Set<() => void>();
+  readonly #watches = new Map<() => void, Caller & { readonly endUs: number }>();
   #isDown = false;
 
   constructor({ world, counters }: RunParts, chance: Chance) {
@@ -51,6 +53,13 @@ export class ApiServer {
     return this.#pods.get(name);
   }
 
+  /** Whether this pod has a watch that stays open for another second. */
+  isWatchedBy(name: string): boolean {
+    return [...this.#watches.values()].some(
+      ({ pod, process, endUs }) => pod === name && process.isAlive && endUs > this.#world.nowUs + 1_000_000,
+    );
+  }
+
   create(pod: ApiPod): void {
     this.#pods.set(pod.name, pod);
   }
@@ -70,10 +79,12 @@ export class ApiServer {
   clientFor(caller: Caller): PodApi {
     return {
       list: (query) => this.#list(caller, query),
-      watch: async (query, onPod, signal) => {
+      watch: async (name, onPod, signal) => {
+        const query = { name };
         const [first] = await this.#list(caller, query);
         if (signal.aborted) return;
-        onPod(first);
+        onPod(first, false);
+        if (!this.#pods.has(caller.pod)) throw new Error('the Kubernetes API has responded with 401');
         if (!signal.aborted) await this.#follow(caller, query, first, onPod, signal);
       },
     };
@@ -86,6 +97,7 @@ export class ApiServer {
         this.#deliver(caller, afterMs, () => reject(new Error(`the Kubernetes API ${reason}`)));
       this.#world.in(chance.between(500, 20_000), () => {
         if (this.#isDown || !caller.isConnected()) return fail(chance.pick([1, TIMEOUT_MS]), 'does not respond');
+        if (!this.#pods.has(caller.pod)) return fail(1, 'has responded with 401');
         const fault = chance.perMille(this.#faultsPerMille) ? chance.pick(['slow', 'slow', '401', '429']) : undefined;
         if (fault !== undefined) this.#counters.add(`API answer: ${fault}`);
         if (fault === '401' || fault === '429') return fail(chance.between(1, 20), `has responded with ${fault}`);
@@ -104,7 +116,7 @@ export class ApiServer {
     caller: Caller,
     query: PodQuery,
     first: ApiPod | undefined,
-    onPod: (pod: ApiPod | undefined) => void,
+    onPod: PodListener,
     signal: AbortSignal,
   ): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -121,13 +133,15 @@ export class ApiServer {
           this.#watches.delete(send);
           this.#deliver(caller, delayMs, () => reject(new Error('the Kubernetes API has closed the connection')));
         } else if (pod !== sent && caller.isConnected()) {
+          const last = sent;
           sent = pod;
-          this.#deliver(caller, delayMs, () => this.#watches.has(send) && onPod(pod));
+          this.#deliver(caller, delayMs, () => this.#watches.has(send) && onPod(pod ?? last, pod === undefined));
         }
       };
-      this.#watches.add(send);
+      const lifeMs = this.#chance.between(5000, 60_000);
+      this.#watches.set(send, { ...caller, endUs: this.#world.nowUs + 1000 * lifeMs });
       signal.addEventListener('abort', end);
-      this.#deliver(caller, this.#chance.between(5000, 60_000), () => {
+      this.#deliver(caller, lifeMs, () => {
         if (this.#watches.has(send)) this.#counters.add('watch expired');
         end();
       });
@@ -151,6 +165,6 @@ export class ApiServer {
   }
 
   #notify(): void {
-    for (const send of [...this.#watches]) send();
+    for (const send of [...this.#watches.keys()]) send();
   }
 }

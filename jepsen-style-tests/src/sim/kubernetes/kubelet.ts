@@ -1,7 +1,8 @@
-import type { Chance } from '@lockd/raft/testing';
-import { findOwnPod, openPodController } from 'lockd/simulator';
+import type { Chance, SimulatedProcess } from '@lockd/raft/testing';
+import { findOwnPod, openPodController, type PodApi } from 'lockd/simulator';
+import { clientUrlAt, type PodSetup } from '../embedded/context.ts';
 import type { Fleet } from '../embedded/fleet.ts';
-import { clientUrlAt, type Pod, type PodSetup } from '../embedded/pod.ts';
+import type { Pod } from '../embedded/pod.ts';
 import { Volume } from '../embedded/volume.ts';
 import type { ApiServer } from './api.ts';
 
@@ -21,6 +22,7 @@ export interface Template {
   /** What the application does on SIGTERM. */
   readonly shutdown: 'close' | 'exit' | 'hang';
   readonly preStopMs: number;
+  readonly startup?: PodSetup['startup'];
 }
 
 /** The parts of the simulated Kubernetes cluster that a kubelet uses. */
@@ -50,6 +52,7 @@ export class PodWorker {
   readonly #chance: Chance;
   readonly #volume: Volume;
   #host: string | undefined;
+  #recordedIp: string | undefined;
   #hasSettled = false;
   #startAtUs: number | undefined;
   #phase: 'pending' | 'running' | 'stopping' | 'ended' = 'pending';
@@ -78,7 +81,7 @@ export class PodWorker {
   }
 
   get isRunning(): boolean {
-    return this.container?.process.isAlive === true;
+    return this.container?.isAlive === true;
   }
 
   /** Whether the Deployment counts this pod as a replica. */
@@ -101,7 +104,6 @@ export class PodWorker {
   /** Removes the pod from the API server. Its kubelet does nothing for `frozenMs`, so the container keeps running. */
   forceDelete(frozenMs: number): void {
     const { api, world, context } = this.#kubelet;
-    context.judge.confirmedUs ??= world.nowUs;
     context.judge.mayShrink = true;
     api.remove(this.name);
     this.#isFrozen = true;
@@ -150,22 +152,30 @@ export class PodWorker {
     this.#startAtUs = undefined;
     kubelet.context.internet.lit(host);
     if (this.isCrashLooping) return;
-    const open = this.template.peers === 'dns' ? undefined : this.#open;
+    const setup = this.template.peers === 'dns' ? undefined : this.#setup();
     this.container = kubelet.launch(
-      { host, volume: this.#volume, domain: this.machine, open },
+      { host, volume: this.#volume, domain: this.machine, ...setup },
       this.#chance.split(`${kubelet.world.nowUs}`),
     );
   }
 
-  readonly #open: PodSetup['open'] = async (environment, process) => {
+  #setup(): Partial<PodSetup> {
     const { api: server, offline } = this.#kubelet;
     const { name, machine, template } = this;
-    const api = server.clientFor({ process, isConnected: () => !offline.has(machine) });
+    const apiOf = (process: SimulatedProcess): PodApi =>
+      server.clientFor({ process, pod: name, isConnected: () => !offline.has(machine) });
     const identity = { namespace: 'shop', name, uid: `uid-${name}`, selector: `${LABEL}=${template.label}` };
-    while ((await findOwnPod(api, identity).catch(() => undefined)) === undefined)
-      await new Promise<void>((resolve) => environment.node.clock.after(1000, resolve));
-    return openPodController(environment, { api, identity, clientOf: clientUrlAt, sessionTtlMs: () => SESSION_TTL_MS });
-  };
+    const pod = { identity, clientOf: clientUrlAt, sessionTtlMs: () => SESSION_TTL_MS, warn() {} };
+    return {
+      startup: template.startup,
+      inPod: (process) => ({
+        failureDomain: machine,
+        // Like pod.json, the address outlasts the process.
+        locate: async () => (this.#recordedIp ??= (await findOwnPod(apiOf(process), identity)).ip),
+      }),
+      open: (environment, process) => openPodController(environment, { ...pod, api: apiOf(process) }),
+    };
+  }
 
   #stop(): void {
     const { world, context } = this.#kubelet;

@@ -1,6 +1,6 @@
 import type { Scenario } from '../embedded/fleet.ts';
 import type { Pod } from '../embedded/pod.ts';
-import { Violation } from '../world/violation.ts';
+import { expectThat, Violation } from '../world/violation.ts';
 import { SLOWEST_ANSWER_MS } from './api.ts';
 import { type Deployment, MACHINES, SLOW_RECOVERY_MS } from './deployment.ts';
 import type { PodWorker } from './kubelet.ts';
@@ -40,7 +40,7 @@ const STEPS: Readonly<Record<string, (deployment: Deployment, worker: PodWorker)
     worker.isCrashLooping = !worker.isCrashLooping;
     worker.container?.crash();
   },
-  stall: ({ chance }, worker) => worker.container?.process.stall(1000 * chance.between(100, 14_000)),
+  stall: ({ chance }, worker) => worker.container?.stall(1000 * chance.between(100, 14_000)),
   scale(deployment) {
     deployment.replicas = deployment.chance.pick([0, 1, 2, 3, 5]);
   },
@@ -183,6 +183,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
       const { judge } = deployment.context;
       const { cutOff } = cutOffQuorum(deployment);
       const { clusterId } = deployment;
+      judge.confirmedUs = deployment.world.nowUs;
       for (const worker of cutOff) worker.forceDelete(SLOW_RECOVERY_MS);
       await deployment.until('a successor', SLOW_RECOVERY_MS, () => deployment.clusterId !== clusterId);
       // The old pods still cannot reach the API server, so they must learn from the new cluster that they were
@@ -195,6 +196,50 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
       judge.confirmedUs = undefined;
       deployment.mend();
       deployment.schedulable = MACHINES;
+      await recover(deployment);
+    },
+  },
+
+  'pods are force-deleted while their kubelets hang': {
+    mayLoseLocks: true,
+    async run(deployment) {
+      const { chance, api } = deployment;
+      await deployment.scaleTo(chance.between(1, 3));
+      const doomed = chance.sample(deployment.pods, chance.between(1, 3));
+      const workers = doomed.map((pod) => deployment.workerOf(pod));
+      await deployment.until('open watches', SLOW_RECOVERY_MS, () =>
+        workers.every(({ name }) => api.isWatchedBy(name)),
+      );
+      for (const worker of workers) worker.forceDelete(SLOW_RECOVERY_MS);
+      await deployment.pass(3000);
+      // Another process, which never learns of the deletion, takes the directory over.
+      for (const pod of doomed.filter(() => chance.oneIn(2))) {
+        const old = pod.applications;
+        pod.addProcess();
+        for (const application of old) pod.endProcess(application, 'is killed');
+      }
+      await deployment.until('a grant in a new pod', SLOW_RECOVERY_MS, () =>
+        deployment.pods.some((pod) => !doomed.includes(pod) && pod.grants > 0 && pod.state === 'ready'),
+      );
+      await deployment.pass(3000);
+      for (const worker of workers) worker.evict();
+      await recover(deployment);
+    },
+  },
+
+  'the application needs lockd in order to start': {
+    instances: 3,
+    mayLoseLocks: true,
+    async run(deployment) {
+      const { chance, api, context } = deployment;
+      deployment.strategy = 'Recreate';
+      deployment.apply({ startup: chance.pick(['session', 'lock']) });
+      await recover(deployment);
+      await deployment.heal();
+      for (const pod of chance.sample(deployment.voters, 2)) deployment.workerOf(pod).evict();
+      await expectGrantsAfterStart(deployment, 75_000);
+      expectThat(!api.isReliable || context.counters.all()['start failed'] === undefined, 'no start times out');
+      deployment.apply({ startup: undefined });
       await recover(deployment);
     },
   },
@@ -222,7 +267,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
       await deployment.scaleTo(3);
       blockPeerPorts(deployment);
       api.delayOf = ({ process }) => {
-        if (!isInitializing(deployment.pods.find((pod) => pod.process === process))) return undefined;
+        if (!isInitializing(deployment.pods.find((pod) => pod.thread?.process === process))) return undefined;
         api.delayOf = undefined;
         return SLOWEST_ANSWER_MS;
       };

@@ -9,3 +9,7 @@ export class Violation extends Error {
     this.promise = promise;
   }
 }
+
+export function expectThat(isTrue: boolean, promise: string): void {
+  if (!isTrue) throw new Violation(promise, 'it is not so');
+}

@@ -1,143 +1,124 @@
 import { dirname } from 'node:path';
-import { type LockClient, type NodeStatus, type Transport, webSocketTransport } from '@lockd/client';
-import { secretTls, withSecureContext } from '@lockd/client/node';
-import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../config/addresses.ts';
+import type { LockClient, NodeStatus, Transport } from '@lockd/client';
+import { EMBEDDING, type Embedding } from '@lockd/client/node';
+import { formatHostPort, isLoopback, PEER_PORT_OFFSET } from '../config/addresses.ts';
 import { ConfigurationError } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import { NodeStartError } from '../storage/node-error.ts';
-import { type Clock, keptAlive, pause, within } from '../support/clock.ts';
+import { sleep, within } from '../support/clock.ts';
 import { instanceWarnings } from '../support/conditions.ts';
-import { ControlConnection, type Dialer } from './discovery/control-connection.ts';
-import { dialControl } from './discovery/dial.ts';
-import { readDirectoryId } from './discovery/directory-id.ts';
+import { ControlConnection } from './discovery/control-connection.ts';
+import { hostIn } from './discovery/directory-id.ts';
 import { type InitRequest, type InitResult, initCluster } from './discovery/init.ts';
 import type { Registration } from './discovery/local-processes.ts';
-import { isVoter, type Report } from './discovery/protocol.ts';
-import { warnAtExit } from './exit-warning.ts';
-import { Handover } from './handover.ts';
-import { HostElection, isDirectoryLocked } from './host-election.ts';
-import { InPod } from './in-pod.ts';
+import { isDirectoryLocked } from './host-election.ts';
 import type { Instance, InstanceStatus } from './instance.ts';
 import {
+  type Choice,
   type ClusterPeers,
+  chooseAddress,
   clientUrlOf,
+  commandDiscoveryOf,
   configuredHost,
   defaultFailureDomain,
   discoveryOf,
-  findOwnHost,
   initCommandOf,
-  type OwnAddresses,
   ownAddresses,
   resolvePeers,
 } from './locate.ts';
+import type { Election, HostedInstance, Machine } from './machine.ts';
 import type { InstanceSettings } from './options.ts';
-import { openPort } from './thread/local-transport.ts';
+import {
+  awaitsHandover,
+  currentReport,
+  initialState,
+  isLeaving,
+  isReadyToExit,
+  isSteady,
+  keepsChoosing,
+  mustMove,
+  nextState,
+  type ProcessEvent,
+  type ProcessState,
+  pausedBetween,
+  problemOf,
+  startupTimes,
+  wasVoterWith,
+} from './process-state.ts';
 import { isDeniedByPermissionModel } from './thread/permission-model.ts';
-import { ServerThread } from './thread/server-thread.ts';
 
 /** Placeholder for the client's only endpoint, this machine's instance, until that instance's address is known. */
 const OWN_INSTANCE = 'wss://this-instance.invalid';
-/**
- * Interval at which this process polls the instance, to explain errors and to take over if its host process is gone.
- */
+/** Interval at which this process polls the instance, to explain errors and to take over if its host is gone. */
 const CHECK_MS = 1000;
+/** The interval between two choices of a guessed address doubles from `CHECK_MS` up to this. */
+const MAX_CHOOSE_MS = 15_000;
 const LOCATE_MS = 5000;
 const RESPONSE_MS = 2000;
 /** After `init`, wait at most this long for this machine's instance to find the new cluster. */
 const FIND_CLUSTER_MS = 10_000;
 const POLL_MS = 20;
-/** At process exit, wait at most this long for the instance's thread to report whether it is still a voter. */
-const EXIT_CHECK_MS = 500;
 
 /**
  * Implements every `peers` mode except `'this-machine'`. One process per machine hosts the embedded instance in a
- * worker thread, and all processes poll that instance for its state. The client first connects to that instance, which
- * redirects it to the leader. The client therefore uses the cluster that the instance has chosen, even if discovery
- * finds others.
+ * worker thread, and all processes register there. The client first connects to that instance, which redirects it to
+ * the leader. The client therefore uses the cluster that the instance has chosen, even if discovery finds others.
+ * `process-state.ts` has the decisions.
  */
 export class Clustered implements Instance {
   readonly #settings: InstanceSettings;
   readonly #peers: ClusterPeers;
-  readonly #clock: Clock;
-  readonly #dialer: Dialer;
-  readonly #sockets: Transport;
-  readonly #election: HostElection<ServerThread<'instance'>>;
-  readonly #pod: InPod | undefined;
-  readonly #handover: Handover;
-  #addresses: OwnAddresses | undefined;
+  readonly #machine: Machine;
+  readonly #election: Election;
+  /** The endpoints that clients were given for this machine's instance. They stay valid when it moves. */
+  readonly #endpoints = new Set([OWN_INSTANCE]);
+  readonly #cancelExitWarning: () => void;
+  #state: ProcessState;
+  /** The connection to the instance, if another process hosts it. */
   #control: ControlConnection | undefined;
-  /** The instance's last status report, or an error message if there is no report. */
-  #state: Report | string = 'this instance is starting';
-  /** Why the last request for the instance's status report failed. */
-  #silence = '';
-  #checking: Promise<void> | undefined;
-  #announcing: Promise<void> | undefined;
-  #cancelCheck: (() => void) | undefined;
-  #cancelExitWarning: (() => void) | undefined;
-  /**
-   * The instance's last answer to this process's registration. Undefined if the instance uses another data directory,
-   * or runs lockd 0.3.
-   */
-  #registration: Registration | undefined;
-  /** Whether the instance was a voter in its last status report. */
-  #isVoter = false;
-  /** The shortest `handover` timeout that any client has passed to `close`. */
-  #closeTimeoutMs = Number.POSITIVE_INFINITY;
-  #isStopped = false;
+  #mayLeave = (): boolean => true;
 
-  private constructor(settings: InstanceSettings, peers: ClusterPeers, clock: Clock) {
+  private constructor(settings: InstanceSettings, peers: ClusterPeers, machine: Machine) {
     this.#settings = settings;
     this.#peers = peers;
-    this.#clock = clock;
-    this.#pod = peers.type === 'kubernetes' ? new InPod(settings, peers.selector, clock) : undefined;
-    const tls = withSecureContext(secretTls(settings.secrets));
-    // Control sockets are unreferenced, so that only pending calls keep the process alive.
-    this.#dialer = {
-      clock,
-      dial: (client) => dialControl(this.#routeTo(client), tls).on('upgrade', ({ socket }) => socket.unref()),
-    };
-    this.#election = new HostElection({ dataDir: settings.dataDir, clock, start: () => this.#host() });
-    this.#handover = new Handover(clock, () => this.#announce());
-    this.#sockets = webSocketTransport({ secret: settings.secrets });
+    this.#machine = machine;
+    this.#state = initialState(machine.clock.nowMs());
+    this.#election = machine.election(() => this.#host());
+    this.#cancelExitWarning = machine.warnAtExit(() => this.#isVoteAbandoned());
   }
 
   /**
    * Starts the instance in this process, unless another process hosts it. Rejects for a local fault, such as an
    * unusable directory, but not if discovery fails.
    */
-  static async start(settings: InstanceSettings, peers: ClusterPeers, clock: Clock): Promise<Clustered> {
-    const instance = new Clustered(settings, peers, clock);
-    try {
-      await keptAlive(instance.#findOrHost());
-    } catch (error) {
-      const isLocalFault = error instanceof NodeStartError && !isDirectoryLocked(error);
-      if (isLocalFault || error instanceof ConfigurationError || isDeniedByPermissionModel(error)) throw error;
-      instance.#state = (error as Error).message;
-    }
-    await instance.#refuseOtherDirectory();
-    instance.#checkLater();
-    instance.#cancelExitWarning = warnAtExit(() => instance.#isVoteAbandoned());
-    return instance;
+  static async start(settings: InstanceSettings, peers: ClusterPeers, machine: Machine): Promise<Clustered> {
+    const instance = new Clustered(settings, peers, machine);
+    const error = (await machine.keptAlive(instance.#check())) ?? instance.#otherDirectoryError();
+    const isLocalFault = error instanceof NodeStartError && !isDirectoryLocked(error);
+    if (!(isLocalFault || error instanceof ConfigurationError || isDeniedByPermissionModel(error))) return instance;
+    await instance.stop();
+    throw error as Error;
   }
 
   /**
-   * Throws if the running instance uses another data directory than this process. If this process took the instance
-   * over, it would lack the log and lose the vote. A different directory at the same path is accepted: it belongs to a
-   * replacement container that is waiting for the port.
+   * Returns an error if the running instance uses another data directory than this process. If this process took the
+   * instance over, it would lack the log and lose the vote. A different directory at the same path is accepted: it
+   * belongs to a replacement container that is waiting for the port.
    */
-  async #refuseOtherDirectory(): Promise<void> {
+  #otherDirectoryError(): NodeStartError | undefined {
     const { dataDir, port } = this.#settings;
-    const theirs = typeof this.#state === 'string' ? dataDir : dirname(this.#state.directory);
-    if (this.#registration !== undefined || theirs === dataDir) return;
-    await this.stop();
+    const report = currentReport(this.#state);
+    const theirs = report === undefined ? dataDir : dirname(report.directory);
+    if (this.#state.registration !== undefined || theirs === dataDir) return undefined;
     const message = `port ${port} belongs to an instance with the data directory ${theirs}. Use that \`dataDir\`, or another \`port\``;
-    throw new NodeStartError('listen', message, undefined);
+    return new NodeStartError('listen', message, undefined);
   }
 
   async status(client: LockClient, isStateOnly = false): Promise<InstanceStatus> {
-    await keptAlive(within(this.#clock, RESPONSE_MS, this.#check()));
-    const report = typeof this.#state === 'string' ? undefined : this.#state;
-    let problem = this.#problem;
+    const { clock, keptAlive } = this.#machine;
+    await keptAlive(within(clock, RESPONSE_MS, this.#check()));
+    const report = currentReport(this.#state);
+    let problem = problemOf(this.#state);
     let node: NodeStatus | null = null;
     const asksLeader = typeof report?.leader === 'string' && (report.state === 'ready' || !isStateOnly);
     try {
@@ -159,9 +140,12 @@ export class Clustered implements Instance {
   }
 
   async init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
-    const discover = discoveryOf(this.#peers, this.#peersPort);
-    const result = await keptAlive(initCluster(request, { ...this.#dialer, discover, notify }));
-    await keptAlive(within(this.#clock, FIND_CLUSTER_MS, this.#untilClusterIsFound(result.clusterId)));
+    const { clock, dial, resolver, keptAlive } = this.#machine;
+    const discover = commandDiscoveryOf(this.#peers, this.#peersPort, resolver, clock);
+    const result = await keptAlive(
+      initCluster(request, { clock, dial: (client) => dial(this.#routeTo(client)), discover, notify }),
+    );
+    await keptAlive(within(clock, FIND_CLUSTER_MS, this.#untilClusterIsFound(result.clusterId)));
     return result;
   }
 
@@ -170,66 +154,23 @@ export class Clustered implements Instance {
    * itself. A call of `settled()` right after `init()` must not return that.
    */
   async #untilClusterIsFound(clusterId: string): Promise<void> {
-    const endMs = this.#clock.nowMs() + FIND_CLUSTER_MS;
-    while (!this.#isStopped && this.#clock.nowMs() < endMs) {
+    const { clock } = this.#machine;
+    const endMs = clock.nowMs() + FIND_CLUSTER_MS;
+    while (!this.#isStopped && clock.nowMs() < endMs) {
       await this.#check();
-      const report = this.#state;
-      if (typeof report === 'string') return;
+      const report = currentReport(this.#state);
+      if (report === undefined) return;
       if (report.cluster?.id === clusterId && (report.state === 'ready' || report.state === 'pending')) return;
-      await pause(POLL_MS);
+      await sleep(clock, POLL_MS);
     }
   }
 
-  requestLeave(handoverMs: number, mayLeave: () => boolean): Promise<void> {
-    this.#handover.request(mayLeave);
-    return this.#handover.wait(() => (this.#isStopped ? 0 : handoverMs));
+  #apply(event: ProcessEvent): void {
+    this.#state = nextState(this.#state, event, this.#machine.clock.nowMs());
   }
 
-  cancelLeave(): void {
-    this.#handover.cancel();
-  }
-
-  isOwnEndpoint(endpoint: string): boolean {
-    const reported = typeof this.#state === 'string' ? undefined : this.#state.client;
-    return [OWN_INSTANCE, this.#ownUrl, reported].includes(endpoint);
-  }
-
-  leave(handoverMs: number): void {
-    this.#closeTimeoutMs = Math.min(this.#closeTimeoutMs, handoverMs);
-    this.#handover.request(() => true);
-  }
-
-  async stop(): Promise<void> {
-    if (Number.isFinite(this.#closeTimeoutMs)) await this.#handover.wait(() => this.#closeTimeoutMs);
-    this.#isStopped = true;
-    this.#cancelExitWarning?.();
-    this.#cancelCheck?.();
-    this.#control?.close();
-    await this.#election.stop();
-    await this.#election
-      .resign()
-      ?.stop('the hosting process has closed its last client')
-      .catch((error: unknown) => {
-        this.#settings.log?.error('the instance did not stop cleanly', { reason: (error as Error).message });
-      });
-  }
-
-  #isVoteAbandoned(): boolean {
-    if (this.#handover.isFinished) return false;
-    const thread = this.#election.server;
-    // At exit, this process is the instance's last one in two cases: it runs the instance and is the only registered
-    // process, or the only other registered process ran the instance and has exited.
-    const mayBeLast = thread !== undefined || this.#control?.isClosed === true || typeof this.#state === 'string';
-    const isLast = mayBeLast && this.#registration?.processes === (thread === undefined ? 2 : 1);
-    return thread?.checkSync('isLastOfVoter', EXIT_CHECK_MS) ?? (this.#isVoter && isLast);
-  }
-
-  get #problem(): string | undefined {
-    return typeof this.#state === 'string' ? this.#state : (this.#state.reason ?? undefined);
-  }
-
-  get #ownUrl(): string | undefined {
-    return this.#addresses === undefined ? undefined : clientUrlOf(this.#addresses.advertised);
+  get #isStopped(): boolean {
+    return this.#state.phase === 'stopped';
   }
 
   /** The default port for addresses in `peers` that have no port. */
@@ -237,153 +178,304 @@ export class Clustered implements Instance {
     return this.#settings.advertise?.port ?? this.#settings.port;
   }
 
-  /** Returns the URL to dial for an instance. Many NATs do not route a container to its own published port. */
-  #routeTo(url: string): string {
-    return this.isOwnEndpoint(url) && this.#addresses !== undefined ? clientUrlOf(this.#addresses.local) : url;
-  }
+  // Clients ----------------------------------------------------------------------------------------------------------
 
   get target(): Instance['target'] {
+    const { clock, sockets, pod } = this.#machine;
+    const own = this.#urlAt(this.#state.host, 'advertised') ?? OWN_INSTANCE;
+    this.#endpoints.add(own);
+    const created = startupTimes(this.#state, clock.nowMs());
+    const embedding: Embedding = {
+      pausedMs: pod && (() => pausedBetween(created, startupTimes(this.#state, clock.nowMs()))),
+    };
     const transport: Transport = {
+      ...{ [EMBEDDING]: embedding },
       takesUrls: true,
-      defaults: { endpoints: [this.#ownUrl ?? OWN_INSTANCE], credentials: undefined },
-      diagnose: () => (typeof this.#state === 'string' || this.#state.leader === null ? this.#problem : undefined),
+      defaults: { endpoints: [own], credentials: undefined },
+      diagnose: () => (currentReport(this.#state)?.leader ? undefined : problemOf(this.#state)),
       open: (endpoint, handler) => {
-        const own = this.#ownUrl;
-        const url = endpoint === OWN_INSTANCE ? own : endpoint;
-        const end = url === own ? this.#election.server?.connect() : undefined;
-        if (end !== undefined) return openPort(end, handler);
-        if (url !== undefined) return this.#sockets.open(this.#routeTo(url), handler);
-        queueMicrotask(() => handler.onClose(this.#problem ?? ''));
+        // A client that dials may have lost its leader, and then needs a current report for its errors.
+        void this.#checkLater();
+        const local = this.isOwnEndpoint(endpoint) ? this.#election.server?.connect(handler) : undefined;
+        const url = this.#routeTo(endpoint);
+        if (local !== undefined || url !== OWN_INSTANCE) return local ?? sockets.open(url, handler);
+        queueMicrotask(() => handler.onClose(problemOf(this.#state) ?? ''));
         return { send() {}, close() {} };
       },
     };
     return { transport };
   }
 
-  #checkLater(): void {
-    if (this.#isStopped) return;
-    this.#cancelCheck = this.#clock.after(CHECK_MS, () => void this.#check().then(() => this.#checkLater()));
+  isOwnEndpoint(endpoint: string): boolean {
+    const current = [this.#urlAt(this.#state.host, 'advertised'), currentReport(this.#state)?.client];
+    return this.#endpoints.has(endpoint) || current.includes(endpoint);
   }
 
-  /** Refreshes this process's copy of the instance's status. Concurrent callers share one check. Never rejects. */
-  #check(): Promise<void> {
-    this.#checking ??= this.#findOrHost()
-      .catch((error: unknown) => {
-        this.#state = (error as Error).message;
-      })
-      .finally(() => {
-        // A process that is not registered with an instance has no vote to hand over, so `leave` must not wait.
-        if (this.#registration === undefined) this.#handover.onAnswer(this.#handover.isLeaving(), 'staying');
-        this.#checking = undefined;
-      });
-    return this.#checking;
+  /** Returns the URL to dial for an instance. Many NATs do not route a container to its own published port. */
+  #routeTo(url: string): string {
+    return (this.isOwnEndpoint(url) ? this.#urlAt(this.#state.host, 'local') : undefined) ?? url;
   }
 
-  /** Reads the instance's report, and first starts the instance if no process hosts it. */
+  #urlAt(host: string | undefined, kind: 'advertised' | 'local'): string | undefined {
+    return host && clientUrlOf(ownAddresses(host, this.#settings)[kind]);
+  }
+
+  // Leaving ----------------------------------------------------------------------------------------------------------
+
+  requestLeave(handoverMs: number, mayLeave: () => boolean): Promise<void> {
+    this.#askToLeave(mayLeave);
+    return this.#machine.keptAlive(this.#untilHandedOver(() => handoverMs));
+  }
+
+  cancelLeave(): void {
+    if (this.#state.phase === 'staying') return;
+    this.#apply({ type: 'leave-cancelled' });
+    void this.#announce();
+  }
+
+  leave(handoverMs: number): void {
+    this.#apply({ type: 'closing', handoverMs });
+    this.#askToLeave(() => true);
+  }
+
+  async stop(): Promise<void> {
+    await this.#machine.keptAlive(this.#untilHandedOver(() => this.#state.closeTimeoutMs ?? 0));
+    this.#apply({ type: 'stopped' });
+    this.#cancelExitWarning();
+    this.#control?.close();
+    await this.#election.stop();
+    await this.#stopHosting('the hosting process has closed its last client');
+  }
+
+  #askToLeave(mayLeave: () => boolean): void {
+    this.#mayLeave = mayLeave;
+    this.#apply({ type: 'leave-requested' });
+    void this.#announce();
+    void this.#checkLater();
+  }
+
+  async #untilHandedOver(timeoutMs: () => number): Promise<void> {
+    const { clock } = this.#machine;
+    const calledMs = clock.nowMs();
+    const isWaiting = (): boolean => awaitsHandover(this.#state, calledMs, timeoutMs(), clock.nowMs());
+    this.#apply({ type: 'wait-began' });
+    while (isWaiting()) {
+      const paused = sleep(clock, POLL_MS);
+      await Promise.race([this.#announce(), paused]);
+      if (isWaiting()) await paused;
+    }
+    this.#apply({ type: 'wait-ended' });
+  }
+
+  /** Like `#check`, but without fetching a report, which may time out on an overloaded machine. Never rejects. */
+  readonly #announce = shared(async () => {
+    const isReachable = this.#election.server !== undefined || this.#control?.isClosed === false;
+    await (isReachable && this.#state.registration !== undefined ? this.#register().catch(() => {}) : this.#check());
+  });
+
+  /** Tells the instance whether this process is leaving. Rejects if the instance does not respond. */
+  async #register(): Promise<void> {
+    const wasLeaving = this.#decideToLeave();
+    const registration = await (this.#election.server?.register(wasLeaving) ?? this.#registerAsGuest(wasLeaving));
+    this.#apply({ type: 'registered', registration, wasLeaving });
+  }
+
+  async #registerAsGuest(wasLeaving: boolean): Promise<Registration | undefined> {
+    // Read the directory ID only after the instance has responded, because each new host rewrites it before it listens.
+    const args = { directoryId: this.#machine.readDirectoryId(), isLeaving: wasLeaving };
+    const answer = await this.#control?.request('process', args);
+    return answer?.ok === true ? (answer as unknown as Registration) : undefined;
+  }
+
+  #decideToLeave(): boolean {
+    if (this.#state.phase === 'delayed' && this.#mayLeave()) this.#apply({ type: 'leave-allowed' });
+    return isLeaving(this.#state);
+  }
+
+  #isVoteAbandoned(): boolean {
+    const state = this.#state;
+    const hosted = this.#election.server;
+    if (isReadyToExit(state)) return false;
+    if (hosted !== undefined) return hosted.isLastOfVoter() ?? wasVoterWith(state, 1);
+    // The only other process was the host, and has exited.
+    return (this.#control?.isClosed === true || state.failure !== undefined) && wasVoterWith(state, 2);
+  }
+
+  // Finding or hosting the instance ----------------------------------------------------------------------------------
+
+  readonly #checkLater = shared(async () => {
+    await sleep(this.#machine.clock, CHECK_MS);
+    if (!this.#isStopped) void this.#check();
+  });
+
+  /** Reads the instance's report, and first starts the instance if no process hosts it. Resolves to the error, if any. */
+  readonly #check: () => Promise<unknown> = shared(async () => {
+    const error = await this.#findOrHost().catch((thrown: unknown) => thrown);
+    if (error !== undefined) this.#apply({ type: 'failed', reason: (error as Error).message });
+    // A process that is not registered with an instance has no vote to hand over, so `leave` must not wait.
+    if (this.#state.registration === undefined)
+      this.#apply({ type: 'registered', registration: undefined, wasLeaving: this.#decideToLeave() });
+    if (this.#election.server === undefined || !isSteady(this.#state)) void this.#checkLater();
+    return error;
+  });
+
   async #findOrHost(): Promise<void> {
     if (this.#isStopped) return;
-    this.#addresses ??= await this.#locate();
-    const address = this.#addresses.local;
-    let isResponding = false;
-    const probe = async (): Promise<boolean> => {
-      isResponding = await this.#readReport(address);
-      return isResponding;
-    };
-    await this.#election.findOrHost(probe);
-    if (!isResponding) await probe();
-  }
-
-  /** Fetches and stores the instance's status report. Resolves to whether the instance responded. */
-  async #readReport(address: HostPort): Promise<boolean> {
-    if (this.#isStopped) return false;
-    if (this.#control?.isClosed !== false)
-      this.#control = new ControlConnection(clientUrlOf(address), this.#dialer, () => void this.#check());
-    try {
-      const control = this.#control;
-      const report = await control.report();
-      await this.#register(control);
-      this.#state = report;
-      this.#isVoter = isVoter(report);
-      return true;
-    } catch (error) {
-      const silence = `the instance at ${formatHostPort(address)} does not respond: ${(error as Error).message}`;
-      this.#silence = silence;
-      this.#state = this.#election.failure?.message ?? silence;
-      return false;
+    if (this.#state.choice === undefined) {
+      this.#apply({ type: 'chosen', choice: await this.#chooseFirst() });
+      void this.#keepChoosing();
     }
+    let silence: string | undefined;
+    const probe = async (): Promise<boolean> => {
+      silence = await this.#findInOtherProcess();
+      const { failure } = this.#election;
+      if (silence !== undefined)
+        this.#apply({
+          type: 'failed',
+          reason: failure === undefined ? silence : this.#explained(failure, silence).message,
+        });
+      return silence === undefined;
+    };
+    await this.#election.findOrHost(probe).catch((error: Error) => Promise.reject(this.#explained(error, silence)));
+    const hosted = this.#election.server;
+    if (hosted === undefined || this.#isStopped) return;
+    const answers = await within(this.#machine.clock, LOCATE_MS, Promise.all([hosted.report(), this.#register()]));
+    if (answers === undefined) throw new Error("the instance's thread does not respond");
+    this.#apply({ type: 'reported', host: this.#state.host as string, report: answers[0] });
+    if (!mustMove(this.#state)) return;
+    this.#settings.log?.info('restarting at another address', { from: this.#state.host, to: this.#state.choice?.host });
+    await this.#stopHosting('the instance is moving to another address');
+    await this.#findOrHost();
   }
 
   /**
-   * Tells the instance whether this process is leaving, without first fetching a status report, which may time out on
-   * an overloaded machine. Never rejects.
+   * Registers at the instance of another process, which may have chosen another address than this one. Resolves to why
+   * it does not respond, or to undefined.
    */
-  #announce(): Promise<void> {
-    const control = this.#control;
-    const isReachable = this.#election.server !== undefined || control?.isClosed === false;
-    if (control === undefined || !isReachable || this.#registration === undefined) return this.#check();
-    this.#announcing ??= this.#register(control)
-      .catch(() => {})
-      .finally(() => {
-        this.#announcing = undefined;
-      });
-    return this.#announcing;
+  async #findInOtherProcess(): Promise<string | undefined> {
+    const { resolver } = this.#machine;
+    const own = (this.#control?.isClosed === false ? this.#state.host : this.#state.choice?.host) as string;
+    const silence = await this.#contact(own, 'any');
+    if (silence === undefined || configuredHost(this.#settings) !== undefined) return silence;
+    const recorded = hostIn(this.#machine.readDirectoryId()) ?? own;
+    return recorded === own || !resolver.isLocal(recorded) ? silence : this.#contact(recorded, 'own');
   }
 
-  /** Tells the instance whether this process is leaving. Rejects if the instance does not respond. */
-  async #register(control: ControlConnection): Promise<void> {
-    const isLeaving = this.#handover.isLeaving();
-    const thread = this.#election.server;
-    if (thread === undefined) {
-      // Read the directory ID only after the instance has responded, because each new host process rewrites it before
-      // it listens.
-      const answer = await control.request('process', {
-        directoryId: readDirectoryId(this.#settings.dataDir),
-        isLeaving,
-      });
-      this.#registration = answer.ok ? (answer as unknown as Registration) : undefined;
-    } else this.#registration = await thread.call('registerHost', isLeaving);
-    if (this.#registration !== undefined) this.#handover.onAnswer(isLeaving, this.#registration.phase);
-  }
-
-  async #host(): Promise<ServerThread<'instance'>> {
-    const { dataDir, secrets, log } = this.#settings;
-    const { bound: address, advertised: advertise } = this.#addresses ?? (await this.#locate());
-    const failureDomain = this.#settings.failureDomain ?? this.#pod?.failureDomain ?? defaultFailureDomain(advertise);
-    const initCommand = initCommandOf(this.#peers, this.#peersPort, DEFAULTS.clientPort);
-    const hasFixedPeers = this.#peers.type === 'list';
-    const configuration = { dataDir, address, advertise, failureDomain, secrets, initCommand, hasFixedPeers };
-    const discover = discoveryOf(this.#peers, this.#peersPort);
-    const options = { log, discover, onFatal: () => void this.#election.resign() };
+  async #contact(host: string, directory: 'own' | 'any'): Promise<string | undefined> {
+    const address = ownAddresses(host, this.#settings).local;
+    if (this.#isStopped) return undefined;
+    if (this.#control?.isClosed !== false)
+      this.#control = new ControlConnection(clientUrlOf(address), this.#machine, () => void this.#check());
     try {
-      return await ServerThread.start({ type: 'instance', configuration, pod: this.#pod?.configuration }, options);
+      const report = await this.#control.report();
+      await this.#register();
+      if (directory === 'own' && this.#state.registration === undefined)
+        throw new Error('it has another data directory');
+      this.#apply({ type: 'reported', host, report });
+      return undefined;
     } catch (error) {
-      throw explained(error, dataDir, this.#silence);
+      this.#control.close();
+      return `the instance at ${formatHostPort(address)} does not respond: ${(error as Error).message}`;
     }
   }
 
-  async #locate(): Promise<OwnAddresses> {
-    const { port } = this.#settings;
-    if (this.#pod !== undefined) return ownAddresses(await this.#pod.locate(LOCATE_MS), this.#settings);
-    const given = configuredHost(this.#settings);
-    if (given !== undefined) return ownAddresses(given, this.#settings);
+  #host(): Promise<HostedInstance> {
+    const { dataDir, secrets, port, log } = this.#settings;
+    const { pod, resolver } = this.#machine;
+    const peers = this.#peers;
+    const { host, aliases = [] } = this.#state.choice as Choice;
+    const { bound: address, advertised: advertise } = ownAddresses(host, this.#settings);
+    const failureDomain = this.#settings.failureDomain ?? pod?.failureDomain ?? defaultFailureDomain(advertise);
+    const initCommand = initCommandOf(peers, this.#peersPort, DEFAULTS.clientPort);
+    const listed = peers.type === 'list' ? peers.addresses : undefined;
+    const fixedPeers = listed?.map((peer) =>
+      clientUrlOf(peer.port === port && aliases.includes(peer.host) ? advertise : peer),
+    );
+    const onFatal = (): void => {
+      this.#election.resign();
+      void this.#check();
+    };
+    this.#apply({ type: 'hosting' });
+    return this.#machine.startInstance(
+      { dataDir, address, advertise, failureDomain, secrets, initCommand, fixedPeers },
+      { log, discover: discoveryOf(peers, this.#peersPort, resolver), onFatal },
+    );
+  }
+
+  async #stopHosting(reason: string): Promise<void> {
+    await this.#election.server?.stop(reason).catch((error: unknown) => {
+      this.#settings.log?.error('the instance did not stop cleanly', { reason: (error as Error).message });
+    });
+    this.#election.resign();
+  }
+
+  #explained(error: Error, silence: string | undefined): Error {
+    if (!(error instanceof NodeStartError)) return error;
+    if (isDirectoryLocked(error))
+      return new NodeStartError(
+        error.code,
+        `another process uses ${this.#settings.dataDir}, but ${silence}`,
+        error.cause,
+      );
+    if (error.code !== 'listen') return error;
+    const remedy = `An instance listens on \`port\` and on \`port\` plus ${PEER_PORT_OFFSET}: free both ports, or change \`port\` or \`host\`. In a container with published ports, set \`advertise\` instead of \`host\``;
+    return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
+  }
+
+  // Choosing the address ---------------------------------------------------------------------------------------------
+
+  async #chooseFirst(): Promise<Choice> {
+    const { clock, pod } = this.#machine;
+    const host = pod === undefined ? configuredHost(this.#settings) : await pod.locate(LOCATE_MS);
+    if (host !== undefined) return { host, isGuess: false };
     try {
-      const finding = resolvePeers(this.#peers, port).then((discovered) => findOwnHost(discovered, port));
-      const host = await within(this.#clock, LOCATE_MS, finding);
-      if (host === undefined) throw new Error('discovery timed out');
-      return ownAddresses(host, this.#settings);
+      const choice = await within(clock, LOCATE_MS, this.#choose('parallel'));
+      if (choice === undefined) throw new Error('discovery timed out');
+      return choice;
     } catch (error) {
       if (error instanceof ConfigurationError) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new Error(`this instance cannot find its own address (${reason}). Check \`peers\``, { cause: error });
+      throw new Error(`this instance cannot find its own address (${messageOf(error)}). Check \`peers\``, {
+        cause: error,
+      });
+    }
+  }
+
+  async #choose(lookups: 'parallel' | 'serial'): Promise<Choice> {
+    const { clock, resolver } = this.#machine;
+    const { port } = this.#settings;
+    const discovered = await within(clock, LOCATE_MS, resolvePeers(this.#peers, port, resolver));
+    if (discovered === undefined) throw new Error('discovery timed out');
+    const choice = await chooseAddress(discovered, port, resolver, lookups);
+    const isConstant = this.#peers.type === 'list' && discovered.every(({ host }) => isLoopback(host));
+    return isConstant ? { ...choice, isGuess: false } : choice;
+  }
+
+  /** Repeats a guess until another machine has reached the instance. Every process does, because each may take over. */
+  async #keepChoosing(): Promise<void> {
+    for (let delayMs = CHECK_MS; keepsChoosing(this.#state); delayMs = Math.min(2 * delayMs, MAX_CHOOSE_MS)) {
+      await sleep(this.#machine.clock, delayMs);
+      if (!keepsChoosing(this.#state)) return;
+      await this.#choose('serial').then(
+        (choice) => this.#apply({ type: 'chosen', choice }),
+        (error: unknown) => this.#apply({ type: 'choice-failed', reason: messageOf(error) }),
+      );
+      await this.#check();
     }
   }
 }
 
-function explained(error: unknown, dataDir: string, silence: string): unknown {
-  if (!(error instanceof NodeStartError)) return error;
-  if (isDirectoryLocked(error))
-    return new NodeStartError(error.code, `another process uses ${dataDir}, but ${silence}`, error.cause);
-  if (error.code !== 'listen') return error;
-  const remedy = `An instance listens on \`port\` and on \`port\` plus ${PEER_PORT_OFFSET}: free both ports, or change \`port\` or \`host\`. In a container with published ports, set \`advertise\` instead of \`host\``;
-  return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
+/** Returns a function that starts `work`, unless it is running. Concurrent callers share the result. */
+function shared<Result>(work: () => Promise<Result>): () => Promise<Result> {
+  let running: Promise<Result> | undefined;
+  return () => {
+    running ??= work().finally(() => {
+      running = undefined;
+    });
+    return running;
+  };
+}
+
+/** The application's `peers` function may throw anything. */
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }

@@ -77,8 +77,8 @@ async function startInstance(settings: InstanceSettings): Promise<Instance> {
   const { peers } = settings;
   if (peers.type === 'this-machine') return ThisMachine.start(settings, realClock);
   // Imported on demand, so that a short script with `peers: 'this-machine'` does not pay for loading it.
-  const { Clustered } = await import('./clustered.ts');
-  return Clustered.start(settings, peers, realClock);
+  const [{ Clustered }, { realMachine }] = await Promise.all([import('./clustered.ts'), import('./machine.ts')]);
+  return Clustered.start(settings, peers, realMachine(settings));
 }
 
 /**

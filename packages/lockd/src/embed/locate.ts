@@ -5,6 +5,8 @@ import { networkInterfaces } from 'node:os';
 import { addressesOf } from '@lockd/client/node';
 import { formatHostPort, type HostPort, isLoopback } from '../config/addresses.ts';
 import { ConfigurationError } from '../config/config.ts';
+import { type Clock, within } from '../support/clock.ts';
+import { isListening } from '../support/listening.ts';
 import { shellWord } from '../support/shell-word.ts';
 import type { Discover } from './discovery/prober.ts';
 import { type InstanceSettings, isWildcard } from './options.ts';
@@ -12,6 +14,32 @@ import type { Peers } from './peers.ts';
 
 /** To find its own address, an instance checks the routes to at most this many other instances. */
 const ROUTES_CHECKED = 8;
+
+/** Time limit of a command for finding out whether a listed name is its own machine. */
+const OWN_ENTRY_MS = 2000;
+
+/** A machine's view of the network. */
+export interface Resolver {
+  /** Resolves to the IP addresses of a name. Has no timeout. */
+  addressesOf(name: string): Promise<readonly string[]>;
+  isLocal(host: string): boolean;
+  /** Resolves to the local address from which a host is reached, or to undefined without a route. */
+  sourceOf(address: HostPort): Promise<string | undefined>;
+  isListening(address: HostPort): Promise<boolean>;
+}
+
+export const realResolver: Resolver = { addressesOf: ipAddressesOf, isLocal, sourceOf, isListening };
+
+/** The address at which an instance should listen. */
+export interface Choice {
+  readonly host: string;
+  /** False if the address is configured, or listed and not loopback. A guess may be wrong while the network starts. */
+  readonly isGuess: boolean;
+  /** Why the guess is likely to be wrong. */
+  readonly doubt?: string | undefined;
+  /** The listed names of this machine that resolve to loopback here, although `host` is not loopback. */
+  readonly aliases?: readonly string[];
+}
 
 export type ClusterPeers = Exclude<Peers, { readonly type: 'this-machine' }>;
 
@@ -59,18 +87,47 @@ export function clientUrlOf(address: HostPort): string {
 /**
  * Returns the addresses of the instances. Rejects if DNS, the API or the application's function fails. Has no timeout.
  */
-export async function resolvePeers(peers: ClusterPeers, port: number): Promise<readonly HostPort[]> {
+export async function resolvePeers(
+  peers: ClusterPeers,
+  port: number,
+  resolver: Resolver,
+): Promise<readonly HostPort[]> {
   if (peers.type === 'list') return peers.addresses;
   if (peers.type === 'function') return peers.list();
   if (peers.type === 'kubernetes') {
     const { podAddresses } = await import('./kubernetes/api-client.ts');
     return (await podAddresses(peers.selector)).map((host) => ({ host, port }));
   }
-  return (await ipAddressesOf(peers.name)).map((host) => ({ host, port }));
+  return (await resolver.addressesOf(peers.name)).map((host) => ({ host, port }));
 }
 
-export function discoveryOf(peers: ClusterPeers, port: number): Discover {
-  return async () => (await resolvePeers(peers, port)).map(clientUrlOf);
+export function discoveryOf(peers: ClusterPeers, port: number, resolver: Resolver): Discover {
+  return async () => (await resolvePeers(peers, port, resolver)).map(clientUrlOf);
+}
+
+/**
+ * Like `discoveryOf`, for a command that must reach every instance. Debian resolves a machine's own name to loopback,
+ * where its instance does not listen. Such an entry gets the address that an instance would choose.
+ */
+export function commandDiscoveryOf(
+  peers: ClusterPeers,
+  port: number,
+  resolver: Resolver,
+  clock: Pick<Clock, 'after'>,
+): Discover {
+  return async () => {
+    const addresses = await resolvePeers(peers, port, resolver);
+    const lookups = addresses.map(
+      async (address): Promise<Entry> => (await within(clock, OWN_ENTRY_MS, lookUp(address, resolver))) ?? { address },
+    );
+    const entries = await Promise.all(lookups);
+    const reachable = entries.map(async ({ address, ip }) => {
+      if (!isAlias({ address, ip }) || (await resolver.isListening(address))) return address;
+      const { host } = await chooseAmong(entries, address.port, resolver).catch(() => address);
+      return (await resolver.isListening({ ...address, host })) ? { ...address, host } : address;
+    });
+    return (await Promise.all(reachable)).map(clientUrlOf);
+  };
 }
 
 /** Returns the `lockd init` command for these instances. */
@@ -82,34 +139,65 @@ export function initCommandOf(peers: ClusterPeers, port: number, defaultPort: nu
 }
 
 /**
- * Returns this instance's IP address: the discovered address that is local, or otherwise the source address of the
- * routes to the other instances. Throws a {@link ConfigurationError} if there are several, and another error if there
- * is none yet.
+ * Chooses this instance's IP address: the discovered address that is local, or otherwise the source address of the
+ * routes to the other instances. Rejects with a {@link ConfigurationError} if there are several, and with another error
+ * if there is none yet. Beside a running node, `lookups` must be `serial`, because they share the threads of its log.
  */
-export async function findOwnHost(discovered: readonly HostPort[], port: number): Promise<string> {
-  const resolved = await Promise.allSettled(
-    discovered.map(async (address) => {
-      const [host] = isIP(address.host) === 0 ? await ipAddressesOf(address.host) : [address.host];
-      return host === undefined ? [] : [{ host, port: address.port }];
-    }),
+export async function chooseAddress(
+  discovered: readonly HostPort[],
+  port: number,
+  resolver: Resolver,
+  lookups: 'parallel' | 'serial',
+): Promise<Choice> {
+  const entries: Promise<Entry>[] = [];
+  for (const address of discovered) {
+    if (lookups === 'serial') await entries.at(-1);
+    entries.push(lookUp(address, resolver));
+  }
+  return chooseAmong(await Promise.all(entries), port, resolver);
+}
+
+/** A discovered address, and the result of its lookup. */
+interface Entry {
+  readonly address: HostPort;
+  readonly ip?: string | undefined;
+  readonly failure?: Error;
+}
+
+async function lookUp(address: HostPort, resolver: Resolver): Promise<Entry> {
+  if (isIP(address.host) !== 0) return { address, ip: address.host };
+  return resolver.addressesOf(address.host).then(
+    ([ip]) => ({ address, ip }),
+    (failure: Error) => ({ address, failure }),
   );
-  const all = resolved.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
-  const [first] = resolved;
-  if (all.length === 0 && first?.status === 'rejected') throw first.reason;
+}
+
+function isAlias({ address, ip }: Entry): boolean {
+  return ip !== undefined && ip !== address.host && isLoopback(ip);
+}
+
+async function chooseAmong(entries: readonly Entry[], port: number, resolver: Resolver): Promise<Choice> {
+  const all = entries.flatMap(({ address, ip }) => (ip === undefined ? [] : { ...address, host: ip }));
+  const failure = entries.find((entry) => entry.failure !== undefined)?.failure;
+  if (all.length === 0 && failure !== undefined) throw failure;
   // A machine may resolve its own name to loopback, where the other machines cannot reach it.
   const remote = all.filter(({ host }) => !isLoopback(host));
   const candidates = remote.length > 0 ? remote : all;
-  const local = candidates.filter((address) => address.port === port && isLocal(address.host));
+  const local = candidates.filter((address) => address.port === port && resolver.isLocal(address.host));
   const found =
     local.length > 0
       ? local.map(({ host }) => host)
-      : await Promise.all(candidates.slice(0, ROUTES_CHECKED).map(sourceOf));
+      : await Promise.all(candidates.slice(0, ROUTES_CHECKED).map((address) => resolver.sourceOf(address)));
   const [host, ...others] = new Set(found.filter((each) => each !== undefined));
   if (host === undefined)
-    throw new Error(discovered.length === 0 ? 'discovery returned no address' : 'no discovered address has a route');
+    throw new Error(entries.length === 0 ? 'discovery returned no address' : 'no discovered address has a route');
   if (others.length > 0)
     throw new ConfigurationError(`this instance could be at ${[host, ...others].join(' or ')}: set \`host\``);
-  return host;
+  if (isLoopback(host)) return { host, isGuess: true, doubt: failure?.message };
+  if (local.length > 0) return { host, isGuess: false };
+  const aliases = entries.flatMap((entry) => (isAlias(entry) && entry.address.port === port ? entry.address.host : []));
+  const doubt = aliases.length > 0 ? undefined : (failure?.message ?? 'no address of `peers` belongs to this machine');
+  return { host, isGuess: true, doubt, aliases };
 }
 
 /**
@@ -123,6 +211,7 @@ async function ipAddressesOf(name: string): Promise<readonly string[]> {
 
 export function isLocal(host: string): boolean {
   if (isLoopback(host)) return true;
+  if (isIP(host) === 0) return false;
   const normal = (address: string): string => (isIPv4(address) ? address : new URL(`ws://[${address}]`).hostname);
   return Object.values(networkInterfaces()).some((list) =>
     list?.some(({ address }) => normal(address) === normal(host)),

@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs';
-import { connect } from 'node:net';
 import {
   type Connection,
   type ConnectionHandler,
@@ -8,11 +7,13 @@ import {
   type Transport,
   webSocketTransport,
 } from '@lockd/client';
+import { EMBEDDING } from '@lockd/client/node';
 import { spaceRemedy } from '../node/remedies.ts';
 import { logDirectory } from '../storage/data-directory.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, within } from '../support/clock.ts';
 import { instanceWarnings } from '../support/conditions.ts';
+import { isListening } from '../support/listening.ts';
 import { warn } from '../support/log.ts';
 import type { NodeAnswer } from '../support/node-connection.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from './directory.ts';
@@ -71,6 +72,7 @@ export class ThisMachine implements Instance {
     return {
       clusterId: this.#identity.clusterId,
       transport: {
+        ...{ [EMBEDDING]: {} },
         takesUrls: true,
         defaults: { endpoints: [this.#url], credentials: this.#identity.token },
         open: (_endpoint, handler) => this.#open(handler),
@@ -94,7 +96,7 @@ export class ThisMachine implements Instance {
       // An open port is not enough, because another program may listen on it. Starting the node then reports the
       // conflict.
       await instance.#findOrHost(async () => {
-        const answer = (await isListening(settings.port)) ? await instance.#askNode() : undefined;
+        const answer = (await isListening({ host: HOST, port: settings.port })) ? await instance.#askNode() : undefined;
         if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
         return answer?.isReachable === true;
       });
@@ -193,7 +195,7 @@ export class ThisMachine implements Instance {
     let connection: Connection | undefined;
     let isClosed = false;
     let isUnreferenced = false;
-    this.#search ??= this.#findOrHost(() => isListening(this.#settings.port)).finally(() => {
+    this.#search ??= this.#findOrHost(() => isListening({ host: HOST, port: this.#settings.port })).finally(() => {
       this.#search = undefined;
     });
     this.#search.then(
@@ -292,23 +294,9 @@ function refusalOf({ conditions, role, reason }: NodeStatus): string | undefined
   return refusal?.message ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
 }
 
-function isListening(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: HOST, port });
-    const end = (result: boolean): void => {
-      socket.destroy();
-      resolve(result);
-    };
-    // A timeout counts as listening, because the accept queue of a frozen host process may be full.
-    socket.setTimeout(RESPONSE_MS, () => end(true));
-    socket.on('connect', () => end(true));
-    socket.on('error', () => end(false));
-  });
-}
-
 /** Explains a locked data directory. A frozen host still listens, whereas another container has its own loopback. */
 async function explainedLock({ code, cause }: NodeStartError, { dataDir, port }: InstanceSettings): Promise<Error> {
-  const problem = (await isListening(port))
+  const problem = (await isListening({ host: HOST, port }))
     ? `does not respond on port ${port}: it is frozen, or has another \`port\``
     : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container, or has another \`port\`. Stop it, or give both the same \`port\` and network (in Compose: network_mode: service:NAME)`;
   return new NodeStartError(code, `another process uses ${dataDir}, but ${problem}`, cause);

@@ -10,7 +10,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ControlConnection } from '../../src/embed/discovery/control-connection.ts';
 import { SUBPROTOCOL_CONTROL } from '../../src/embed/discovery/protocol.ts';
-import { findOwnHost } from '../../src/embed/locate.ts';
+import { chooseAddress, realResolver } from '../../src/embed/locate.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { startDnsServer } from '../support/dns-server.ts';
@@ -258,8 +258,10 @@ describe('local faults', () => {
 
   test('an embedded instance takes as its own address the local one among its peers, or else the source address of the route to them', async () => {
     const at = (host: string, offset = 0) => ({ host, port: port + offset });
-    expect(await findOwnHost([at('127.0.0.2', 1), at('127.0.0.3')], port)).toBe('127.0.0.3');
-    expect(await findOwnHost([at('127.0.0.1', 1)], port)).toBe('127.0.0.1');
-    await expect(findOwnHost([at('127.0.0.2'), at('127.0.0.3')], port)).rejects.toThrow('set `host`');
+    const hostAmong = async (peers: ReturnType<typeof at>[]) =>
+      (await chooseAddress(peers, port, realResolver, 'parallel')).host;
+    expect(await hostAmong([at('127.0.0.2', 1), at('127.0.0.3')])).toBe('127.0.0.3');
+    expect(await hostAmong([at('127.0.0.1', 1)])).toBe('127.0.0.1');
+    await expect(hostAmong([at('127.0.0.2'), at('127.0.0.3')])).rejects.toThrow('set `host`');
   });
 });

@@ -265,41 +265,47 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectSecondHeld();
   });
 
-  test('an embedded cluster keeps a lock through an upgrade from 0.3.0 and a rollback, both with new disks and with kept disks', async () => {
-    const release = new Release('8708b40');
-    onTestFinished(() => release.remove());
-    const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
-    let pods: Pod[] = await createCluster(released);
-    const { clusterId } = await statusOf(pods[0]!);
-    const expectHeld = await hold();
-    const expectVersion = async (version: string): Promise<void> => {
-      await untilVoters(pods);
-      for (const pod of pods) expect(await statusOf(pod)).toMatchObject({ clusterId, node: { version } });
-    };
-    for (const [version, options] of [
-      [VERSION, {}],
-      ['0.3.0', released],
-    ] as const) {
-      pods = await deploy(pods, options);
-      await expectVersion(version);
-    }
-    for (const [version, options] of [
-      [VERSION, {}],
-      ['0.3.0', released],
-    ] as const) {
-      for (const [at, pod] of pods.entries()) {
-        // The second instance crashes, so that the other version opens its log.
-        await (at === 1 ? kill(pod) : close(pod));
-        unpublish(pod.host);
-        pods[at] = await start({ ...options, dataDir: pod.dataDir });
-        await expectReady(pods[at]);
+  test.for([
+    ['0.3.0', '8708b40'],
+    ['0.4.0', '45778d6'],
+  ] as const)(
+    'an embedded cluster keeps a lock through an upgrade from %s and a rollback, both with new disks and with kept disks',
+    async ([earlier, commit]) => {
+      const release = new Release(commit);
+      onTestFinished(() => release.remove());
+      const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
+      let pods: Pod[] = await createCluster(released);
+      const { clusterId } = await statusOf(pods[0]!);
+      const expectHeld = await hold();
+      const expectVersion = async (version: string): Promise<void> => {
         await untilVoters(pods);
-        await expectGrant(pods[at]);
+        for (const pod of pods) expect(await statusOf(pod)).toMatchObject({ clusterId, node: { version } });
+      };
+      for (const [version, options] of [
+        [VERSION, {}],
+        [earlier, released],
+      ] as const) {
+        pods = await deploy(pods, options);
+        await expectVersion(version);
       }
-      await expectVersion(version);
-    }
-    await expectHeld();
-  });
+      for (const [version, options] of [
+        [VERSION, {}],
+        [earlier, released],
+      ] as const) {
+        for (const [at, pod] of pods.entries()) {
+          // The second instance crashes, so that the other version opens its log.
+          await (at === 1 ? kill(pod) : close(pod));
+          unpublish(pod.host);
+          pods[at] = await start({ ...options, dataDir: pod.dataDir });
+          await expectReady(pods[at]);
+          await untilVoters(pods);
+          await expectGrant(pods[at]);
+        }
+        await expectVersion(version);
+      }
+      await expectHeld();
+    },
+  );
 
   test("an instance that runs on a copy of the only voter's directory moves it aside and joins the original, even if the copy's log is longer", async () => {
     const first = await start();
@@ -321,6 +327,47 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     expect(await copy.call('isFree', 'job')).toBe(false);
     expect([first, copy].map((pod) => existsSync(join(pod.dataDir, 'member.previous')))).toEqual([false, true]);
     await expectGrant(copy);
+  });
+
+  test('a restored only voter does not start beside a 0.4.0 learner with a newer log, and its advice recovers from that log', async () => {
+    const release = new Release('45778d6');
+    onTestFinished(() => release.remove());
+    const first = await start();
+    await first.call('init');
+    await kill(first);
+    const dataDir = join(directory, 'backup');
+    cpSync(first.dataDir, dataDir, { recursive: true });
+    const voter = await start({ dataDir: first.dataDir });
+    const learner = await start({ lockd: release.urlOf('lockd/dist/esm/index.js') });
+    await expectReady(learner);
+    await expectGrant(learner);
+    await kill(voter);
+    unpublish(first.host, voter.host);
+    const restored = await start({ dataDir });
+    const id = await until(
+      'the advice',
+      async () => /restored.*--replaces (\S+)$/.exec((await statusOf(restored)).reason ?? '')?.[1],
+    );
+    const { output } = await init('--replaces', id, '--force', '--pause', '0s');
+    expect(output).toContain(`Recovering from the log of ${learner.host}`);
+    await expectGrant(restored);
+  });
+
+  test('an instance whose guessed address changes moves there, and both processes of its machine keep their locks', async () => {
+    const first = publish();
+    const options = { peers: `dns:${NAME}`, secret: SECRET, port, dataDir: join(directory, 'shared') };
+    const workers = [await startWorker(options, dns.nodeOptions), await startWorker(options, dns.nodeOptions)];
+    await workers[0]!.call('init');
+    for (const [at, worker] of workers.entries()) await worker.call('acquire', `held ${at}`);
+    unpublish(first);
+    const host = publish();
+    for (const [at, worker] of workers.entries()) {
+      await untilVoters([{ ...worker, ...options, host }]);
+      expect([await worker.call('isHeld', `held ${at}`), await worker.call('isFree', `held ${at}`)]).toEqual([
+        true,
+        false,
+      ]);
+    }
   });
 
   test('embedded instances that left one by one remember their cluster after a restart, and refuse lockd init without --replaces', async () => {

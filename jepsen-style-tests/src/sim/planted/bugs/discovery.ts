@@ -50,6 +50,26 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     [{ module: `${MEMBER}/member`, find: 'await store.writeCluster?.(cluster);', replace: ';' }],
     19,
   ),
+  bug('guess-is-final', 'an instance keeps the address that it chose before the network was up', 'boot before DNS', [
+    {
+      module: 'lockd/dist/embed/process-state',
+      find: "return phase !== 'stopped' && choice?.isGuess === true",
+      replace: 'return false',
+    },
+  ]),
+  bug(
+    'restored-voter-serves',
+    'a restored only voter overrules a learner with a newer log',
+    'the only voter is restored',
+    [{ module: `${MEMBER}/split-brain`, find: 'commitIndex > lastIndex', replace: 'false' }],
+  ),
+  bug('callers-ignored', 'a listed instance misses the cluster of unlisted ones', 'the only listed instance restarts', [
+    {
+      module: `${MEMBER}/controller`,
+      find: 'hasFixedPeers === true && own.leader === null',
+      replace: 'hasFixedPeers && false',
+    },
+  ]),
   bug('ready-with-full-disk', 'an instance with a full disk lets a rollout continue', 'rollout onto full disks', [
     {
       module: `${MEMBER}/diagnosis`,

@@ -54,6 +54,24 @@ export const KUBERNETES_BUGS: readonly PlantedBug[] = [
       replace: 'return void `does not match the selector',
     },
   ]),
+  bug(
+    'deleted-pod-serves',
+    'a pod keeps granting locks after its deletion',
+    'pods are force-deleted while their kubelets hang',
+    [
+      {
+        module: 'lockd/dist/embed/kubernetes/pod-platform',
+        find: 'await instance.retire(DELETED, TIMING.deletedMs);',
+        replace: '',
+      },
+    ],
+  ),
+  bug(
+    'startup-times-out',
+    "default timeouts run during lockd's own pause",
+    'the application needs lockd in order to start',
+    [{ module: 'client/dist/time/startup-pause', find: 'this.#pausedMs = pausedMs;', replace: '' }],
+  ),
   bug('creation-without-pause', 'a new cluster grants locks while old sessions last', 'scale to zero and back', [
     { module: AUTO_INIT, find: 'await this.#waitUntil(startMs + pauseMs);', replace: '' },
   ]),

@@ -7,7 +7,7 @@ import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import type { Settings } from '../common/settings.ts';
 import { type Access, accessOf } from './access.ts';
 import { KnownNodes } from './known-nodes.ts';
-import { endpointsOf, peersOf } from './target.ts';
+import { endpointsOf, peersOf, secretOf } from './target.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
 /** Maximum length of the reason for the audit log. Nodes truncate longer reasons. */
@@ -65,7 +65,8 @@ export async function askCluster(
     nodes.addMembers(connection);
   }
   const isEmbedded = peersOf(settings) !== undefined;
-  const remedy = isEmbedded ? EMBEDDED_REMEDY : QUORUM_LOSS_REMEDY;
+  // A node with a secret may be an instance, for which only its status has the right command.
+  const remedy = isEmbedded || secretOf(settings) !== undefined ? EMBEDDED_REMEDY : QUORUM_LOSS_REMEDY;
   if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${remedy}` };
   if (isUnauthorized) throw new CommandFailure(`authentication has failed (${reasons.join('; ')})`, EXIT.unavailable);
   throw new CommandFailure(

@@ -10,10 +10,11 @@ import { endpointsOf, givenEndpoints, peersOf } from './target.ts';
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */
 export async function connectFor(settings: Settings, more: Partial<ConnectOptions> = {}): Promise<LockClient> {
   const { credentials, credentialsFile, clusterId, tls, headers } = accessOf(settings);
-  const isInPods = peersOf(settings)?.peers.type === 'kubernetes';
+  const type = peersOf(settings)?.peers.type;
+  const endpoints = type === 'list' ? await endpointsOf(settings) : givenEndpoints(settings);
   try {
     return await connect({
-      endpoints: isInPods ? endpointsFrom(() => endpointsOf(settings)) : givenEndpoints(settings),
+      endpoints: type === 'kubernetes' ? endpointsFrom(() => endpointsOf(settings)) : endpoints,
       clusterId,
       clientName: 'lockd-cli',
       ...(credentialsFile === undefined ? { credentials } : { credentialsFile }),

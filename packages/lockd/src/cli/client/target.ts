@@ -3,9 +3,10 @@ import { addressesOf, takesSecretVariable } from '@lockd/client/node';
 import { expandEndpoints, readEndpoints, withoutSecrets } from '@lockd/client/protocol';
 import { formatHostPort } from '../../config/addresses.ts';
 import { defaultDataDir, type LocalIdentity, readIdentity } from '../../embed/directory.ts';
-import { discoveryOf } from '../../embed/locate.ts';
+import { commandDiscoveryOf, realResolver } from '../../embed/locate.ts';
 import { type Peers, parsePeers, THIS_MACHINE } from '../../embed/peers.ts';
 import { directoryOfPort } from '../../embed/port-record.ts';
+import { realClock } from '../../support/clock.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
 import { DEFAULT_ENDPOINTS, type Settings, usage } from '../common/settings.ts';
@@ -97,8 +98,8 @@ export function givenEndpoints(settings: Settings): readonly string[] {
 export async function endpointsOf(settings: Settings): Promise<readonly string[]> {
   const given = peersOf(settings);
   const resolving =
-    given?.peers.type === 'kubernetes'
-      ? discoveryOf(given.peers, given.port)()
+    given?.peers.type === 'kubernetes' || given?.peers.type === 'list'
+      ? commandDiscoveryOf(given.peers, given.port, realResolver, realClock)()
       : expandEndpoints(givenEndpoints(settings), schemeOf(settings), addressesOf);
   return resolving.catch((error: unknown) => {
     throw new CommandFailure(`cannot resolve the endpoints: ${(error as Error).message}`, EXIT.unavailable);

@@ -3,7 +3,7 @@ import { printable } from '@lockd/client/protocol';
 import { dialControl } from '../../embed/discovery/dial.ts';
 import { initCluster } from '../../embed/discovery/init.ts';
 import { InitError } from '../../embed/discovery/init-error.ts';
-import { discoveryOf } from '../../embed/locate.ts';
+import { commandDiscoveryOf, realResolver } from '../../embed/locate.ts';
 import { parsePeers } from '../../embed/peers.ts';
 import { keepAlive, realClock } from '../../support/clock.ts';
 import { tlsFromSecret } from '../client/access.ts';
@@ -30,7 +30,7 @@ export async function init(settings: Settings): Promise<number> {
     const result = await initCluster(request, {
       clock: realClock,
       dial: (client) => dialControl(client, tls),
-      discover: discoveryOf(peers, port),
+      discover: commandDiscoveryOf(peers, port, realResolver, realClock),
       notify: (message) => (settings.isJson ? printJson({ event: 'progress', message }) : print(message)),
       confirm: process.stdin.isTTY && !settings.isJson ? confirm : undefined,
     });

@@ -1,4 +1,5 @@
-import type { AdminAnswer } from '@lockd/client/protocol';
+import type { AdminAnswer, NodeStatus } from '@lockd/client/protocol';
+import { isCount } from '../../lock-table/commands/shape.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import { RequestConnection, RequestFailure } from '../../support/request-connection.ts';
@@ -7,8 +8,27 @@ import { type ControlOperation, isReport, type Report } from './protocol.ts';
 const ANSWER_TIMEOUT_MS = 3000;
 const NOT_AN_INSTANCE = 'the server at this address is not an embedded lockd instance';
 
-/** The `code` of a socket error if the server has responded, but has another secret or protocol. */
+/** The `code` of a socket error if the server has responded, but with another protocol. */
 export const HANDSHAKE_FAILED = 'LOCKD_HANDSHAKE_FAILED';
+/** The `code` of a socket error, or of the server's refusal, if one side does not trust the other's secret. */
+export const OTHER_SECRET = 'LOCKD_UNAUTHORIZED';
+
+export interface Unreachable {
+  readonly client: string;
+  readonly reason: string;
+  readonly isRefused: boolean;
+  /** Whether a server has responded that may be an instance. Default false. */
+  readonly mayBeNode?: boolean | undefined;
+  readonly hasOtherSecret?: boolean | undefined;
+}
+
+export function unreachableAfter(client: string, { message, isRefused, details }: RequestFailure): Unreachable {
+  const { mayBeNode, code } = details;
+  return { client, reason: message, isRefused, mayBeNode, hasOtherSecret: code === OTHER_SECRET };
+}
+
+/** How far a member's node has committed the log of its cluster. */
+export type Commit = Pick<NodeStatus, 'name' | 'clusterId' | 'commitIndex'>;
 
 /**
  * What a control connection (for status, join and leave requests) needs. `dial` starts to connect to an instance's
@@ -31,7 +51,11 @@ export class ControlConnection extends RequestConnection {
       hello: { client: 'lockd-control' },
       invalidResponse: NOT_AN_INSTANCE,
       describeClose: () => 'the connection was closed',
-      describeError: ({ message, code }) => new RequestFailure(message, { mayBeNode: code === HANDSHAKE_FAILED }),
+      describeError: ({ message, code }) =>
+        new RequestFailure(
+          message,
+          code === OTHER_SECRET ? { code, mayBeNode: true } : { mayBeNode: code === HANDSHAKE_FAILED },
+        ),
       onLost,
     });
     this.client = client;
@@ -46,5 +70,11 @@ export class ControlConnection extends RequestConnection {
     const answer = await this.request('report', args);
     if (!isReport(answer)) throw new RequestFailure(NOT_AN_INSTANCE);
     return answer;
+  }
+
+  /** Reads the commit index from the instance's status, where every version has it. */
+  commit(): Promise<Commit> {
+    const isCommit = (value: unknown): value is Commit => isCount((value as Partial<Commit> | null)?.commitIndex);
+    return this.send((id) => ['status', id], ANSWER_TIMEOUT_MS, isCommit);
   }
 }

@@ -2,7 +2,7 @@ import type { SecretTls } from '@lockd/client/node';
 import { tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { queuedLookup } from '../../peers/dial.ts';
-import { HANDSHAKE_FAILED } from './control-connection.ts';
+import { HANDSHAKE_FAILED, OTHER_SECRET } from './control-connection.ts';
 import { SUBPROTOCOL_CONTROL } from './protocol.ts';
 
 const MAX_FRAME_BYTES = 1024 * 1024;
@@ -14,6 +14,7 @@ export function dialControl(client: string, tls: SecretTls): WebSocket {
     const problem = /subprotocol/.test(error.message)
       ? 'it is a standalone node, not an embedded instance'
       : tlsProblem(error.message, client, tls);
-    if (problem !== undefined) Object.assign(error, { message: problem, code: HANDSHAKE_FAILED });
+    const code = /certificate|issuer/i.test(error.message) ? OTHER_SECRET : HANDSHAKE_FAILED;
+    if (problem !== undefined) Object.assign(error, { message: problem, code });
   });
 }

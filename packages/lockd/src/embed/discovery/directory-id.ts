@@ -10,12 +10,12 @@ const FILE = 'directory-id';
 
 /**
  * Writes a new directory ID, and returns it. Called at each start of an instance, so that a clone of the whole disk
- * gets a different ID. The caller must hold the directory lock.
+ * gets a different ID. The ID includes `host`, at which the instance listens. The caller must hold the directory lock.
  */
-export function renewDirectoryId(dataDir: string): string {
+export function renewDirectoryId(dataDir: string, host: string): string {
   const path = join(dataDir, FILE);
   try {
-    writeFileSync(`${path}.tmp`, randomUUID(), { mode: 0o600 });
+    writeFileSync(`${path}.tmp`, `${randomUUID()}@${host}`, { mode: 0o600 });
     renameSync(`${path}.tmp`, path);
   } catch {
     // Ignore the error, because the instance must also start on a full disk.
@@ -35,4 +35,9 @@ export function readDirectoryId(dataDir: string): string {
   } catch {
     return dataDir;
   }
+}
+
+/** Returns the address at which the directory's last instance has listened. Undefined before version 0.5. */
+export function hostIn(directoryId: string): string | undefined {
+  return /^[\w-]+@(\S+)/.exec(directoryId)?.[1];
 }

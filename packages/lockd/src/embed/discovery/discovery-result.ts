@@ -1,4 +1,5 @@
-import type { ProbeResults, Unreachable } from './prober.ts';
+import type { Unreachable } from './control-connection.ts';
+import type { ProbeResults } from './prober.ts';
 import { addressOf, type ClusterRecord, isLater, type Report } from './protocol.ts';
 
 const ADDRESSES_SHOWN = 3;
@@ -18,10 +19,11 @@ export type DiscoveryResult =
   | { readonly type: 'no-cluster' }
   | { readonly type: 'unknown'; readonly reason: string };
 
+type Findings = Pick<ProbeResults, 'reports' | 'unreachable' | 'discoveryProblem'>;
 type Known = Report & { readonly cluster: ClusterRecord };
 
 /** Decides which cluster an instance belongs in. `own` is the cluster that it has joined, or undefined if it is new. */
-export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): DiscoveryResult {
+export function conclude(own: ClusterRecord | undefined, probe: Findings): DiscoveryResult {
   const known = probe.reports.filter((report): report is Known => report.cluster !== null);
   const led = known.filter(({ leader }) => leader !== null).sort((one, other) => other.term - one.term);
   const isLed = ({ id }: ClusterRecord): boolean => led.some(({ cluster }) => cluster.id === id);
@@ -59,7 +61,9 @@ export function conclude(own: ClusterRecord | undefined, probe: ProbeResults): D
   return { type: 'leaderless', cluster, forMs, rivals };
 }
 
-function withoutCluster({ discoveryProblem, unreachable }: ProbeResults): DiscoveryResult {
+function withoutCluster({ discoveryProblem, unreachable }: Findings): DiscoveryResult {
+  const mismatch = describeOtherSecret(unreachable);
+  if (mismatch !== undefined) return { type: 'unknown', reason: mismatch };
   if (discoveryProblem !== undefined) return { type: 'unknown', reason: `${discoveryProblem}. Check \`peers\`` };
   // A refused connection comes from an instance that is starting, or from an application release without lockd. Behind
   // any other failure there may be a running cluster.
@@ -68,8 +72,19 @@ function withoutCluster({ discoveryProblem, unreachable }: ProbeResults): Discov
   return { type: 'unknown', reason: `no cluster was found, and ${describeUnreachable(silent)}` };
 }
 
+/** Returns the cause and the remedy if an instance has another secret. Such an instance may belong to a cluster. */
+export function describeOtherSecret(unreachable: readonly Unreachable[]): string | undefined {
+  const addresses = unreachable.flatMap(({ client, hasOtherSecret }) => (hasOtherSecret ? addressOf(client) : []));
+  if (addresses.length === 0) return undefined;
+  return `another secret is in use at ${shortList(addresses.sort())}, where a cluster may be running. Give all instances the same \`secret\`. To change it, deploy with OLD,NEW, then with NEW,OLD, and then with NEW`;
+}
+
 export function describeSplit(ids: readonly string[]): string {
   return `${ids.length} clusters have a leader (${ids.toSorted().join(', ')}), and locks in one do not exclude holders in another. Stop the instances of all but one cluster, and delete their data directories`;
+}
+
+export function describeCaller(client: string): string {
+  return `the instance at ${addressOf(client)} belongs to a cluster with a leader, and has called this one. Add it to \`peers\`, and check that its ports are reachable`;
 }
 
 export function describeSharedAddress(client: string): string {
@@ -77,7 +92,10 @@ export function describeSharedAddress(client: string): string {
 }
 
 export function describeUnreachable(unreachable: readonly Unreachable[]): string {
-  const shown = unreachable.slice(0, ADDRESSES_SHOWN).map(({ client, reason }) => `${addressOf(client)} (${reason})`);
-  const more = unreachable.length - shown.length;
-  return `${shown.join(', ')}${more > 0 ? ` and ${more} more` : ''} cannot be reached`;
+  return `${shortList(unreachable.map(({ client, reason }) => `${addressOf(client)} (${reason})`))} cannot be reached`;
+}
+
+function shortList(items: readonly string[]): string {
+  const more = items.length - ADDRESSES_SHOWN;
+  return `${items.slice(0, ADDRESSES_SHOWN).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }

@@ -5,10 +5,10 @@ import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../../b
 import { sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import type { RequestFailure } from '../../support/request-connection.ts';
-import { ControlConnection, type Dialer } from './control-connection.ts';
-import { describeSharedAddress, describeUnreachable } from './discovery-result.ts';
+import { ControlConnection, type Dialer, type Unreachable, unreachableAfter } from './control-connection.ts';
+import { describeCaller, describeOtherSecret, describeSharedAddress, describeUnreachable } from './discovery-result.ts';
 import { InitError } from './init-error.ts';
-import { DISCOVERY_TIMEOUT_MS, type Discover, type Unreachable } from './prober.ts';
+import { DISCOVERY_TIMEOUT_MS, type Discover } from './prober.ts';
 import {
   addressOf,
   type ClusterRecord,
@@ -166,8 +166,7 @@ export class Init {
           const reserved = this.#instances.get(report.id);
           found.set(report.id, { connection, ...(reserved?.connection.isClosed === false && reserved), report });
         } catch (error) {
-          const { message: reason, isRefused } = error as RequestFailure;
-          unreachable.push({ client, reason, isRefused });
+          unreachable.push(unreachableAfter(client, error as RequestFailure));
         }
       }),
     );
@@ -204,7 +203,8 @@ export class Init {
     if (unexpected.length > 0 && this.#request.force !== true)
       throw new InitError(
         'unreachable',
-        `${describeUnreachable(unexpected)}, and may belong to a running cluster. Wait until all instances respond, or use --force if the unreachable instances are gone for good`,
+        describeOtherSecret(unexpected) ??
+          `${describeUnreachable(unexpected)}, and may belong to a running cluster. Wait until all instances respond, or use --force if the unreachable instances are gone for good`,
       );
     const active = [...found.values()].find(({ report }) => report.pod?.isInitializing === true);
     await this.reserve(found).catch((error: InitError) => {
@@ -278,6 +278,9 @@ export class Init {
         `${belongs}, which has no leader. If a quorum of its voters is lost for good, use --replaces ${cluster.id}. If that instance has a stale data directory, stop it and delete the directory`,
       );
     }
+    for (const { client, calledBy } of replaces === undefined ? reports : [])
+      if (calledBy !== undefined)
+        throw new InitError('initialized', `${addressOf(client)}: ${describeCaller(calledBy)}`);
     return undefined;
   }
 

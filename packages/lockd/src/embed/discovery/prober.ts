@@ -2,7 +2,13 @@ import type { AdminAnswer } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { sleep, within } from '../../support/clock.ts';
 import { RequestFailure } from '../../support/request-connection.ts';
-import { ControlConnection, type Dialer } from './control-connection.ts';
+import {
+  type Commit,
+  ControlConnection,
+  type Dialer,
+  type Unreachable,
+  unreachableAfter,
+} from './control-connection.ts';
 import type { ControlOperation, Report } from './protocol.ts';
 
 /**
@@ -19,20 +25,16 @@ const MAX_CALLERS = 8;
 /** Resolves to the client URLs of the instances. The answer may be stale, partial or empty. */
 export type Discover = () => Promise<readonly string[]>;
 
-export interface Unreachable {
-  readonly client: string;
-  readonly reason: string;
-  readonly isRefused: boolean;
-  /** Whether a server has responded that may be an instance, such as one with another secret. Default false. */
-  readonly mayBeNode?: boolean | undefined;
-}
-
 /** Which instances a probe queries: those in `known`, and a random sample of the discovered ones, except `skipped`. */
 export interface ProbePlan {
   readonly known: readonly string[];
   readonly skipped: readonly string[];
-  /** Number of discovered instances to query. With 0, discovery is not called. */
-  readonly sampleSize: number;
+  /** Number of discovered instances to query. If it is undefined, discovery is not called. */
+  readonly sampleSize: number | undefined;
+  /** Whether to read the instances' commit indexes too. Default false. */
+  readonly readsCommits?: boolean;
+  /** Ends the probe with this report, without waiting for the other instances. */
+  readonly isEnough?: (report: Report) => boolean;
   /** Time between the starts of two queries. Default 0: all start at once. */
   readonly spacingMs?: number;
 }
@@ -43,7 +45,18 @@ export interface ProbeResults {
   /** The client URLs that discovery returned last. */
   readonly discovered: readonly string[];
   readonly reports: readonly Report[];
+  /** The client URLs at which an instance has responded. Their connections are open. */
+  readonly answered: readonly string[];
   readonly unreachable: readonly Unreachable[];
+  readonly commits: readonly Commit[];
+  /** Whether the sample has left out a discovered instance. */
+  readonly isPartial: boolean;
+}
+
+interface Answer {
+  readonly client: string;
+  readonly report: Report;
+  readonly commit: Commit | undefined;
 }
 
 export interface ProberDependencies extends Dialer {
@@ -74,9 +87,10 @@ export class Prober {
    * Collects the reports of the instances in the plan. Each request includes this instance's report `own`, so that
    * instances whose discovery misses this one still learn of it. Never rejects.
    */
-  async probe({ known, skipped, sampleSize, spacingMs = 0 }: ProbePlan, own: Report): Promise<ProbeResults> {
+  async probe(plan: ProbePlan, own: Report): Promise<ProbeResults> {
+    const { known, skipped, sampleSize, spacingMs = 0 } = plan;
     const { clock } = this.#dependencies;
-    if (sampleSize > 0) {
+    if (sampleSize !== undefined) {
       this.#discovering ??= this.#discover().finally(() => {
         this.#discovering = undefined;
       });
@@ -85,30 +99,47 @@ export class Prober {
     const caller: Report = { ...own, reason: null, warnings: [], members: [] };
     const [discoveryProblem, discovered] = [this.#problem, this.#found];
     const isWanted = (client: string): boolean => !this.#isStopped && !skipped.includes(client);
-    const clients = [
-      ...new Set([...known.filter(isWanted), ...this.#sample(this.#found.filter(isWanted), sampleSize)]),
-    ];
-    const reports: Report[] = [];
-    const unreachable: Unreachable[] = [];
-    await Promise.all(
-      clients.map(async (client, index) => {
+    const candidates = discovered.filter(isWanted);
+    const clients = [...new Set([...known.filter(isWanted), ...this.#sample(candidates, sampleSize ?? 0)])];
+    const answers: Answer[] = [];
+    const failures: Unreachable[] = [];
+    await new Promise<unknown>((end) => {
+      const queries = clients.map(async (client, index) => {
         if (index * spacingMs > 0) await sleep(clock, index * spacingMs);
         if (this.#isStopped) return;
-        const asked = this.#connectionTo(client).report({ caller });
-        const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);
-        if (answer === undefined) unreachable.push({ client, reason: 'no response', isRefused: false });
-        else if (answer instanceof RequestFailure) {
-          const { message: reason, isRefused, details } = answer;
-          unreachable.push({ client, reason, isRefused, mayBeNode: details.mayBeNode });
-        } else if (this.#dependencies.accepts?.(answer) === false)
-          unreachable.push({ client, reason: 'another application has this address', isRefused: false });
-        else reports.push(answer);
-      }),
-    );
+        const outcome = await this.#query(client, caller, plan.readsCommits === true);
+        if (!('report' in outcome)) return void failures.push(outcome);
+        answers.push(outcome);
+        if (plan.isEnough?.(outcome.report) === true) end(undefined);
+      });
+      void Promise.all(queries).then(end);
+    });
+    const reports = answers.map(({ report }) => report);
     for (const { id } of reports) this.#callers.delete(id);
     reports.push(...this.#callers.values());
     this.#callers.clear();
-    return { discoveryProblem, discovered, reports, unreachable };
+    return {
+      discoveryProblem,
+      discovered,
+      reports,
+      answered: answers.map(({ client }) => client),
+      unreachable: [...failures],
+      commits: answers.flatMap(({ commit }) => commit ?? []),
+      isPartial: candidates.some((client) => !clients.includes(client)),
+    };
+  }
+
+  async #query(client: string, caller: Report, readsCommit: boolean): Promise<Answer | Unreachable> {
+    const { clock, accepts } = this.#dependencies;
+    const connection = this.#connectionTo(client);
+    const asked = Promise.all([connection.report({ caller }), readsCommit ? connection.commit() : undefined]);
+    const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);
+    if (answer === undefined) return { client, reason: 'no response', isRefused: false };
+    if (answer instanceof RequestFailure) return unreachableAfter(client, answer);
+    const [report, commit] = answer;
+    if (accepts?.(report) === false)
+      return { client, reason: 'another application has this address', isRefused: false };
+    return { client, report, commit };
   }
 
   /** Stores the report that another instance sent with its request, for the results of the next probe. */
@@ -161,8 +192,8 @@ export class Prober {
   }
 
   #sample(clients: readonly string[], size: number): readonly string[] {
+    if (clients.length <= size) return clients;
     const left = [...clients];
-    while (left.length > size) left.splice(this.#dependencies.random(left.length), 1);
-    return left;
+    return Array.from({ length: size }, () => left.splice(this.#dependencies.random(left.length), 1)).flat();
   }
 }

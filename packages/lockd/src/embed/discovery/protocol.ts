@@ -68,6 +68,24 @@ export interface PodReport {
   readonly sessionTtlMs: number;
   /** Whether the instance is creating or replacing the cluster. */
   readonly isInitializing: boolean;
+  /** Absent while the instance has a leader or has not checked the pods, and before 0.5.0. */
+  readonly finding?: Finding | undefined;
+}
+
+/** The result of a check of the pods: why they have no cluster with a leader yet. */
+export interface Finding {
+  /**
+   * - `waiting`: nothing prevents a new cluster, but the old one may still elect a leader, or an older pod is next.
+   * - `initializing`: a pod is creating or replacing the cluster.
+   * - `blocked`: `blockers` may serve another cluster.
+   * - `terminating`: as `blocked`, but no pod knows a cluster, and only terminating pods are silent.
+   * - `other-secret`: no pod that responds knows a cluster, and another pod has a different secret.
+   * - `failed`: the pods could not be listed, or an attempt has failed.
+   */
+  readonly type: 'waiting' | 'initializing' | 'blocked' | 'terminating' | 'other-secret' | 'failed';
+  readonly reason: string;
+  /** Identifies the set of pods that prevent a new cluster, if there are any. */
+  readonly blockers?: string | undefined;
 }
 
 /** The state of an instance's log. It decides which side stops if a data directory was copied, and both copies run. */
@@ -115,6 +133,13 @@ export interface Report {
   readonly isRemembered?: boolean | undefined;
   /** The last cluster that the instance has found among its peers, if that is not `cluster`. Absent before 0.4.0. */
   readonly lastFound?: ClusterRecord | undefined;
+  /**
+   * Client URL of an instance with a leader that has lately called this one, which has none. Only with a fixed list of
+   * peers. Absent before 0.5.0.
+   */
+  readonly calledBy?: string | undefined;
+  /** Whether another machine has reached the instance at its address. Absent before 0.5.0. */
+  readonly isAddressProven?: boolean | undefined;
   /** The instance's member name. Null if it has no member data directory. */
   readonly name: string | null;
   /** Client URL of the leader, if this instance itself is in contact with it. Never copied from another's report. */
@@ -207,15 +232,16 @@ function isLogReport(value: unknown): value is LogReport {
 }
 
 function isPodReport(value: unknown): value is PodReport {
-  const { namespace, uid, selector, sessionTtlMs } = (value ?? {}) as Fields;
-  return [namespace, uid, selector].every(isText) && isCount(sessionTtlMs);
+  const { namespace, uid, selector, sessionTtlMs, finding } = (value ?? {}) as Fields;
+  const { type = '', reason = '', blockers = '' } = (finding ?? {}) as Fields;
+  return [namespace, uid, selector, type, reason, blockers].every(isText) && isCount(sessionTtlMs);
 }
 
 export function isReport(fields: Fields): fields is Fields & Report {
   const { id, client, directory, level, state, reason, warnings, cluster, name, leader, leaderlessMs } = fields;
   return (
     [id, client, directory].every(isText) &&
-    [reason, name, leader].every(isTextOrNull) &&
+    [reason, name, leader, fields['calledBy'] ?? null].every(isTextOrNull) &&
     [level, leaderlessMs].every(isCount) &&
     STATES.some((known) => known === state) &&
     Array.isArray(warnings) &&

@@ -13,7 +13,7 @@ import { formatHostPort } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { type Clock, realClock, wallMsOf } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
-import { addressesIn, type Pod, type PodApi, type PodQuery } from './pod.ts';
+import { addressesIn, type Pod, type PodApi, type PodListener, type PodQuery } from './pod.ts';
 import { readServiceAccount, type ServiceAccount } from './service-account.ts';
 
 const PAGE_SIZE = 250;
@@ -75,10 +75,12 @@ export class ApiClient implements PodApi {
     return (await this.#list(query)).pods;
   }
 
-  async watch(query: Required<PodQuery>, onPod: (pod: Pod | undefined) => void, signal: AbortSignal): Promise<void> {
+  async watch(name: string, onPod: PodListener, signal: AbortSignal): Promise<void> {
+    // With a label selector, the loss of the label would be reported as a deletion.
+    const query = { name };
     try {
       const { pods, resourceVersion } = await this.#list(query, signal);
-      onPod(pods[0]);
+      onPod(pods[0], false);
       const seconds = WATCH_SECONDS + this.#random(WATCH_SECONDS);
       const parameters = { ...selectorsOf(query), watch: 'true', resourceVersion, timeoutSeconds: String(seconds) };
       await this.#get(parameters, seconds * 1000 + REQUEST_TIMEOUT_MS, signal, (body) => readEvents(body, onPod)).catch(
@@ -255,7 +257,7 @@ async function readText(body: Readable): Promise<string> {
   return text;
 }
 
-async function readEvents(body: Readable, onPod: (pod: Pod | undefined) => void): Promise<void> {
+async function readEvents(body: Readable, onPod: PodListener): Promise<void> {
   let rest = '';
   for await (const chunk of body) {
     const lines = (chunk as string).split('\n');
@@ -264,9 +266,7 @@ async function readEvents(body: Readable, onPod: (pod: Pod | undefined) => void)
     for (const line of lines.filter((each) => each.trim() !== '')) {
       const { type, object } = JSON.parse(line) as { readonly type: string; readonly object: PodObject & Status };
       if (type === 'ERROR') throw new StatusError(object.code ?? 500, object.message ?? '');
-      // A pod that stops matching the selector is reported as deleted.
-      if (type === 'DELETED') onPod(undefined);
-      else if (type === 'ADDED' || type === 'MODIFIED') onPod(podOf(object));
+      if (['ADDED', 'MODIFIED', 'DELETED'].includes(type)) onPod(podOf(object), type === 'DELETED');
     }
   }
 }

@@ -35,7 +35,7 @@ export interface AutoInitDependencies extends Dialer {
   /** Receives messages about what the new cluster assumes and what data is lost, one line at a time. */
   readonly notify: (line: string) => void;
   /** Receives what the procedure is waiting for. */
-  readonly onProgress: (reason: string) => void;
+  readonly onProgress: (reason: string, obstacles?: readonly Obstacle[]) => void;
   /** Receives the client URLs of pods outside the label selector that know a cluster. */
   readonly onOutsiders: (clients: readonly string[]) => void;
 }
@@ -69,7 +69,7 @@ export function describeObstacles(obstacles: readonly Obstacle[]): string {
 }
 
 /** Resolves to the report of the instance at a client URL, or to undefined if there is none in time. */
-async function reportOf(client: string, dialer: Dialer): Promise<Report | undefined> {
+export async function reportOf(client: string, dialer: Dialer): Promise<Report | undefined> {
   const connection = new ControlConnection(client, dialer);
   const report = await within(dialer.clock, OUTSIDER_TIMEOUT_MS, connection.report()).catch(() => undefined);
   connection.close();
@@ -185,7 +185,10 @@ export class AutoInit {
       } catch (error) {
         const isFinal = error instanceof OutdatedError || (error instanceof BlockedError && error.isOutside);
         if (isFinal || clock.nowMs() >= deadlineMs) throw error;
-        onProgress(`waiting, because ${(error as Error).message}`);
+        onProgress(
+          `waiting, because ${(error as Error).message}`,
+          error instanceof BlockedError ? error.obstacles : [],
+        );
         await this.#waitUntil(clock.nowMs() + RETRY_MS);
       }
     }

@@ -1,7 +1,7 @@
 /** The conditions under which a cluster may be created or replaced without an operator, as pure functions. */
 import type { Member } from '@lockd/client/protocol';
+import type { Unreachable } from '../discovery/control-connection.ts';
 import { familyOf } from '../discovery/init.ts';
-import type { Unreachable } from '../discovery/prober.ts';
 import { addressOf, type ClusterRecord, isLater, MAX_HOST_IN_NAME, type Report } from '../discovery/protocol.ts';
 import { mayRun, type Pod, type PodIdentity } from './pod.ts';
 
@@ -153,14 +153,15 @@ export function isPodOfMissingVoter(
   return missingVoters.some((voter) => voter.client === client && voter.name.replace(/-[^-]*$/, '') === host);
 }
 
-/**
- * Returns a pod's position, oldest first, among the running pods that may create a cluster, or undefined if it is not
- * one of them.
- */
-export function rankOf(pods: readonly Pod[], uid: string): number | undefined {
-  const rank = pods
+/** Returns the running pods that may create a cluster, oldest first. */
+export function bySeniority(pods: readonly Pod[]): Pod[] {
+  return pods
     .filter((pod) => mayRun(pod) && !pod.isTerminating)
-    .sort((one, other) => one.createdMs - other.createdMs || (one.uid < other.uid ? -1 : 1))
-    .findIndex((pod) => pod.uid === uid);
+    .sort((one, other) => one.createdMs - other.createdMs || (one.uid < other.uid ? -1 : 1));
+}
+
+/** Returns a pod's position in `bySeniority`, or undefined if it has none. */
+export function rankOf(pods: readonly Pod[], uid: string): number | undefined {
+  const rank = bySeniority(pods).findIndex((pod) => pod.uid === uid);
   return rank < 0 ? undefined : rank;
 }

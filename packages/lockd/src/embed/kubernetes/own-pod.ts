@@ -1,7 +1,8 @@
 import type { Random } from '@lockd/raft';
 import { ConfigurationError } from '../../config/config.ts';
 import { type Clock, sleep } from '../../support/clock.ts';
-import { mayRun, type Pod, type PodApi, type PodIdentity } from './pod.ts';
+import { mayRun, type Pod, type PodApi, type PodIdentity, type PodListener } from './pod.ts';
+import { matchesSelector } from './selector.ts';
 
 /** Delay between two watches of the pod. It doubles while watches fail or end at once. */
 const MIN_REWATCH_MS = 500;
@@ -28,7 +29,7 @@ export async function findOwnPod(api: PodApi, self: PodIdentity): Promise<Pod & 
   }
   if (!mayRun(pod) || pod.ip === undefined)
     throw new Error(
-      `the Kubernetes API does not show the pod ${name} as started yet. If this lasts, check that neither a postStart hook nor an init container waits for embed(). These must use connect()`,
+      `the Kubernetes API does not show the pod ${name} as started yet. If this lasts, check that neither a postStart hook nor an init container waits for embed(). They run before any cluster can exist, so move their work into the main container`,
     );
   return { ...pod, ip: pod.ip };
 }
@@ -45,24 +46,24 @@ export interface PodWatchDependencies {
 }
 
 /**
- * Watches this pod until it is being deleted, or `signal` aborts. The watch continues if the pod stops matching the
- * selector, because its label may be restored.
+ * Watches this pod. Resolves to true when the watch reports its deletion, and to false when `signal` aborts. Only an open
+ * watch can report the deletion, because the service account token ends with the pod.
  */
 export async function watchOwnPod(
   { api, self, clock, random, onProblem, onRead }: PodWatchDependencies,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { name, uid, selector } = self;
   const watching = new AbortController();
   signal.addEventListener('abort', () => watching.abort(), { once: true });
   let delayMs = MIN_REWATCH_MS;
   let cancelEstablished: (() => void) | undefined;
-  const onPod = (pod: Pod | undefined): void => {
-    if (pod?.uid !== uid) onRead('its pod is gone, or no longer matches the selector');
-    else if (pod.isTerminating || pod.hasEnded) {
-      onRead('its pod is being deleted');
-      watching.abort();
-    } else onRead(undefined);
+  const onPod: PodListener = (pod, isDeleted) => {
+    if (watching.signal.aborted) return;
+    if (pod?.uid !== uid) onRead('its pod is not listed');
+    else if (isDeleted) return watching.abort();
+    else if (pod.isTerminating || pod.hasEnded) onRead('its pod is being deleted');
+    else onRead(matchesSelector(selector, pod.labels) ? undefined : 'its pod no longer matches the selector');
     cancelEstablished ??= clock.after(ESTABLISHED_MS, () => {
       delayMs = MIN_REWATCH_MS;
       onProblem(undefined);
@@ -70,7 +71,7 @@ export async function watchOwnPod(
   };
   while (!signal.aborted) {
     // A failed watch does not mean that the pod is gone. In particular, a 401 may come from an expired token.
-    const problem = await api.watch({ name, selector }, onPod, watching.signal).then(
+    const problem = await api.watch(name, onPod, watching.signal).then(
       () => undefined,
       (error: unknown) => (error as Error).message,
     );
@@ -81,4 +82,5 @@ export async function watchOwnPod(
     await sleep(clock, random(delayMs));
     delayMs = Math.min(MAX_REWATCH_MS, 2 * delayMs);
   }
+  return !signal.aborted;
 }

@@ -1,12 +1,23 @@
+import { createHash } from 'node:crypto';
 import type { Random } from '@lockd/raft';
-import { type Clock, isoTime, sleep } from '../../support/clock.ts';
+import { type Clock, sleep } from '../../support/clock.ts';
 import type { Logger } from '../../support/log.ts';
+import type { Unreachable } from '../discovery/control-connection.ts';
+import { describeOtherSecret } from '../discovery/discovery-result.ts';
 import { familyOf, Init } from '../discovery/init.ts';
-import type { Unreachable } from '../discovery/prober.ts';
-import type { ClusterRecord, Report } from '../discovery/protocol.ts';
+import type { Finding, Report } from '../discovery/protocol.ts';
 import { Controller, type ControllerEnvironment, type Platform } from '../member/controller.ts';
-import { AutoInit, type AutoInitDependencies, BlockedError, describeObstacles, searchNamespace } from './auto-init.ts';
+import { isLargeFleet } from '../member/quiet-search.ts';
 import {
+  AutoInit,
+  type AutoInitDependencies,
+  BlockedError,
+  describeObstacles,
+  reportOf,
+  searchNamespace,
+} from './auto-init.ts';
+import {
+  bySeniority,
   isOfOtherNamespace,
   judge,
   LEADERLESS_WITHOUT_QUORUM_MS,
@@ -17,6 +28,7 @@ import {
 import { watchOwnPod } from './own-pod.ts';
 import { addressesIn, type Pod, type PodApi, type PodIdentity } from './pod.ts';
 import { PodList } from './pod-list.ts';
+import { PodWarnings } from './pod-warnings.ts';
 
 /** Durations are in milliseconds. */
 const TIMING = {
@@ -36,8 +48,8 @@ const TIMING = {
   searchMs: 10_000,
   /** The oldest pod creates the cluster. In case it cannot reach the API, each younger pod tries this much later. */
   takeOverMs: 5000,
-  /** How long the status warns of possible data loss after a cluster was created or replaced automatically. */
-  lossWarningMs: 600_000,
+  /** Time for the handover after the pod was deleted. A new cluster's pause must still cover this one's leases. */
+  deletedMs: 2000,
   /**
    * If the only unresponsive pods are terminating, a new pod waits this long for them to end or respond. After that,
    * `settled()` resolves anyway.
@@ -46,6 +58,7 @@ const TIMING = {
 } as const;
 
 const CREATING = 'the pods create one automatically';
+const DELETED = 'its pod was deleted, so other pods may create a new cluster. Stop this container';
 const FOUND_OUTSIDERS =
   'pods outside the selector have a cluster with the same secret and port, so this instance uses that cluster. If they belong to another application, give each application its own secret';
 
@@ -57,6 +70,8 @@ export interface PodEnvironment {
   readonly clientOf: (ip: string) => string;
   /** Returns the largest `sessionTtl` of the pod's clients. */
   readonly sessionTtlMs: () => number;
+  /** Emits a process warning in the application's thread. */
+  readonly warn: (message: string) => void;
 }
 
 /**
@@ -84,6 +99,7 @@ class PodPlatform implements Platform {
   readonly #initCommand: string;
   readonly #dependencies: AutoInitDependencies;
   readonly #list: PodList;
+  readonly #warnings: PodWarnings;
   readonly #stopping = new AbortController();
   #instance: Instance | undefined;
   #reasonToLeave: string | undefined;
@@ -92,11 +108,10 @@ class PodPlatform implements Platform {
   #outsiders: readonly string[] | undefined;
   /** Whether the last search of the namespace found a pod outside the selector that prevents a new cluster. */
   #isBlockedOutside = false;
-  /** Whether the last check found no cluster, and the only pods that did not respond are terminating. */
-  #awaitsOnlyTerminating = false;
   #attempt: AutoInit | undefined;
-  /** What keeps a cluster from being created or replaced, while the instance has no leader. */
-  #progress: string | undefined;
+  #finding: Finding | undefined;
+  /** In a large fleet: the rank of the older pod whose finding this instance adopts. */
+  #informant = 0;
   /**
    * Which cluster to replace, as determined by the last check of the pods. Undefined while the instance has a leader.
    */
@@ -106,7 +121,6 @@ class PodPlatform implements Platform {
    * The time since which nothing has prevented a new cluster, except that an older pod has the first turn to create it.
    */
   #clearSinceMs: number | undefined;
-  #reportedClusterId: string | undefined;
 
   constructor(environment: Omit<ControllerEnvironment, 'discover'>, pod: PodEnvironment) {
     const { clock, log, random } = environment.node;
@@ -117,6 +131,7 @@ class PodPlatform implements Platform {
     this.#random = random;
     this.#initCommand = environment.initCommand;
     this.#list = new PodList(api, self.selector, clock);
+    this.#warnings = new PodWarnings(clock, (message) => this.#warn(message));
     this.#checkAtMs = clock.nowMs() + TIMING.firstCheckMs;
     this.#dependencies = {
       clock,
@@ -125,9 +140,10 @@ class PodPlatform implements Platform {
       self,
       clientOf,
       notify: (line) => log.info(line),
-      onProgress: (reason) => {
-        this.#progress = `this instance is preparing a new cluster, and is ${reason}`;
-      },
+      onProgress: (reason, obstacles) =>
+        this.#record(
+          this.#found('initializing', `${self.name} is preparing a new cluster, and is ${reason}`, obstacles),
+        ),
       onOutsiders: (clients) => {
         if (clients.length > 0 && !this.#outsiders?.length) log.warn(FOUND_OUTSIDERS, { addresses: clients.join() });
         this.#outsiders = clients;
@@ -159,7 +175,6 @@ class PodPlatform implements Platform {
     const { namespace, uid, selector } = identity;
     const { cluster, leader } = report;
     const isLeaderless = leader === null;
-    const isRecent = this.#clock.wallMs() - (cluster?.origin?.atMs ?? Number.NEGATIVE_INFINITY) < TIMING.lossWarningMs;
     const watchProblem = this.isLeaving ? undefined : this.#watchProblem;
     return {
       ...report,
@@ -167,7 +182,7 @@ class PodPlatform implements Platform {
       reason: isLeaderless ? this.#reasonWithoutLeader(report) : report.reason,
       warnings: [
         ...report.warnings,
-        ...(cluster !== null && isRecent ? [describeLoss(cluster)] : []),
+        ...this.#warnings.lossesOf(cluster),
         ...(watchProblem === undefined
           ? []
           : [`this instance will not notice the deletion of its pod: ${watchProblem}`]),
@@ -178,6 +193,7 @@ class PodPlatform implements Platform {
         selector,
         sessionTtlMs: isLeaderless ? sessionTtlMs() : 0,
         isInitializing: this.#attempt !== undefined,
+        finding: isLeaderless ? this.#finding : undefined,
       },
     };
   }
@@ -199,7 +215,7 @@ class PodPlatform implements Platform {
   #stateOf({ state, cluster, leader, leaderlessMs, isLeaving }: Report): Report['state'] {
     // A pod on a dead machine stays in the state Terminating indefinitely. Stop waiting for such pods after a timeout,
     // or the application would never become ready.
-    const isStuck = this.#awaitsOnlyTerminating && leaderlessMs >= TIMING.terminatingMs && isLeaving !== true;
+    const isStuck = this.#finding?.type === 'terminating' && leaderlessMs >= TIMING.terminatingMs && isLeaving !== true;
     const isUninitialized = state === 'uninitialized' || (isStuck && cluster === null && leader === null);
     if (!isUninitialized) return state;
     // Report `uninitialized`, which passes readiness probes, only after a search of the namespace has found no cluster.
@@ -208,13 +224,17 @@ class PodPlatform implements Platform {
   }
 
   #reasonWithoutLeader({ cluster, reason, isLeaving }: Report): string | null {
-    const lost = this.#plan?.lost ?? cluster ?? undefined;
+    if (this.#reasonToLeave === DELETED) return `this instance has stopped, because ${DELETED}`;
+    if (isLeaving === true) return reason;
     // Until the pods have been checked, report the reason that applies outside Kubernetes. Replace that reason if it
     // recommends `lockd init`, because pods create their cluster automatically.
-    const isAdviceWrong = lost === undefined && reason?.endsWith(this.#initCommand) === true;
-    const progress = this.#progress ?? (isAdviceWrong ? CREATING : undefined);
-    if (progress === undefined || isLeaving === true) return reason;
-    return `${lost === undefined ? 'no cluster exists yet' : `cluster ${lost.id} has no leader`}: ${progress}`;
+    const isAdviceWrong = cluster === null && reason?.endsWith(this.#initCommand) === true;
+    return this.#finding?.reason ?? (isAdviceWrong ? `no cluster exists yet: ${CREATING}` : reason);
+  }
+
+  #warn(message: string): void {
+    this.#log.warn(message);
+    this.#pod.warn(message);
   }
 
   async #leaveWithPod(instance: Instance): Promise<void> {
@@ -232,7 +252,10 @@ class PodPlatform implements Platform {
       instance.updateLeaving();
     };
     const dependencies = { api, self, clock: this.#clock, random: this.#random, onProblem, onRead };
-    await watchOwnPod(dependencies, this.#stopping.signal);
+    if (!(await watchOwnPod(dependencies, this.#stopping.signal))) return;
+    onRead(DELETED);
+    this.#warn(`this instance is stopping, because ${DELETED}`);
+    await instance.retire(DELETED, TIMING.deletedMs);
   }
 
   async #run(instance: Instance): Promise<void> {
@@ -243,12 +266,10 @@ class PodPlatform implements Platform {
   }
 
   async #tick({ cluster, leader, leaderlessMs }: Report): Promise<void> {
-    if (cluster?.origin !== undefined && cluster.id !== this.#reportedClusterId) {
-      this.#reportedClusterId = cluster.id;
-      if (this.#clock.wallMs() - cluster.origin.atMs < TIMING.lossWarningMs) this.#log.warn(describeLoss(cluster));
-    }
+    this.#warnings.onCluster(cluster);
     if (leader !== null || (cluster !== null && leaderlessMs < LEADERLESS_WITHOUT_QUORUM_MS)) {
-      this.#progress = undefined;
+      this.#record(undefined);
+      this.#informant = 0;
       this.#plan = undefined;
       this.#clearSinceMs = undefined;
       // Forget the pods outside the selector, because their addresses will be reused by other pods.
@@ -257,12 +278,50 @@ class PodPlatform implements Platform {
       return;
     }
     if (this.#clock.nowMs() < this.#checkAtMs) return;
-    const previous = this.#progress;
-    this.#progress = await this.#check(cluster === null).catch(
-      (error: unknown) => `the pods cannot create a new one, because ${(error as Error).message}`,
+    const mustSearch = cluster === null && this.#outsiders === undefined;
+    const informant = mustSearch && this.#finding?.type !== 'other-secret' ? undefined : this.#olderPod;
+    const checking = informant === undefined ? this.#check(mustSearch) : this.#adoptFinding(informant);
+    this.#record(
+      await checking.catch((error: Error) =>
+        this.#found('failed', `the pods cannot create a new one, because ${error.message}`),
+      ),
     );
-    if (this.#progress !== undefined && this.#progress !== previous) this.#log.debug(this.#progress);
-    this.#checkAtMs = this.#clock.nowMs() + this.#intervalMs;
+    if (informant === undefined) this.#informant = 0;
+    const isDelegating = (informant ?? this.#olderPod) !== undefined;
+    this.#checkAtMs = this.#clock.nowMs() + (isDelegating ? TIMING.takeOverMs : this.#intervalMs);
+  }
+
+  #record(finding: Finding | undefined): void {
+    if (finding !== undefined && finding.reason !== this.#finding?.reason) this.#log.debug(finding.reason);
+    this.#finding = finding;
+    this.#warnings.onFinding(finding);
+  }
+
+  #found(type: Finding['type'], progress: string, obstacles: readonly Obstacle[] = []): Finding {
+    const lost = this.#plan?.lost ?? this.#instance?.report().cluster ?? undefined;
+    const reason = `${lost === undefined ? 'no cluster exists yet' : `cluster ${lost.id} has no leader`}: ${progress}`;
+    return { type, reason, blockers: keyOf(obstacles) };
+  }
+
+  /**
+   * The older pod to ask for its finding, or undefined if this instance must check the pods itself. A check dials
+   * every pod, so in a large fleet only the oldest pod that is able to repeats it.
+   */
+  get #olderPod(): Pod | undefined {
+    const pods = this.#list.pods ?? [];
+    return isLargeFleet(pods.length) ? bySeniority(pods).slice(0, this.#rank)[this.#informant] : undefined;
+  }
+
+  /** Resolves to the finding of an older pod. If that has none, the next call asks the next one. */
+  async #adoptFinding({ name, uid, ip = '' }: Pod): Promise<Finding> {
+    const report = await reportOf(this.#pod.clientOf(ip), this.#dependencies);
+    const finding = report?.pod?.uid === uid && report.isLeaving !== true ? report.pod.finding : undefined;
+    if (finding !== undefined && finding.type !== 'failed') return finding;
+    if (this.#list.failure !== undefined) throw this.#list.failure;
+    // At the start of an outage, the older pod has not finished its first check.
+    if (this.#finding !== undefined) this.#informant++;
+    // The younger pods can rely on this one, which goes on to check the pods if no older pod does.
+    return this.#finding ?? this.#found('waiting', `waiting for ${name} to check the pods`);
   }
 
   get #rank(): number | undefined {
@@ -280,10 +339,10 @@ class PodPlatform implements Platform {
   }
 
   /**
-   * Queries the pods, and creates or replaces the cluster if it is this instance's turn. Resolves to a description of
-   * what the instance is waiting for, if anything.
+   * Queries the pods, and creates or replaces the cluster if it is this instance's turn. Resolves to undefined if
+   * there is a leader.
    */
-  async #check(isNewcomer: boolean): Promise<string | undefined> {
+  async #check(mustSearch: boolean): Promise<Finding | undefined> {
     const { identity: self, clientOf } = this.#pod;
     const clearSinceMs = this.#clearSinceMs ?? this.#clock.nowMs();
     this.#clearSinceMs = undefined;
@@ -295,11 +354,6 @@ class PodPlatform implements Platform {
     const { found, unreachable } = await probe.probe(clients).finally(() => probe.release());
     const reports = [...found.values()].map(({ report }) => report);
     const verdict = judge({ pods, reports, unreachable }, self, clientOf);
-    this.#awaitsOnlyTerminating =
-      verdict.type === 'blocked' &&
-      reports.every(({ cluster }) => cluster === null) &&
-      failure === undefined &&
-      areTerminating(unreachable, pods, clientOf);
     if (verdict.type === 'has-leader') return undefined;
 
     // An interrupted attempt may have stopped the old nodes, after which no pod reports the old voters. In that case
@@ -308,30 +362,49 @@ class PodPlatform implements Platform {
       verdict.plan.lost?.id === this.#plan?.lost?.id && reports.every(({ members }) => members.length === 0);
     const plan = (isForgotten ? this.#plan : undefined) ?? verdict.plan;
     this.#plan = plan;
-    if (failure !== undefined && verdict.type === 'blocked')
-      return `${describeObstacles(verdict.obstacles)}. The pods cannot create a new one, because ${failure.message}`;
+    const obstacles = verdict.type === 'blocked' ? verdict.obstacles : [];
+    const hasNoLog = reports.every(({ cluster, isRemembered }) => cluster === null || isRemembered);
+    const mismatch = hasNoLog ? describeOtherSecret(unreachable) : undefined;
+    if (failure !== undefined && obstacles.length > 0 && mismatch === undefined)
+      return this.#found(
+        'failed',
+        `${describeObstacles(obstacles)}. The pods cannot create a new one, because ${failure.message}`,
+        obstacles,
+      );
+    if (mismatch !== undefined) return { type: 'other-secret', reason: mismatch, blockers: keyOf(obstacles) };
     if (failure !== undefined) throw failure;
     const rank = this.#rank;
     const active = pods.find(({ uid }) => reports.some(({ pod }) => pod?.uid === uid && pod.isInitializing));
     // Do not reserve the instances during this search, because a reserved instance could not join a cluster that the
     // search finds.
-    const search = async (): Promise<string | undefined> => {
-      const obstacles = await searchNamespace(this.#dependencies, plan, clients);
-      this.#isBlockedOutside = obstacles.length > 0;
-      return this.#isBlockedOutside ? this.#describeBlock(obstacles, plan) : undefined;
+    const search = async (): Promise<Finding | undefined> => {
+      const outsiders = await searchNamespace(this.#dependencies, plan, clients);
+      this.#isBlockedOutside = outsiders.length > 0;
+      return this.#isBlockedOutside ? this.#blockedBy(outsiders, plan) : undefined;
     };
     if (this.#isBlockedOutside) return search();
     const isNext = verdict.type === 'clear' && verdict.waitMs === 0 && active === undefined && rank !== undefined;
     if (isNext && this.#clock.nowMs() - clearSinceMs >= rank * TIMING.takeOverMs) return this.#initialize(plan);
     if (isNext) this.#clearSinceMs = clearSinceMs;
-    if (isNewcomer && this.#outsiders === undefined) await search();
-    if (verdict.type === 'blocked') return this.#describeBlock(verdict.obstacles, plan);
+    if (mustSearch) await search();
+    const isTerminating =
+      reports.every(({ cluster }) => cluster === null) && areTerminating(unreachable, pods, clientOf);
+    if (obstacles.length > 0) {
+      const type = active !== undefined ? 'initializing' : isTerminating ? 'terminating' : 'blocked';
+      return { ...this.#blockedBy(obstacles, plan), type };
+    }
     if (active !== undefined)
-      return `${active.name} is preparing a new cluster, and is waiting for earlier locks to expire`;
-    return plan.lost === undefined ? CREATING : 'unless it elects one soon, the pods replace it automatically';
+      return this.#found(
+        'initializing',
+        `${active.name} is preparing a new cluster, and is waiting for earlier locks to expire`,
+      );
+    return this.#found(
+      'waiting',
+      plan.lost === undefined ? CREATING : 'unless it elects one soon, the pods replace it automatically',
+    );
   }
 
-  async #initialize(plan: Plan): Promise<string | undefined> {
+  async #initialize(plan: Plan): Promise<Finding | undefined> {
     if (this.#stopping.signal.aborted || this.#instance?.report().isLeaving === true) return undefined;
     this.#attempt = new AutoInit(plan, this.#dependencies);
     try {
@@ -340,15 +413,16 @@ class PodPlatform implements Platform {
     } catch (error) {
       if (!(error instanceof BlockedError)) throw error;
       this.#isBlockedOutside = error.isOutside;
-      return this.#describeBlock(error.obstacles, plan);
+      return this.#blockedBy(error.obstacles, plan);
     } finally {
       this.#attempt = undefined;
     }
   }
 
-  #describeBlock(obstacles: readonly Obstacle[], { lost }: Plan): string {
+  #blockedBy(obstacles: readonly Obstacle[], { lost }: Plan): Finding {
     const flags = lost === undefined ? '--force' : `--replaces ${lost.id} --force`;
-    return `the pods cannot create a new one, because ${describeObstacles(obstacles)}. They retry automatically. Do not force-delete a pod whose machine may be running. If you are sure that no other cluster grants locks, run this in a pod: ${this.#initCommand} ${flags}`;
+    const progress = `the pods cannot create a new one, because ${describeObstacles(obstacles)}. They retry automatically. Do not force-delete a pod whose machine may be running. If you are sure that no other cluster grants locks, run this in a pod: ${this.#initCommand} ${flags}`;
+    return this.#found('blocked', progress, obstacles);
   }
 }
 
@@ -366,15 +440,8 @@ function areTerminating(
   return silent.length > 0 && !silent.some(({ client }) => staying.includes(client));
 }
 
-/** States what may have been lost when instances created a cluster by themselves. */
-function describeLoss({ id, replaces, origin }: ClusterRecord): string {
-  const { kind, atMs = 0, recoveredIndex = 0 } = origin ?? {};
-  const time = isoTime(atMs);
-  if (kind === 'created')
-    return `cluster ${id} was created automatically at ${time}. If these pods had a cluster before, all its \`once\` records and keyed locks are gone`;
-  const loss =
-    recoveredIndex === 0
-      ? 'No log survived, so all `once` records and keyed locks are gone'
-      : `\`once\` records and keyed locks after log entry ${recoveredIndex} may be gone`;
-  return `cluster ${id} replaced cluster ${replaces} automatically at ${time}. ${loss}`;
+/** Identifies a set of pods in a few bytes, because every report repeats it. Undefined for the empty set. */
+function keyOf(obstacles: readonly Obstacle[]): string | undefined {
+  const names = obstacles.map(({ name }) => name).sort();
+  return names.length === 0 ? undefined : createHash('sha256').update(names.join()).digest('base64url').slice(0, 16);
 }

@@ -17,8 +17,10 @@ export function startPodServer(
   configuration: InstanceConfiguration,
   { account, selector }: PodConfiguration,
   log: Logger,
+  warn: PodEnvironment['warn'],
 ): Promise<InstanceServer> {
   const pod: PodEnvironment = {
+    warn,
     api: new ApiClient(account),
     identity: { ...account.pod, selector },
     clientOf: (host) => `wss://${formatHostPort({ host, port: configuration.address.port })}`,

@@ -28,15 +28,18 @@ export interface PodQuery {
   readonly name?: string;
 }
 
+/** `pod` is undefined if the read has found none. `isDeleted` is set only if the watch has reported the deletion. */
+export type PodListener = (pod: Pod | undefined, isDeleted: boolean) => void;
+
 /** Read access to the pods of one namespace. Both methods settle within a bounded time, and may reject. */
 export interface PodApi {
   /** Lists pods with a linearizable read: the result was complete and current at one instant during the call. */
   list(query: PodQuery): Promise<readonly Pod[]>;
   /**
-   * Calls `onPod` with the result of a consistent read, and then with every change. Its argument is undefined if the pod
-   * does not exist or does not match. Resolves when the watch has expired or was aborted.
+   * Calls `onPod` with the result of a consistent read of the pod with this name, and then with every change. Resolves
+   * when the watch has expired or was aborted.
    */
-  watch(query: Required<PodQuery>, onPod: (pod: Pod | undefined) => void, signal: AbortSignal): Promise<void>;
+  watch(name: string, onPod: PodListener, signal: AbortSignal): Promise<void>;
 }
 
 /** The pod in which an instance runs, and the selector with which it finds the others. */

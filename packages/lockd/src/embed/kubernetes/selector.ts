@@ -9,6 +9,8 @@ const REVISION_LABEL =
 
 const NAME = /^[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?$/;
 const PREFIX = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/;
+/** A comma outside parentheses. */
+const SEPARATOR = /,(?![^(]*\))/;
 const MAX_LENGTH = 1024;
 const EXAMPLE = 'such as kubernetes:app=shop';
 
@@ -24,7 +26,7 @@ export function parseSelector(text: string): { readonly selector: string } | { r
   if (text.trim() === '') return { problem: `expected a label selector, ${EXAMPLE}` };
   if (text.length > MAX_LENGTH) return { problem: `the label selector is longer than ${MAX_LENGTH} characters` };
   const requirements: Requirement[] = [];
-  for (const part of text.split(/,(?![^(]*\))/)) {
+  for (const part of text.split(SEPARATOR)) {
     const requirement = parseRequirement(part.trim());
     if (requirement === undefined || !isValid(requirement))
       return {
@@ -41,6 +43,15 @@ export function parseSelector(text: string): { readonly selector: string } | { r
   if (requirements.every(({ isNegated }) => isNegated))
     return { problem: `the selector must require a label that only this application's pods have, ${EXAMPLE}` };
   return { selector: [...new Set(requirements.map(format))].sort().join() };
+}
+
+/** Whether labels match a selector that `parseSelector` has returned. */
+export function matchesSelector(selector: string, labels: Readonly<Record<string, string>>): boolean {
+  return selector.split(SEPARATOR).every((part) => {
+    const { key, isNegated, values } = parseRequirement(part) as Requirement;
+    const hasValue = Object.hasOwn(labels, key) && (values?.includes(labels[key] as string) ?? true);
+    return hasValue !== isNegated;
+  });
 }
 
 function parseRequirement(text: string): Requirement | undefined {

@@ -1,8 +1,9 @@
 /** The decisions of an instance's `Controller`, as pure functions of its state. The controller only carries them out. */
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { JoinStatus } from '../../cluster/autopilot-policy.ts';
-import { conclude } from '../discovery/discovery-result.ts';
-import type { ProbePlan, ProbeResults, Unreachable } from '../discovery/prober.ts';
+import type { Commit, Unreachable } from '../discovery/control-connection.ts';
+import { conclude, type DiscoveryResult } from '../discovery/discovery-result.ts';
+import type { ProbePlan, ProbeResults } from '../discovery/prober.ts';
 import {
   addressOf,
   type ClusterRecord,
@@ -12,6 +13,7 @@ import {
   type Report,
 } from '../discovery/protocol.ts';
 import type { MemberRecord } from './member.ts';
+import { backsOff, type Leads, leadsAfter, NO_LEADS, quietPlan } from './quiet-search.ts';
 import { type Evidence, secondLeaderAmong, suspectsAmong } from './split-brain.ts';
 
 /** Durations are in milliseconds. */
@@ -41,7 +43,11 @@ export const TIMING = {
    * starting or stopping.
    */
   missingMs: 3000,
+  /** A call counts for this long. Members call every 10 s, and one call may fail. */
+  callerMs: 25_000,
 } as const;
+
+const MAX_CALLERS = 4;
 
 /**
  * How often an instance queries other instances, and how many. Without a leader, it searches for one. A member with a
@@ -52,7 +58,8 @@ const PROBES = {
   search: { intervalMs: 500, sampleSize: 64 },
   failover: { intervalMs: 500, sampleSize: 8 },
   watch: { intervalMs: 10_000, sampleSize: 8 },
-  recheck: { intervalMs: 1000, sampleSize: 0 },
+  recheck: { intervalMs: 1000, sampleSize: undefined },
+  quiet: { intervalMs: 1000, sampleSize: 0 },
 } as const;
 
 /**
@@ -72,6 +79,10 @@ export interface Target {
 /** What this instance has learned by querying (probing) the other instances. */
 interface Discovery extends Evidence {
   readonly unreachable: readonly Unreachable[];
+  readonly commits: readonly Commit[];
+  readonly leads: Leads;
+  /** Instances with a leader that have called this one while it had none, the latest first. */
+  readonly callers: readonly { readonly client: string; readonly atMs: number }[];
   /**
    * The last cluster that this instance has found among its peers. It is kept because `lockd init --replaces` may have
    * no other source for that cluster's `family`.
@@ -84,6 +95,9 @@ interface Discovery extends Evidence {
    * which shows that the list was not stale.
    */
   readonly listedMs: number;
+  /** When `lockd init` last released the instance. The search then starts anew, because a leader is likely. */
+  readonly releasedMs: number;
+  readonly startedMs: number;
   /** When the last probe ended. */
   readonly atMs: number;
   /** When the last probe that called discovery ended. */
@@ -122,6 +136,7 @@ export interface LocalView {
   readonly nowMs: number;
   readonly record: MemberRecord | undefined;
   readonly isRunning: boolean;
+  readonly isVoter: boolean;
   /** Whether the node is in contact with a leader. */
   readonly hasLeader: boolean;
   /** Client URL of the leader, if the node knows it. */
@@ -168,6 +183,11 @@ export function initialState(nowMs: number): InstanceState {
       reports: [],
       secondLeader: undefined,
       unreachable: [],
+      commits: [],
+      leads: NO_LEADS,
+      callers: [],
+      releasedMs: never,
+      startedMs: never,
       noClusterMs: 0,
       listedMs: 0,
       atMs: never,
@@ -245,22 +265,36 @@ export function nextAction(state: InstanceState, view: LocalView): Action {
   return { probe, request: { op: phase === 'staying' && canRun ? 'join' : 'leave', target } };
 }
 
-function dueProbe(state: InstanceState, { nowMs, isRunning }: LocalView): ProbeKind | undefined {
+function dueProbe(state: InstanceState, { nowMs, isRunning, isVoter }: LocalView): ProbeKind | undefined {
   const { target, askFailure, contact, ledMs, missingSinceMs = nowMs, discovery } = state;
-  const ifDue = (kind: ProbeKind): ProbeKind | undefined =>
-    discovery.isUrgent || nowMs - discovery.atMs >= PROBES[kind].intervalMs ? kind : undefined;
-  if (target === undefined || askFailure !== undefined)
+  const ifDue = (kind: ProbeKind, sinceMs = discovery.atMs): ProbeKind | undefined =>
+    discovery.isUrgent || nowMs - sinceMs >= PROBES[kind].intervalMs ? kind : undefined;
+  if (target === undefined || askFailure !== undefined) {
+    const searchedMs = nowMs - Math.max(ledMs, discovery.releasedMs);
+    // A silent address must not stretch the interval at which the voters are asked.
+    if (!isVoter && backsOff(discovery.leads.discovered.length, searchedMs)) return ifDue('quiet', discovery.startedMs);
     return ifDue(contact !== undefined && nowMs - ledMs < TIMING.contactMs ? 'failover' : 'search');
+  }
   if (isRunning && nowMs - discovery.sampledMs >= PROBES.watch.intervalMs) return 'watch';
   const needsRecheck = discovery.suspects.length > 0 || nowMs - missingSinceMs >= TIMING.missingMs;
   return discovery.isUrgent || (isRunning && needsRecheck) ? ifDue('recheck') : undefined;
 }
 
 /** Returns the instances that a probe should query. `own` is this instance's status report. */
-export function probePlan(kind: ProbeKind, { discovery }: InstanceState, view: LocalView, own: Report): ProbePlan {
+export function probePlan(kind: ProbeKind, state: InstanceState, view: LocalView, own: Report): ProbePlan {
+  const { discovery } = state;
   const { sampleSize } = PROBES[kind];
   const members = own.members.flatMap(({ client }) => client ?? []);
-  if (!view.hasLeader) return { known: [...members, ...discovery.suspects], skipped: [own.client], sampleSize };
+  const hasSearchFailed = discovery.leads.probes > 0 && discovery.result.type !== 'leader';
+  const hints = [...discovery.suspects, ...(hasSearchFailed ? callersOf(state, view) : [])];
+  if (kind === 'quiet')
+    return {
+      ...quietPlan(discovery.leads, hints),
+      skipped: [own.client],
+      isEnough: ({ cluster, leader }) => leader !== null && cluster?.id === (own.cluster ?? cluster)?.id,
+    };
+  const readsCommits = view.record !== undefined && !view.isRunning;
+  if (!view.hasLeader) return { known: [...members, ...hints], skipped: [own.client], sampleSize, readsCommits };
   // Skip only connected members. Another cluster may be running at the address of a disconnected member.
   const connected = view.peers.flatMap(({ client, isConnected }) => (isConnected && client !== null ? client : []));
   const lost = own.cluster?.origin?.missingVoters.map(({ client }) => client) ?? [];
@@ -279,8 +313,38 @@ export function afterFork(state: InstanceState, cluster: ClusterRecord): Instanc
 }
 
 /** Returns a state in which the controller's next iteration probes the other instances without delay. */
-export function withUrgentProbe(state: InstanceState, isUrgent = true): InstanceState {
-  return { ...state, discovery: { ...state.discovery, isUrgent } };
+export function withUrgentProbe(state: InstanceState): InstanceState {
+  return withDiscovery(state, { isUrgent: true });
+}
+
+export function withProbeStarted(state: InstanceState, nowMs: number): InstanceState {
+  return withDiscovery(state, { isUrgent: false, startedMs: nowMs });
+}
+
+/** Returns the state after `lockd init` has released the instance. */
+export function afterInit(state: InstanceState, nowMs: number): InstanceState {
+  return withDiscovery(state, { isUrgent: true, releasedMs: nowMs });
+}
+
+/**
+ * Returns the state after another instance has called this one, which has a fixed list of peers and no leader. The list
+ * may lack every member of the cluster. With other kinds of `peers`, a call proves nothing, because addresses are reused.
+ */
+export function withCaller(state: InstanceState, { client, leader }: Report, atMs: number): InstanceState {
+  const others = state.discovery.callers.filter((caller) => caller.client !== client);
+  return withDiscovery(state, {
+    callers: leader === null ? others : [{ client, atMs }, ...others].slice(0, MAX_CALLERS),
+  });
+}
+
+/** Returns the client URLs of the instances with a leader that have called since this instance last had one. */
+export function callersOf({ discovery, ledMs }: InstanceState, { nowMs }: LocalView): string[] {
+  const sinceMs = Math.max(ledMs, nowMs - TIMING.callerMs);
+  return discovery.callers.flatMap(({ client, atMs }) => (atMs >= sinceMs ? client : []));
+}
+
+function withDiscovery(state: InstanceState, change: Partial<Discovery>): InstanceState {
+  return { ...state, discovery: { ...state.discovery, ...change } };
 }
 
 /** The outcome of a join or leave request. `delayMs` is the time until the controller's next iteration. */
@@ -363,7 +427,15 @@ export function afterProbe(
   const { discovery: previous } = state;
   const { nowMs: atMs } = view;
   const reports = probe.reports.filter(({ id }) => id !== own.id);
-  const result = conclude(clusterOf(state, view), { ...probe, reports: [own, ...reports] });
+  const leads = leadsAfter(previous.leads, own, probe);
+  const unreachable = kind === 'quiet' ? leads.failures : probe.unreachable;
+  const found = conclude(clusterOf(state, view), { ...probe, unreachable, reports: [own, ...reports] });
+  // A sample may have missed the few instances that know the cluster.
+  const missed = probe.isPartial ? [previous, ...reports].find((each) => each.lastFound)?.lastFound : undefined;
+  const result: DiscoveryResult =
+    found.type === 'no-cluster' && missed !== undefined
+      ? { type: 'leaderless', cluster: missed, forMs: atMs - state.ledMs, rivals: [] }
+      : found;
   // While discovery fails, pause the timer that measures how long no cluster has been found. If each failure reset the
   // timer, a first deploy might never report `uninitialized`.
   const isPaused = result.type === 'unknown' && probe.discoveryProblem !== undefined;
@@ -376,17 +448,19 @@ export function afterProbe(
     ...state,
     target: result.type === 'leader' ? result : undefined,
     discovery: {
+      ...previous,
       result,
       reports,
+      commits: probe.commits,
+      leads,
       secondLeader: secondLeaderAmong(own, reports, previous.secondLeader, atMs - previous.atMs),
-      unreachable: probe.unreachable,
+      unreachable,
       lastFound: 'cluster' in result ? result.cluster : previous.lastFound,
       noClusterMs: continues ? previous.noClusterMs + passedMs : 0,
       listedMs: continues ? previous.listedMs + (isListed ? passedMs : 0) : 0,
       atMs,
       sampledMs: kind === 'recheck' ? previous.sampledMs : atMs,
       suspects: suspectsAmong(own, reports).slice(0, PROBES.watch.sampleSize),
-      isUrgent: previous.isUrgent,
     },
   };
 }

@@ -1,5 +1,5 @@
 import { type AdminAnswer, codecFor, type NodeStatus, SUBPROTOCOL_JSON } from '@lockd/client/protocol';
-import { nodeId } from '@lockd/raft';
+import { isVoter, nodeId } from '@lockd/raft';
 import { refused } from '../../cluster/admin-operation.ts';
 import type { MembershipRequest } from '../../cluster/embedded-members.ts';
 import { clientUrlProblem } from '../../config/addresses.ts';
@@ -31,7 +31,9 @@ import { ControlServer } from './control-server.ts';
 import {
   afterAnswer,
   afterFork,
+  afterInit,
   afterProbe,
+  callersOf,
   clusterOf,
   type DirectoryChange,
   expectsNode,
@@ -46,7 +48,9 @@ import {
   type ProbeKind,
   probePlan,
   TIMING,
+  withCaller,
   withLeaving,
+  withProbeStarted,
   withUrgentProbe,
 } from './controller-policy.ts';
 import { addressWarnings, diagnose, HAS_LEFT, splitWarnings } from './diagnosis.ts';
@@ -54,12 +58,12 @@ import { EarlyPeers } from './early-peers.ts';
 import { InitHandler } from './init-handler.ts';
 import { declareInstanceMetrics } from './instance-metrics.ts';
 import { Member, type MemberEnvironment, type MemberRecord } from './member.ts';
-import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn } from './split-brain.ts';
+import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn, verdictOnOnlyVoter } from './split-brain.ts';
 
 /** Extends an instance with what an orchestrator's API knows. */
 export interface Platform {
   /** Called once, when the instance has started. */
-  start(instance: { report(): Report; updateLeaving(): void }): void;
+  start(instance: Pick<Controller, 'report' | 'updateLeaving' | 'retire'>): void;
   stop(): void;
   /** Whether the instance must leave, even if its processes stay. The platform calls `updateLeaving` after a change. */
   readonly isLeaving: boolean;
@@ -78,6 +82,8 @@ export interface ControllerEnvironment extends Omit<MemberEnvironment, 'beforeSt
   readonly initCommand: string;
   /** Whether `discover` returns a fixed list, which cannot be out of date. Default false. */
   readonly hasFixedPeers?: boolean | undefined;
+  /** Whether a client URL is that of another machine. Without it, the report never has `isAddressProven`. */
+  readonly isOtherMachine?: ((client: string) => boolean) | undefined;
   readonly platform?: Platform | undefined;
   /** Handles the operation `process`, with which the processes of this machine register at the instance. */
   readonly processes?:
@@ -115,6 +121,7 @@ export class Controller {
   #probing: Promise<void> | undefined;
   /** The last argument of `setLeaving`. */
   #isAskedToLeave = false;
+  #isAddressProven = false;
 
   private constructor(
     environment: ControllerEnvironment,
@@ -134,7 +141,11 @@ export class Controller {
     declareInstanceMetrics(this.#metrics, () => this.report());
     this.#pause = new Pause(clock);
     const node = { ...environment.node, status: () => this.status() };
-    this.#member = new Member({ ...environment, node, beforeStart: () => this.#beforeStart() }, record, remembered);
+    this.#member = new Member(
+      { ...environment, node, beforeStart: (index) => this.#beforeStart(index) },
+      record,
+      remembered,
+    );
     this.#prober = new Prober({
       clock,
       random,
@@ -152,7 +163,7 @@ export class Controller {
       newName,
       report: () => this.report(),
       onReleased: () => {
-        this.#state = withUrgentProbe(this.#state);
+        this.#state = afterInit(this.#state, clock.nowMs());
         this.#pause.wake();
       },
     });
@@ -226,6 +237,19 @@ export class Controller {
    */
   async leave(timeoutMs: number): Promise<void> {
     this.setLeaving(true);
+    await this.#untilLeft(timeoutMs);
+  }
+
+  /**
+   * Stops the node of a leaving instance for good, also for other processes. Unless it is the only member, it first has
+   * `handoverMs` to hand its vote over. Never rejects.
+   */
+  async retire(reason: string, handoverMs: number): Promise<void> {
+    if (this.#view().peers.length > 0) await this.#untilLeft(handoverMs);
+    if (this.#state.phase !== 'stopped') await this.#yield({ cause: 'deleted', reason });
+  }
+
+  async #untilLeft(timeoutMs: number): Promise<void> {
     if (this.hasLeft) return;
     let onLeft = (): void => {};
     const left = new Promise<void>((resolve) => {
@@ -288,8 +312,10 @@ export class Controller {
     const fresh = freshContact(state, view);
     const leader = view.leaderUrl ?? fresh?.leader ?? null;
     const leaderlessMs = leader === null ? Math.floor(view.nowMs - state.ledMs) : 0;
+    const [calledBy] = callersOf(state, view);
     const diagnosis = diagnose({
       ...discovery,
+      calledBy,
       listedMs: hasFixedPeers === true ? discovery.noClusterMs : discovery.listedMs,
       phase,
       joinStatus: joinStatusOf(state, view),
@@ -321,6 +347,8 @@ export class Controller {
       cluster: cluster ?? remembered ?? null,
       isRemembered: cluster === undefined && remembered !== undefined,
       ...(discovery.lastFound?.id !== (cluster ?? remembered)?.id && { lastFound: discovery.lastFound }),
+      calledBy,
+      isAddressProven: this.#isAddressProven,
       name: record?.name ?? null,
       leader,
       term: (isNodeCurrent ? node.term : (fresh?.term ?? this.#member.term ?? contact?.term)) ?? 0,
@@ -373,6 +401,7 @@ export class Controller {
       nowMs: this.#clock.nowMs(),
       record,
       isRunning: service !== undefined,
+      isVoter: service !== undefined && isVoter(service.driver.status().configuration, nodeId(service.name)),
       hasLeader,
       leaderUrl: hasLeader ? service?.leaderUrl : undefined,
       peers: service?.peers() ?? [],
@@ -426,6 +455,7 @@ export class Controller {
     if (now?.name !== before?.name) return TIMING.minRepeatMs;
     const { state, change, delayMs } = afterAnswer(this.#state, this.#view(), request, answer);
     this.#state = state;
+    if (answer['isReached'] === true) this.#onReachedBy(target.leader);
     if (change === undefined || now?.lastIndex !== before?.lastIndex) return delayMs;
     await this.#changeDirectory(change);
     this.#observe();
@@ -465,7 +495,7 @@ export class Controller {
   async #runProbe(kind: ProbeKind): Promise<void> {
     const member = this.#member;
     const before = this.report();
-    this.#state = withUrgentProbe(this.#state, false);
+    this.#state = withProbeStarted(this.#state, this.#clock.nowMs());
     const probe = await this.#prober.probe(probePlan(kind, this.#state, this.#view(), before), before);
     const previous = this.#state;
     if (previous.phase === 'stopped') return;
@@ -497,7 +527,7 @@ export class Controller {
    * Resolves to the reason why the node must not start, if there is one. If another instance starts at the same time on
    * a copy of this member's directory, the two compare their logs, and the winner waits for the other to stop.
    */
-  async #beforeStart(): Promise<Verdict | undefined> {
+  async #beforeStart(onlyVotersIndex: number | undefined): Promise<Verdict | undefined> {
     const clock = this.#clock;
     const untilMs = clock.nowMs() + TIMING.startupProbeMs;
     for (;;) {
@@ -505,22 +535,24 @@ export class Controller {
       const { phase, discovery } = this.#state;
       const hasTwin = discovery.reports.some((other) => isTwin(own, other));
       if (verdict?.cause === 'fork' && own.cluster !== null) this.#state = afterFork(this.#state, own.cluster);
-      if (verdict !== undefined || !hasTwin || phase === 'stopped' || clock.nowMs() >= untilMs) return verdict;
+      if (verdict !== undefined) return verdict;
+      if (!hasTwin || phase === 'stopped' || clock.nowMs() >= untilMs)
+        return onlyVotersIndex === undefined ? undefined : verdictOnOnlyVoter(onlyVotersIndex, own, discovery);
       void this.#probe('recheck');
       await sleep(clock, TIMING.maxRepeatLeavingMs);
     }
   }
 
   /**
-   * Stops the node permanently, because its cluster was replaced, or is the losing side of a split brain. In a split
-   * brain the leader also stops its followers, which would otherwise elect a new leader and continue.
+   * Stops the node permanently. On the losing side of a fork, the leader also stops its followers, which would otherwise
+   * elect a new leader and continue.
    */
   async #yield({ cause, reason }: Verdict): Promise<void> {
     const member = this.#member;
     const { record, service } = member;
     if (record === undefined) return;
     try {
-      if (cause === 'replaced') return await member.quarantine(record.cluster.id, reason);
+      if (cause !== 'fork') return await member.quarantine(record.cluster.id, reason, cause);
       const args = { clusterId: record.cluster.id, leader: this.#environment.client, reason };
       for (const { client, isConnected } of service?.isServing === true ? service.peers() : [])
         if (isConnected && client !== null) void this.#prober.ask(client, 'abandon', args);
@@ -549,11 +581,21 @@ export class Controller {
   #answerProbe({ caller }: Readonly<Record<string, unknown>>): AdminAnswer {
     const own = this.report();
     const fields = (caller ?? {}) as Readonly<Record<string, unknown>>;
-    if (isReport(fields) && isEvidence(own, fields)) {
-      this.#prober.onCaller(fields);
-      this.#state = withUrgentProbe(this.#state);
-    }
+    if (isReport(fields) && clientUrlProblem(fields.client) === undefined) this.#onCaller(own, fields);
     return { ok: true, ...own };
+  }
+
+  #onCaller(own: Report, caller: Report): void {
+    this.#onReachedBy(caller.client);
+    if (this.#environment.hasFixedPeers === true && own.leader === null)
+      this.#state = withCaller(this.#state, caller, this.#clock.nowMs());
+    if (!isEvidence(own, caller)) return;
+    this.#prober.onCaller(caller);
+    this.#state = withUrgentProbe(this.#state);
+  }
+
+  #onReachedBy(client: string): void {
+    this.#isAddressProven ||= this.#environment.isOtherMachine?.(client) === true;
   }
 
   async #answerAbandon({ clusterId, leader, reason }: Readonly<Record<string, unknown>>): Promise<AdminAnswer> {
@@ -570,6 +612,7 @@ export class Controller {
     const view = this.#view();
     const request = membershipRequestIn(args);
     if (request === undefined) return refused('invalid', 'the request is malformed');
+    this.#onReachedBy(request.client);
     // The sender may have a stale address, which now belongs to an instance of another cluster.
     if (args['clusterId'] !== clusterOf(this.#state, view)?.id)
       return refused('another-cluster', 'the contacted instance is not in this cluster');

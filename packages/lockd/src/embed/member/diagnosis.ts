@@ -1,11 +1,12 @@
 import type { JoinStatus } from '../../cluster/autopilot-policy.ts';
+import type { Unreachable } from '../discovery/control-connection.ts';
 import {
   type DiscoveryResult,
+  describeCaller,
   describeSharedAddress,
   describeSplit,
   describeUnreachable,
 } from '../discovery/discovery-result.ts';
-import type { Unreachable } from '../discovery/prober.ts';
 import type { Report } from '../discovery/protocol.ts';
 import type { InstanceState } from './controller-policy.ts';
 import type { Outage } from './member.ts';
@@ -45,6 +46,7 @@ export interface Situation {
   /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
   readonly leaderlessMs: number;
   readonly unreachable: readonly Unreachable[];
+  readonly calledBy?: string | undefined;
   /** Why the last request to the leader failed. */
   readonly askFailure: string | undefined;
   /** Why the last change of the data directory failed. */
@@ -92,7 +94,9 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
     case 'unknown':
       return pending(result.reason);
     case 'no-cluster':
-      return diagnoseNoCluster(situation);
+      return situation.calledBy === undefined
+        ? diagnoseNoCluster(situation)
+        : pending(describeCaller(situation.calledBy));
     case 'leader':
       return pending(`the leader of cluster ${result.cluster.id} does not respond${askFailure ?? ' yet'}`);
     case 'leaderless': {
@@ -120,6 +124,8 @@ function describeQuorumLoss(
     const remedy = dataDir === undefined ? 'restart this instance' : `stop this instance and delete ${dataDir}`;
     return `this instance belongs to cluster ${cluster.id}, which has no leader. To join cluster ${rivals.join(' or ')} instead, ${remedy}`;
   }
+  if (outage?.cause === 'restored')
+    return `cluster ${cluster.id} has no leader, because its only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise, to recover from the newer log, run: ${initCommand} --replaces ${cluster.id}`;
   const causes = [
     `cluster ${cluster.id} has no leader`,
     ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),

@@ -6,6 +6,7 @@ import { isCount } from '../../lock-table/commands/shape.ts';
 import { LockTable } from '../../lock-table/lock-table.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { Logger } from '../../support/log.ts';
+import { describeCaller } from '../discovery/discovery-result.ts';
 import { isOrigin, type LogSummary, RESERVATION_MS, type Report } from '../discovery/protocol.ts';
 import type { Member } from './member.ts';
 
@@ -79,10 +80,11 @@ export class InitHandler {
     const { log, member, report, newName } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;
     const replaced = typeof replaces === 'string' && typeof family === 'string' ? { id: replaces, family } : undefined;
-    const { cluster, isRemembered = false } = report();
+    const { cluster, isRemembered = false, calledBy } = report();
     const isFree = cluster === null || (isRemembered && replaced !== undefined);
     if (!isFree && cluster.family !== replaced?.family)
       return refused('initialized', `it belongs to cluster ${cluster.id}`);
+    if (replaced === undefined && calledBy !== undefined) return refused('initialized', describeCaller(calledBy));
     this.#founder = connection;
     await member
       .bootstrap(newName(), replaced, isCount(above) ? above : 0, isOrigin(origin) ? origin : undefined)

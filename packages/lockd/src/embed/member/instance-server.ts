@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { secretTls, withSecureContext } from '@lockd/client/node';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { lockDirectory } from '@lockd/raft/node';
-import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../../config/addresses.ts';
+import { formatHostPort, type HostPort, PEER_PORT_OFFSET, splitHostPort } from '../../config/addresses.ts';
 import { ListenError, type Listener } from '../../gateway/listener.ts';
 import { FIRST_INDEX_MIN } from '../../lock-table/commands/levels.ts';
 import { listenForClients, listenForPeers, type Served } from '../../node/listeners.ts';
@@ -18,7 +18,8 @@ import type { Logger } from '../../support/log.ts';
 import { dialControl } from '../discovery/dial.ts';
 import { renewDirectoryId } from '../discovery/directory-id.ts';
 import { LocalProcesses, type Registration } from '../discovery/local-processes.ts';
-import { isVoter, MAX_HOST_IN_NAME, SUBPROTOCOL_CONTROL } from '../discovery/protocol.ts';
+import { addressOf, isVoter, MAX_HOST_IN_NAME, type Report, SUBPROTOCOL_CONTROL } from '../discovery/protocol.ts';
+import { isLocal } from '../locate.ts';
 import type { Controller, ControllerEnvironment } from './controller.ts';
 import { MemberDirectory } from './member-directory.ts';
 
@@ -33,14 +34,15 @@ export interface InstanceConfiguration {
   readonly secrets: readonly string[];
   /** The `lockd init` command for these instances, for use in messages. */
   readonly initCommand: string;
-  /** Whether `peers` is a fixed list of addresses, which unlike a DNS or API result cannot be stale. */
-  readonly hasFixedPeers?: boolean | undefined;
+  /** The client URLs of the instances, if `peers` is a fixed list. Unlike a DNS or API result, it cannot be stale. */
+  readonly fixedPeers?: readonly string[] | undefined;
 }
 
 /** An embedded instance with its data directory and its two ports. */
 export interface InstanceServer {
   /** Accepts a client in this process. */
   acceptLocal(socket: FrameSocket): void;
+  report(): Report;
   /** Records whether the process that hosts the instance is leaving, and returns whether the instance is. */
   registerHost(isLeaving: boolean): Registration;
   /** Whether the instance is a voter, and no other process on this machine could keep it running if this one exits. */
@@ -53,7 +55,7 @@ export interface InstanceServer {
  * leaves nothing open.
  */
 export async function startInstanceServer(
-  { dataDir, address, advertise = address, failureDomain, secrets, initCommand, hasFixedPeers }: InstanceConfiguration,
+  { dataDir, address, advertise = address, failureDomain, secrets, initCommand, fixedPeers }: InstanceConfiguration,
   openController: (environment: Omit<ControllerEnvironment, 'discover'>) => Promise<Controller>,
   log: Logger,
 ): Promise<InstanceServer> {
@@ -78,7 +80,8 @@ export async function startInstanceServer(
         answer: (args, connection) => processes.answer(args, connection),
         onClosed: (connection) => processes.onClosed(connection),
       },
-      hasFixedPeers,
+      hasFixedPeers: fixedPeers !== undefined,
+      isOtherMachine: (client) => !isLocal(splitHostPort(addressOf(client)).host),
       node: {
         log,
         clock,
@@ -92,7 +95,12 @@ export async function startInstanceServer(
       },
     });
     const isMember = controller.report().name !== null;
-    const processes = new LocalProcesses({ clock, directoryId: renewDirectoryId(dataDir), isMember, controller });
+    const processes = new LocalProcesses({
+      clock,
+      directoryId: renewDirectoryId(dataDir, address.host),
+      isMember,
+      controller,
+    });
     const listening = { pem, log, clock, served: servedBy(controller) };
     const listenPeer = { host: address.host, port: address.port + PEER_PORT_OFFSET };
     listeners.push(await listenForPeers({ listenPeer, secret: secrets }, listening));
@@ -101,6 +109,7 @@ export async function startInstanceServer(
     void controller.run();
     return {
       acceptLocal: (socket) => controller.acceptClient(socket, SUBPROTOCOL_MSGPACK),
+      report: () => controller.report(),
       registerHost: (isLeaving) => processes.registerHost(isLeaving),
       isLastOfVoter: () => processes.count === 1 && isVoter(controller.report()),
       stop: () => controller.stop().then(close),

@@ -1,5 +1,13 @@
-import { nodeId } from '@lockd/raft';
-import { DRIVER_DEFAULTS, type LogStorage } from '@lockd/raft/node';
+import {
+  type Configuration,
+  decodeConfiguration,
+  ENTRY_KIND,
+  logIndex,
+  NO_MEMBERS,
+  nodeId,
+  votersOf,
+} from '@lockd/raft';
+import { DRIVER_DEFAULTS, type LogStorage, type Recovered } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../../backup/new-cluster.ts';
 import type { RecoverySource } from '../../backup/recovery-source.ts';
@@ -67,9 +75,9 @@ export interface MemberEnvironment {
   readonly clusterLevel?: number | undefined;
   /**
    * Called after the node has opened its log, before it votes or grants locks. Resolves to a verdict if the node must
-   * not start.
+   * not start. `onlyVotersIndex` is the last index of the log, if that log makes this member the only voter.
    */
-  readonly beforeStart?: (() => Promise<Verdict | undefined>) | undefined;
+  readonly beforeStart?: ((onlyVotersIndex: number | undefined) => Promise<Verdict | undefined>) | undefined;
   readonly node: Omit<ServiceEnvironment, 'storage' | 'onFatal'>;
 }
 
@@ -77,6 +85,8 @@ export interface MemberEnvironment {
 export interface Outage {
   readonly role: 'damaged' | 'quarantined';
   readonly reason: string;
+  /** The `cause` of the verdict, if the node is quarantined. */
+  readonly cause?: string | undefined;
   /** When to try to start the node again. Infinite if a restart cannot help. */
   readonly retryAtMs: number;
 }
@@ -92,7 +102,8 @@ export class Member {
   #unstarted: NodeService | undefined;
   #freeBytes = Number.POSITIVE_INFINITY;
   #nextMeasurementMs = 0;
-  #isCopy = false;
+  /** What the last recovery of the log has shown. */
+  #recovery: { readonly isCopy: boolean; readonly onlyVotersIndex?: number | undefined } = { isCopy: false };
   #outage: Outage | undefined;
   /** The latest addresses from discovery, for a node that starts later. */
   #addresses: ReadonlyMap<string, string> = new Map();
@@ -162,7 +173,7 @@ export class Member {
     const { lastIndex: index, configuration } = service.driver.status();
     const { hasLeader } = this;
     const isSoleVoter = standing?.voters === 1 && configuration.voters.includes(nodeId(service.name));
-    return { index, isCopy: this.#isCopy, isSoleVoter, hasLeader, isServing: hasLeader && service.isServing };
+    return { index, isCopy: this.#recovery.isCopy, isSoleVoter, hasLeader, isServing: hasLeader && service.isServing };
   }
 
   /** The term of the open node. */
@@ -244,15 +255,15 @@ export class Member {
   }
 
   /**
-   * Permanently stops the node of a replaced cluster, unless the member has since moved to another cluster. Rejects if
-   * the quarantine could not be recorded in the data directory.
+   * Permanently stops the node, unless the member has since moved to another cluster. Rejects if the quarantine
+   * could not be recorded in the data directory.
    */
-  quarantine(clusterId: string, reason: string): Promise<void> {
+  quarantine(clusterId: string, reason: string, cause: Verdict['cause'] = 'replaced'): Promise<void> {
     return this.#enqueue(async () => {
       if (this.#record?.cluster.id !== clusterId || this.#outage?.retryAtMs === Number.POSITIVE_INFINITY) return;
       this.#service ??= await this.#open(this.#record);
       const { driver } = this.#service;
-      const isMarked = (await driver.quarantine({ cause: 'replaced', reason })) || driver.condition() === 'damaged';
+      const isMarked = (await driver.quarantine({ cause, reason })) || driver.condition() === 'damaged';
       await this.#stopNode(reason);
       if (!isMarked) throw new Error(`${this.#environment.store.path} cannot be quarantined: ${this.#outage?.reason}`);
     });
@@ -326,7 +337,7 @@ export class Member {
     if (this.#record === undefined || this.#isStopped) return;
     try {
       this.#unstarted = await this.#open(this.#record);
-      const verdict = await beforeStart?.();
+      const verdict = await beforeStart?.(this.#recovery.onlyVotersIndex);
       this.#service = this.#unstarted;
       this.#unstarted = undefined;
       if (verdict?.cause === 'fork') return await this.#abandon(this.#record, verdict.reason);
@@ -347,7 +358,7 @@ export class Member {
    * Opens the log, and records on disk if recovery detects a copied directory (`isInDoubt`). That must happen before
    * the node starts, because a sole voter clears the flag at once.
    */
-  #openLog(): LogStorage {
+  #openLog(name: string): LogStorage {
     const { store } = this.#environment;
     const storage = store.openLog();
     const recover = storage.recover.bind(storage);
@@ -356,7 +367,13 @@ export class Member {
       const isInDoubt = 'isInDoubt' in recovered && recovered.isInDoubt === true;
       // A full disk must not keep the node from starting.
       if (isInDoubt) await store.markCopy?.().catch(() => undefined);
-      this.#isCopy = isInDoubt || (await store.isCopy?.()) === true;
+      this.#recovery = {
+        isCopy: isInDoubt || (await store.isCopy?.()) === true,
+        onlyVotersIndex:
+          'runs' in recovered && votersOf(lastConfigurationIn(recovered) ?? NO_MEMBERS).join() === name
+            ? (recovered.runs.at(-1)?.lastIndex ?? recovered.snapshot?.index)
+            : undefined,
+      };
       return recovered;
     };
     return storage;
@@ -369,7 +386,7 @@ export class Member {
       {
         ...node,
         tuning: { keepLogBytes: KEEP_LOG_BYTES, ...node.tuning },
-        storage: this.#openLog(),
+        storage: this.#openLog(name),
         historyStore: store.openHistory?.(),
         isEmbedded: true,
         hasSeats: true,
@@ -395,7 +412,7 @@ export class Member {
     const condition = driver.condition();
     const reason = driver.conditionReason() ?? condition;
     if (condition === 'damaged' || condition === 'quarantined')
-      return { role: condition, reason, retryAtMs: Number.POSITIVE_INFINITY };
+      return { role: condition, reason, cause: driver.quarantined()?.cause, retryAtMs: Number.POSITIVE_INFINITY };
     if (condition !== 'stopped') return undefined;
     return { role: 'damaged', reason, retryAtMs: this.#environment.node.clock.nowMs() + REOPEN_MS };
   }
@@ -405,4 +422,12 @@ export class Member {
     this.#queue = result.catch(() => undefined);
     return result;
   }
+}
+
+/** A node that has not started knows only the configuration of its snapshot, which may be much older. */
+function lastConfigurationIn({ runs, snapshot }: Recovered): Configuration | undefined {
+  for (const run of runs.toReversed())
+    for (let index = run.lastIndex; index >= run.firstIndex; index = logIndex(index - 1))
+      if (run.kindOf(index) === ENTRY_KIND.configuration) return decodeConfiguration(run.entry(index).subarray(1));
+  return snapshot?.configuration;
 }

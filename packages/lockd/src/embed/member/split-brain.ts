@@ -2,6 +2,7 @@
  * Decides when an embedded instance must stop its node, because other instances grant the same locks. They belong to a
  * successor of its cluster, or to a fork: the same cluster, continued from a copy of a data directory.
  */
+import type { Commit } from '../discovery/control-connection.ts';
 import type { DiscoveryResult } from '../discovery/discovery-result.ts';
 import { addressOf, type ClusterRecord, isSuccessor, type LogReport, type Report } from '../discovery/protocol.ts';
 
@@ -17,11 +18,12 @@ const FORK_AFTER_MS = 5000;
 const MAX_STEP_MS = 1500;
 
 /**
- * Why a member must stop: its cluster was `replaced`, or is a `fork` that runs from a copied directory. The member
- * quarantines its directory, and for a fork also moves it aside at once.
+ * Why a member must stop: its cluster was `replaced`, or is a `fork` that runs from a copied directory; its directory
+ * was `restored` to an older state; or its pod was `deleted`. The member quarantines its directory, and for a fork also
+ * moves it aside at once.
  */
 export interface Verdict {
-  readonly cause: 'replaced' | 'fork';
+  readonly cause: 'replaced' | 'fork' | 'restored' | 'deleted';
   readonly reason: string;
 }
 
@@ -58,6 +60,25 @@ export function verdictOn(cluster: ClusterRecord, own: Report, evidence: Evidenc
     ? `also runs as member ${own.name}`
     : `leads cluster ${cluster.id} without this member`;
   return { cause: 'fork', reason: `a data directory was copied: the instance at ${addressOf(winner.client)} ${role}` };
+}
+
+/**
+ * Returns why an only voter, whose log ends at `lastIndex`, must not start. Nothing is committed without its disk, so a
+ * later commit proves that the disk has lost entries. A longer uncommitted log is normal after a crash. Beside another
+ * leader or a twin, `verdictOn` decides instead.
+ */
+export function verdictOnOnlyVoter(
+  lastIndex: number,
+  own: Report,
+  { reports, commits }: Pick<Evidence, 'reports'> & { readonly commits: readonly Commit[] },
+): Verdict | undefined {
+  if (reports.some((other) => isPeer(own, other) && logOf(other)?.isServing === true)) return undefined;
+  const ahead = commits.find(
+    ({ name, clusterId, commitIndex }) => clusterId === own.cluster?.id && name !== own.name && commitIndex > lastIndex,
+  );
+  if (ahead === undefined) return undefined;
+  const reason = `the data directory was restored or copied from an older state: its log ends at entry ${lastIndex}, but the member ${ahead.name} has committed entry ${ahead.commitIndex}`;
+  return { cause: 'restored', reason };
 }
 
 /** Whether two instances have the same member name in the same cluster, so that one runs a copied directory. */

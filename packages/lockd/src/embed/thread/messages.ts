@@ -67,4 +67,6 @@ export type MessageFromServer =
     }
   | { readonly type: 'discover' }
   | { readonly type: 'log'; readonly level: LogLevel; readonly message: string; readonly fields: LogFields | undefined }
+  /** A process warning. Only the application's thread has its listeners and flags. */
+  | { readonly type: 'warning'; readonly message: string }
   | { readonly type: 'fatal'; readonly reason: string };

@@ -2,7 +2,7 @@ import { type MessagePort, Worker } from 'node:worker_threads';
 import { withoutPreloads } from '@lockd/raft/system';
 import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
 import { realClock, within } from '../../support/clock.ts';
-import type { Logger } from '../../support/log.ts';
+import { type Logger, warn } from '../../support/log.ts';
 import type { Discover } from '../discovery/prober.ts';
 import {
   CHECKED,
@@ -172,6 +172,9 @@ export class ServerThread<Type extends keyof Servers> {
         // Omit undefined fields, because a logger such as `console` would print "undefined".
         if (message.fields === undefined) this.#options.log?.[message.level](message.message);
         else this.#options.log?.[message.level](message.message, message.fields);
+        break;
+      case 'warning':
+        warn(message.message);
         break;
       case 'fatal':
         this.#reportFatal(message.reason);

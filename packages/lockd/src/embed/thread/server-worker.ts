@@ -47,14 +47,16 @@ function discover(): Promise<Discovered> {
 async function open(server: ServerDescription): Promise<Server> {
   if (server.type === 'instance' && server.pod !== undefined) {
     const { startPodServer } = await import('../kubernetes/pod-server.ts');
-    return startPodServer(server.configuration, server.pod, log);
+    return startPodServer(server.configuration, server.pod, log, (message) => post({ type: 'warning', message }));
   }
   if (server.type === 'instance') {
     const { Controller } = await import('../member/controller.ts');
     const { startInstanceServer } = await import('../member/instance-server.ts');
+    // A fixed list needs no answer from the application's thread, which may be too busy for the startup probe.
+    const { fixedPeers } = server.configuration;
     return startInstanceServer(
       server.configuration,
-      (environment) => Controller.open({ ...environment, discover }),
+      (environment) => Controller.open({ ...environment, discover: async () => fixedPeers ?? discover() }),
       log,
     );
   }

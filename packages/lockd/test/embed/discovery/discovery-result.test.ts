@@ -31,7 +31,7 @@ function probeOf(text: string, more: Partial<ProbeResults> = {}): ProbeResults {
   }));
   return {
     discoveryProblem: undefined,
-    discovered: [],
+    ...{ discovered: [], answered: [], commits: [], isPartial: false },
     unreachable: [],
     reports: reports as unknown as Report[],
     ...more,

@@ -326,3 +326,16 @@ describe('results and errors', () => {
     },
   );
 });
+
+test('a plain lockd init is refused, also with --force, if an instance is being called by a cluster with a leader', async () => {
+  const world = new World(empty('a'), empty('b', { calledBy: clientOf('x') }));
+  expect((await init(world, { force: true })).outcome).toMatchObject(failure('initialized', 'x:7101 belongs to'));
+});
+
+test('lockd init does not recommend --force beside an instance with another secret', async () => {
+  const world = new World(empty('a'), empty('b'));
+  world.withOtherSecret.add(clientOf('b'));
+  expect((await init(world, {})).outcome).toMatchObject({
+    message: expect.stringMatching(/^another secret(?!.*force)/),
+  });
+});

@@ -10,7 +10,7 @@ function startProbe(spacingMs: number) {
     throw new Error('refused');
   });
   const prober = new Prober({ clock, dial, discover: () => Promise.resolve([]), random: () => 0, onLost: () => {} });
-  const results = prober.probe({ known: ['a', 'b', 'c'], skipped: [], sampleSize: 0, spacingMs }, {} as Report);
+  const results = prober.probe({ known: ['a', 'b', 'c'], skipped: [], sampleSize: undefined, spacingMs }, {} as Report);
   const advance = async (ms: number): Promise<string[]> => {
     clock.advance(ms);
     await new Promise(setImmediate);

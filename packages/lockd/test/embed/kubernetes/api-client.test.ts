@@ -17,7 +17,6 @@ import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const CLAIMS = { namespace: 'shop', serviceaccount: { name: 'web' }, pod: { name: 'a', uid: 'uid-a' } };
-const OWN = { name: 'a', selector: 'app=shop' };
 const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
 
 function mount(claims: object = CLAIMS): string {
@@ -191,7 +190,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     clock.advance(10_000);
     await expect(listing).rejects.toThrow('no response within 10 s');
     clock.advance(5000);
-    const watching = api.watch(OWN, () => {}, new AbortController().signal);
+    const watching = api.watch('a', () => {}, new AbortController().signal);
     await until('the watch request', () => requests.length === 3);
     clock.advance(70_000);
     await expect(watching).rejects.toThrow('no response within 70 s');
@@ -206,9 +205,14 @@ describe.skipIf(!canSign)('ApiClient', () => {
     ].reduce((lines, event) => `${lines}${JSON.stringify(event)}\n`, '');
     const events: Reply = (response) => response.write(text.slice(0, 30), () => response.write(text.slice(30)));
     const { api, requests } = await serve(page([object('a')]), events);
-    const seen: (boolean | undefined)[] = [];
-    await api.watch(OWN, (pod) => seen.push(pod?.isTerminating), new AbortController().signal);
-    expect(seen).toEqual([false, true, undefined]);
+    const seen: unknown[] = [];
+    await api.watch(
+      'a',
+      (pod, isDeleted) => seen.push(isDeleted ? pod?.uid : pod?.isTerminating),
+      new AbortController().signal,
+    );
+    expect(seen).toEqual([false, true, 'uid-a']);
+    expect(requests[1]?.query).not.toHaveProperty('labelSelector');
     expect(requests[1]?.query).toMatchObject({ resourceVersion: '7', fieldSelector: 'metadata.name=a' });
   });
 

@@ -157,16 +157,21 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       ['loses its label', ({ pods }) => server.request('PATCH', `${pods}/a`, { metadata: { labels: { app: null } } })],
     ])(
       "an instance's watch on a real Kubernetes API server detects a change of its own pod (the pod %s)",
-      async (_, change) => {
+      async (expected, change) => {
         const namespace = await Namespace.create();
         const { environment } = await namespace.startPod('a');
         const api = new ApiClient(readServiceAccount(environment, environment['TEST_SERVICE_ACCOUNT']));
         const [seen, watching] = [[] as (string | undefined)[], new AbortController()];
-        const ended = api.watch({ name: 'a', selector: 'app=shop' }, (pod) => seen.push(pod?.name), watching.signal);
+        const ended = api.watch(
+          'a',
+          (pod, isDeleted) =>
+            seen.push(isDeleted ? 'is force-deleted' : pod?.labels['app'] ? pod.name : 'loses its label'),
+          watching.signal,
+        );
         await until('the pod', () => seen.includes('a'));
         await new Promise((resolve) => setTimeout(resolve, 500));
         await change(namespace);
-        await until('the end of the pod', () => seen.includes(undefined));
+        await until('the change', () => seen.includes(expected));
         watching.abort();
         await ended;
       },

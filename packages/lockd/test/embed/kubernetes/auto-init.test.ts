@@ -232,27 +232,39 @@ describe('lockd init in pods', () => {
   });
 });
 
-it('an instance keeps watching its pod through API failures and a missing pod, and stops when the pod is being deleted', async () => {
+it('an instance keeps watching its pod through API failures and a missing pod, and stops when the watch reports the deletion of its UID', async () => {
   const world = new World();
-  const states = [pod('a'), undefined, pod('a', { uid: 'other' }), pod('a'), pod('a', { isTerminating: true })];
+  const other = pod('a', { uid: 'other' });
+  const states = [pod('a'), undefined, other, pod('a', { labels: {} }), pod('a', { isTerminating: true }), pod('a')];
   let failures = 3;
   const watch: PodApi['watch'] = async (_, onPod) => {
     if (failures-- > 0) throw new Error('status 401');
-    onPod(states.shift());
+    const state = states.shift();
+    onPod(state, state === other || states.length === 0);
   };
   const reasons: (string | undefined)[] = [];
   const callbacks = { onProblem: () => {}, onRead: (reason: string | undefined) => void reasons.push(reason) };
   const dependencies = { api: { watch, list: world.list }, self: SELF, clock: world.clock, random: () => 1 };
-  await Promise.all([watchOwnPod({ ...dependencies, ...callbacks }, new AbortController().signal), world.pass(3000)]);
-  const gone = expect.stringContaining('is gone');
-  expect(reasons).toEqual([undefined, gone, gone, undefined, 'its pod is being deleted']);
+  const [isDeleted] = await Promise.all([
+    watchOwnPod({ ...dependencies, ...callbacks }, new AbortController().signal),
+    world.pass(3000),
+  ]);
+  const gone = expect.stringContaining('is not listed');
+  expect([isDeleted, states]).toEqual([true, []]);
+  expect(reasons).toEqual([
+    undefined,
+    gone,
+    gone,
+    'its pod no longer matches the selector',
+    'its pod is being deleted',
+  ]);
 });
 
 it('an instance reports a failed watch of its pod until a later watch has stayed open', async () => {
   const world = new World();
   const problems: (string | undefined)[] = [];
   const watch: PodApi['watch'] = async (_, onPod) => {
-    onPod(pod('a'));
+    onPod(pod('a'), false);
     if (problems.length === 0) throw new Error('status 403');
     await new Promise(() => {});
   };

@@ -206,12 +206,13 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
     const seen: (string | undefined)[] = [];
     const watching = new AbortController();
     let deleting: Promise<unknown> | undefined;
-    const onPod = (pod: Pod | undefined): void => {
-      seen.push(pod?.uid);
-      if (pod === undefined) watching.abort();
+    const onPod = (pod: Pod | undefined, isDeleted: boolean): void => {
+      seen.push(isDeleted ? undefined : pod?.uid);
+      if (pod === undefined || isDeleted) watching.abort();
       else deleting ??= server.request('DELETE', `/api/v1/namespaces/${namespace}/pods/${pod.name}`);
     };
-    await api.watch({ selector, name: metadata.name }, onPod, watching.signal);
+    expect(await api.list({ selector, name: metadata.name })).toHaveLength(1);
+    await api.watch(metadata.name, onPod, watching.signal);
     // The watch may report the deletion before the response arrives, and the server is killed after the last test.
     await deleting;
     expect([seen[0], seen.at(-1)]).toEqual([metadata.uid, undefined]);

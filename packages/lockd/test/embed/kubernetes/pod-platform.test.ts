@@ -1,8 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Origin } from '../../../src/embed/discovery/protocol.ts';
-import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
+import type { Pod, PodApi, PodListener } from '../../../src/embed/kubernetes/pod.ts';
 import { openPodController } from '../../../src/embed/kubernetes/pod-platform.ts';
-import type { ControllerEnvironment } from '../../../src/embed/member/controller.ts';
 import { declareInstanceMetrics } from '../../../src/embed/member/instance-metrics.ts';
 import { MetricsRegistry } from '../../../src/metrics/registry.ts';
 import { silentLogger } from '../../../src/support/log.ts';
@@ -11,32 +10,37 @@ import { World } from './world.ts';
 
 /** Runs an instance without data in pod `a`. The returned `change` sends an event to the instance's pod watch. */
 async function startInstance(world: World) {
-  const listeners: ((own: Pod | undefined) => void)[] = [];
+  const listeners: PodListener[] = [];
   const watch: PodApi['watch'] = (_, onPod, signal) => {
-    listeners.push((own) => signal.aborted || onPod(own));
+    listeners.push((own, isDeleted) => signal.aborted || onPod(own, isDeleted));
     return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
   };
   const warnings: string[] = [];
   const log = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
-  const environment = {
-    client: clientOf('a'),
-    store: { path: '/data/member', read: async () => undefined },
-    dial: world.dial,
-    newName: () => 'start-a',
-    initCommand: 'lockd init',
-    node: { clock: world.clock, log, random: () => 0 },
-  } as unknown as ControllerEnvironment;
+  const printed: string[] = [];
+  const environment = world.environment(log);
   const api = { list: world.list, watch };
-  const controller = await openPodController(environment, { api, identity: SELF, clientOf, sessionTtlMs: () => 6000 });
+  const controller = await openPodController(environment, {
+    api,
+    identity: SELF,
+    clientOf,
+    sessionTtlMs: () => 6000,
+    warn: (message) => printed.push(message),
+  });
   void controller.run();
   onTestFinished(() => controller.stop());
-  return { controller, warnings, change: (own: Pod | undefined) => listeners.at(-1)?.(own) };
+  return {
+    controller,
+    warnings,
+    printed,
+    change: (own: Pod | undefined, isDeleted = false) => listeners.at(-1)?.(own, isDeleted),
+  };
 }
 
 describe('an instance whose pod loses its label and gets it back', () => {
   it('an instance leaves the cluster when its pod loses its label, and rejoins when the label returns', async () => {
     const { controller, change } = await startInstance(new World(report('a')));
-    change(undefined);
+    change(pod('a', { labels: {} }));
     expect(controller.report().isLeaving).toBe(true);
     change(pod('a'));
     expect(controller.report().isLeaving).toBe(false);
@@ -44,7 +48,7 @@ describe('an instance whose pod loses its label and gets it back', () => {
 
   it("an instance that has called leave() does not rejoin the cluster when its pod's label returns", async () => {
     const { controller, change } = await startInstance(new World(report('a')));
-    change(undefined);
+    change(pod('a', { labels: {} }));
     controller.setLeaving(true);
     change(pod('a'));
     expect(controller.report().isLeaving).toBe(true);
@@ -74,7 +78,7 @@ it('a new instance logs one warning if it finds a cluster in pods that do not ma
   world.add(voter('x', 0), { labels: {} });
   const { warnings } = await startInstance(world);
   await world.pass(10_000);
-  expect(warnings).toEqual([expect.stringContaining('give each application its own secret')]);
+  expect(warnings.filter((text) => text.includes('give each application its own secret'))).toHaveLength(1);
 });
 
 it('while a cluster in pods outside the label selector prevents a new one, all pods but the oldest search the namespace only every 10 s', async () => {
@@ -98,4 +102,79 @@ it('a metric reports when the cluster was replaced automatically, and is absent 
     'lockd_auto_init_timestamp_seconds{kind="replaced"} 1800000000.5',
   ]);
   expect(samples()).toEqual([]);
+});
+
+it('an instance whose pod is deleted warns, and gives that as its reason', async () => {
+  const world = new World(report('a'));
+  const { controller, printed, change } = await startInstance(world);
+  change(pod('a'), true);
+  await world.pass(3000);
+  expect(printed).toEqual([expect.stringContaining('its pod was deleted')]);
+  expect(controller.report()).toMatchObject({ isLeaving: true, reason: expect.stringContaining('was deleted') });
+  expect(world.clientsOf('reserve')).toEqual([]);
+});
+
+it('each set of pods that blocks a new cluster for 3 s causes one process warning', async () => {
+  const world = new World(report('a'));
+  const { printed } = await startInstance(world);
+  for (const [name, ms] of [
+    ['b', 8000],
+    ['c', 2000],
+    ['d', 8000],
+    ['b', 8000],
+  ] as const) {
+    world.pods.set(name, pod(name));
+    await world.pass(ms);
+    world.pods.delete(name);
+  }
+  expect(printed.map((text) => /because (\w) does not respond/.exec(text)?.[1])).toEqual(['b', 'd']);
+});
+
+it('an instance prints one process warning when it joins a cluster that was just replaced automatically', async () => {
+  const origin: Origin = { kind: 'replaced', atMs: 0, recoveredIndex: 0, missingVoters: [] };
+  const world = new World(report('a'), voter('b', 0, { cluster: { ...OLD, origin }, leader: clientOf('b') }));
+  world.onRequest = (op) => (op === 'join' ? { ok: true, seat: 'full', term: 1, index: 1, members: [] } : undefined);
+  const { printed } = await startInstance(world);
+  await world.pass(5000);
+  expect(printed).toEqual([expect.stringContaining('No log survived')]);
+});
+
+it('a new pod beside one with another secret leads with that cause at all times, and offers no init', async () => {
+  const world = new World(report('a'), voter('b', 0));
+  world.withOtherSecret.add(clientOf('b'));
+  const { controller, printed } = await startInstance(world);
+  const cause = expect.stringMatching(/^another secret is in use at b:7101(?!.*init)/);
+  for (const ms of [250, 2000, 40_000]) {
+    await world.pass(ms);
+    expect(controller.report()).toMatchObject({ state: 'pending', reason: cause });
+  }
+  expect(printed).toEqual([cause]);
+});
+
+describe('a younger pod among 300 without a leader', () => {
+  const finding = { type: 'blocked', reason: 'x does not respond', blockers: 'x' } as const;
+
+  function fleetWith(oldest: Partial<NonNullable<Parameters<typeof report>[2]>>): World {
+    const world = new World(report('oldest', {}, oldest));
+    world.add(report('a'), { createdMs: 1 });
+    for (let count = 0; count < 298; count++) world.add(report(`p${count}`), { createdMs: 2 });
+    return world;
+  }
+
+  it("makes at most 5 queries and 1 handshake a second, and reports the oldest pod's finding", async () => {
+    const world = fleetWith({ finding });
+    const { controller, printed } = await startInstance(world);
+    await world.pass(10_500);
+    const { queries, dials } = await world.rates(70);
+    expect(queries).toBeLessThanOrEqual(5);
+    expect(dials).toBeLessThanOrEqual(1);
+    expect([controller.report().reason, ...printed]).toEqual([finding.reason, finding.reason]);
+  });
+
+  it('creates the cluster if the oldest pod cannot use the API', async () => {
+    const world = fleetWith({ finding: { type: 'failed', reason: 'no API' } });
+    await startInstance(world);
+    await world.pass(25_000);
+    expect(world.bootstrap).toBeDefined();
+  });
 });

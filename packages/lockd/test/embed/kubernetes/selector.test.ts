@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { matchesSelector } from '../../../src/embed/kubernetes/selector.ts';
 import { parsePeers } from '../../../src/embed/peers.ts';
 
 const parse = (given: unknown) => parsePeers(given, undefined, { peers: '`peers`', port: '`port`' }).peers;
@@ -50,4 +51,18 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
 
 it('a label selector of more than 1,024 characters is rejected', () => {
   expect(() => parse(`kubernetes:${'a,'.repeat(512)}a`)).toThrow('longer than 1024');
+});
+
+it.each([
+  ['app=shop', true],
+  ['app=web', false],
+  ['app in (shop,web),tier', true],
+  ['app,!tier', false],
+  ['app,tier!=front', false],
+  ['app,zone!=a', true],
+  ['app,tier notin (back,db)', true],
+  ['app,constructor', false],
+  ['app,!zone', true],
+])('the selector %s matches the labels app=shop and tier=front: %s', (selector, isMatch) => {
+  expect(matchesSelector(selector, { app: 'shop', tier: 'front' })).toBe(isMatch);
 });

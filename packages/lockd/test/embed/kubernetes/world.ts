@@ -1,9 +1,13 @@
 import { EventEmitter } from 'node:events';
+import { Chance } from '@lockd/raft/testing';
+import { OTHER_SECRET } from '../../../src/embed/discovery/control-connection.ts';
 import type { LogSummary, Report } from '../../../src/embed/discovery/protocol.ts';
 import { AutoInit } from '../../../src/embed/kubernetes/auto-init.ts';
 import type { Plan } from '../../../src/embed/kubernetes/conditions.ts';
 import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
+import type { ControllerEnvironment } from '../../../src/embed/member/controller.ts';
 import type { FrameSocket } from '../../../src/support/frame-socket.ts';
+import { silentLogger } from '../../../src/support/log.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { clientOf, OLD, pod, SELF } from './examples.ts';
 
@@ -16,6 +20,9 @@ export class World {
   readonly requests: { op: string; client: string; args: Record<string, unknown>; atMs: number }[] = [];
   /** Client URLs at which a connection attempt hangs. Other URLs without a report refuse the connection. */
   readonly silent = new Set<string>();
+  readonly withOtherSecret = new Set<string>();
+  /** The client URLs of all connection attempts. */
+  readonly dials: string[] = [];
   /** Client URLs of instances that another `lockd init` has reserved. */
   readonly reserved = new Set<string>();
   /** Fields of the answers to `quarantine`, by client URL. */
@@ -73,6 +80,26 @@ export class World {
     return this;
   }
 
+  /** Returns the environment of an instance without data at the address `a`, which discovers every pod. */
+  environment(log = silentLogger): ControllerEnvironment {
+    return {
+      client: clientOf('a'),
+      store: { path: '/data/member', read: async () => undefined },
+      dial: this.dial,
+      discover: async () => [...this.pods.keys()].map(clientOf),
+      newName: () => 'start-a',
+      initCommand: 'lockd init',
+      node: { clock: this.clock, log, random: Chance.of(1, 'instance').below },
+    } as unknown as ControllerEnvironment;
+  }
+
+  /** Passes some seconds, and resolves to the requests and connection attempts per second. */
+  async rates(seconds: number): Promise<{ queries: number; dials: number }> {
+    const [queries, dials] = [this.requests.length, this.dials.length];
+    await this.pass(1000 * seconds);
+    return { queries: (this.requests.length - queries) / seconds, dials: (this.dials.length - dials) / seconds };
+  }
+
   async pass(ms: number): Promise<this> {
     for (let passedMs = 0; passedMs < ms; passedMs += 250) {
       await new Promise(setImmediate);
@@ -84,6 +111,7 @@ export class World {
 
   readonly dial = (client: string): FrameSocket => {
     const socket = new EventEmitter();
+    this.dials.push(client);
     const send = (frame: string): void => {
       const [[type, id, op, args]] = JSON.parse(frame);
       const instance = this.reports.get(client);
@@ -100,7 +128,8 @@ export class World {
       queueMicrotask(() => socket.emit('message', response));
     };
     queueMicrotask(() => {
-      if (this.reports.has(client)) socket.emit('open');
+      if (this.withOtherSecret.has(client)) socket.emit('error', { code: OTHER_SECRET, message: 'untrusted' });
+      else if (this.reports.has(client)) socket.emit('open');
       else if (!this.silent.has(client)) socket.emit('error', { code: 'ECONNREFUSED' });
     });
     return Object.assign(socket, { send, terminate: () => this.closed.add(client) }) as unknown as FrameSocket;

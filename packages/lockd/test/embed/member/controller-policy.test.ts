@@ -29,7 +29,7 @@ function instance(given: Given): [InstanceState, LocalView] {
   const view = { nowMs: NOW, record: undefined, isRunning: false, hasLeader: false, leaderUrl: undefined };
   return [
     { ...initialState(0), ...given },
-    { ...view, peers: [], isDiskFull: false, isReserved: false, ...given },
+    { ...view, peers: [], isVoter: false, isDiskFull: false, isReserved: false, ...given },
   ];
 }
 
@@ -48,12 +48,18 @@ const failed = (agoMs: number): Given => ({ storeFailure: { reason: 'EIO', atMs:
 const peer = (name: string, isConnected: boolean) => ({ name, client: name, isConnected });
 const silent = (client: string) => ({ unreachable: [{ client, reason: 'no response', isRefused: false }] });
 const missing = (forMs: number): Given => ({ missingSinceMs: NOW - forMs, peers: [peer('a', false)] });
+const among = (length: number): Given =>
+  probed(1000, { leads: { ...initialState(0).discovery.leads, discovered: Array.from({ length }, String) } });
 const NODE: Given = { record, isRunning: true };
 const MEMBER: Given = { ...NODE, hasLeader: true, leaderUrl: target.leader, ...answered('caught-up'), ...probed(0) };
 
 test.each<[string, Given, string]>([
   ['has just started', {}, 'search, wait 250'],
   ['has just searched for a leader', probed(499), 'wait 250'],
+  ['has long searched among 10 instances', among(10), 'search, wait 250'],
+  ['has long searched among 11 instances', among(11), 'quiet, wait 250'],
+  ['has searched among 11 instances for less than 10 s', { ...among(11), ledMs: NOW - 9999 }, 'search, wait 250'],
+  ['is a voter among 11 instances', { ...among(11), isVoter: true }, 'search, wait 250'],
   ['has found a leader', { target }, 'join'],
   ['is reserved by lockd init', { target, isReserved: true }, 'wait 250'],
   ['is reserved by lockd init and has no leader', { isReserved: true }, 'search, wait 250'],
@@ -185,14 +191,22 @@ test.each<[string, Given, string, string]>([
 
 test.each([
   ['its address', ['own'], [], 1500],
-  ['it under another name', ['alias'], [{ id: 'own' }], 1500],
+  ['it under another name', ['alias'], [{ id: 'own', members: [] }], 1500],
   ['only others', ['other'], [], 500],
 ])(
   'an instance trusts a search that found no cluster only if service discovery also returned the instance itself (discovery lists %s)',
   (_, discovered, reports, listedMs) => {
     const given = probed(1000, { result: { type: 'no-cluster' }, noClusterMs: 2000, listedMs: 500 });
-    const own = { id: 'own', client: 'own', cluster: null, leader: null } as Report;
-    const probe = { discoveryProblem: undefined, discovered, reports: reports as Report[], unreachable: [] };
+    const own = { id: 'own', client: 'own', cluster: null, leader: null, members: [] } as unknown as Report;
+    const probe = {
+      discoveryProblem: undefined,
+      discovered,
+      reports: reports as unknown as Report[],
+      unreachable: [],
+      answered: [],
+      commits: [],
+      isPartial: false,
+    };
     expect(afterProbe('search', ...instance(given), own, probe).discovery).toMatchObject({
       noClusterMs: 3000,
       listedMs,

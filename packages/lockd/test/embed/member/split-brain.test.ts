@@ -8,6 +8,7 @@ import {
   secondLeaderAmong,
   suspectsAmong,
   verdictOn,
+  verdictOnOnlyVoter,
 } from '../../../src/embed/member/split-brain.ts';
 
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
@@ -147,4 +148,15 @@ test('an embedded instance warns about, and keeps checking, another instance tha
   const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads 0.3')];
   expect(suspectsAmong(own, [copy, reportOf('3', 'b follows')])).toEqual(['2', 'leader']);
   expect(forkWarnings(own, evidenceOf(copy))).toEqual([expect.stringContaining('at 2 runs a copy')]);
+});
+
+test.each([
+  ['has committed beyond its log', 'b i=51', { commitIndex: 51 }, 'restored'],
+  ['has a longer log that is not committed', 'b i=60', { commitIndex: 50 }, undefined],
+  ['is ahead in another cluster', 'b i=51', { commitIndex: 51, clusterId: 'other' }, undefined],
+  ['is ahead as its twin', 'a i=51', { commitIndex: 51, name: 'a' }, undefined],
+  ['is ahead, and leads', 'b leads i=51', { commitIndex: 51 }, undefined],
+])('an only voter decides whether it was restored, if another instance %s', (_, other, commit, cause) => {
+  const evidence = { reports: [reportOf('2', other)], commits: [{ name: 'b', clusterId: 'x', ...commit }] };
+  expect(verdictOnOnlyVoter(50, reportOf('1', 'a sole'), evidence)?.cause).toBe(cause);
 });

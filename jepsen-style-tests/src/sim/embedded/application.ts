@@ -1,0 +1,180 @@
+import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
+import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
+import { simulatedTransport } from 'lockd/service';
+import { Clustered, type ClusterPeers, type Election, type HostedInstance, type Machine } from 'lockd/simulator';
+import { connectSimulated } from '../service/connect-simulated.ts';
+import { workloadTime } from '../service/workload-time.ts';
+import { dialerOf, POD_TTL_MS, PORT, type PodSetup, type Surroundings } from './context.ts';
+
+const HANDOVER_MS = 10_000;
+/** How long the completion of a `once` job is remembered. This is longer than any simulated run. */
+const KEEP_MS = 3_600_000;
+
+/** The machine as one of its processes sees it. */
+interface Host extends Pick<Machine, 'startInstance' | 'readDirectoryId'> {
+  /** Whether the data directory is free, or whether the thread that has locked it is listening yet. */
+  directory(): 'free' | 'starting' | 'locked';
+  onGrant(): void;
+  exit(how: string): void;
+}
+
+/** One process of a simulated application that embeds lockd and competes for one lock. */
+export class Application {
+  readonly process: SimulatedProcess;
+  grants = 0;
+  isClosing = false;
+  /** The message of the last error of the SDK. */
+  lastError = '';
+  readonly #setup: PodSetup;
+  readonly #context: Surroundings;
+  readonly #chance: Chance;
+  readonly #host: Host;
+  #instance: Clustered | undefined;
+  #client: LockClient | undefined;
+
+  constructor(setup: PodSetup, context: Surroundings, chance: Chance, host: Host) {
+    this.#setup = setup;
+    this.#context = context;
+    this.#chance = chance;
+    this.#host = host;
+    this.process = new SimulatedProcess(setup.host, context.world, { originMs: chance.below(1_000_000), ratePpm: 0 });
+    if (setup.hasLockd !== false) this.#inMs(chance.between(1, 300), () => this.#run());
+  }
+
+  get hasSession(): boolean {
+    return (this.#client?.session ?? 0) !== 0;
+  }
+
+  /** Calls `cluster.leave()`, and continues using locks. */
+  leave(): void {
+    this.#inMs(0, async () => this.#instance?.requestLeave(HANDOVER_MS, () => true));
+  }
+
+  /** Calls `close()`, and exits. */
+  close(): void {
+    if (this.isClosing) return;
+    this.isClosing = true;
+    this.#inMs(0, async () => {
+      const instance = this.#instance;
+      instance?.leave(HANDOVER_MS);
+      await this.#client?.close();
+      await instance?.stop();
+      this.#host.exit('exits');
+    });
+  }
+
+  #inMs(delayMs: number, work: () => Promise<void>): void {
+    const { world } = this.#context;
+    this.process.clock.after(delayMs, () => {
+      world.touch();
+      work().catch((error: unknown) => world.fail(error));
+    });
+  }
+
+  async #run(): Promise<void> {
+    const { host, peers: listed, startup } = this.#setup;
+    const peers: ClusterPeers = listed
+      ? { type: 'list', addresses: listed.map((each) => ({ host: each, port: PORT })) }
+      : { type: 'dns', name: 'shop' };
+    const unset = { secrets: [], advertise: undefined, failureDomain: undefined, log: undefined };
+    const settings = {
+      ...unset,
+      peers,
+      dataDir: '/',
+      isDataDirGiven: true,
+      host: listed ? undefined : host,
+      port: PORT,
+    };
+    this.#instance = await Clustered.start(settings, peers, this.#machine());
+    const { transport } = this.#instance.target;
+    const context = { ...this.#context, ttlMs: POD_TTL_MS, endpoints: transport.defaults?.endpoints ?? [] };
+    try {
+      const options = { transport, background: startup !== 'session' };
+      this.#client = await connectSimulated(host, this.process, context, this.#chance, options);
+      if (startup === 'lock') await this.#client.withLock('migrations', () => {});
+    } catch (error) {
+      if (!(error instanceof LockdError)) throw error;
+      if (this.isClosing) return;
+      this.#context.counters.add('start failed');
+      return this.#host.exit(`crashes: ${error.message}`);
+    }
+    await this.#work(this.#client);
+  }
+
+  #machine(): Machine {
+    const { host, inPod } = this.#setup;
+    const { internet } = this.#context;
+    const party = { host, process: this.process, usesPromises: true };
+    return {
+      ...dialerOf(this.#context, party),
+      ...this.#host,
+      resolver: internet.resolverOf(host),
+      sockets: simulatedTransport(internet, party, ['lockd.v1.msgpack']),
+      pod: inPod?.(this.process),
+      election: (start) => this.#election(start),
+      keptAlive: (work) => work,
+      warnAtExit: () => () => {},
+    };
+  }
+
+  /** Stands in for `HostElection`, which needs files. */
+  #election(start: () => Promise<HostedInstance>): Election {
+    const time = workloadTime(this.#context.world, this.process, () => 1);
+    let starting: Promise<HostedInstance> | undefined;
+    let isStopped = false;
+    const election = {
+      server: undefined as HostedInstance | undefined,
+      failure: undefined,
+      findOrHost: async (probe: () => Promise<boolean>) => {
+        const isOpen = (): boolean => !isStopped && election.server === undefined;
+        while (isOpen() && !(await probe())) {
+          await time.sleep(this.#chance.between(1, 40));
+          if (this.#host.directory() === 'locked' && !(await probe())) throw new Error('the directory is locked');
+          if (this.#host.directory() === 'free' && isOpen()) election.server = await (starting = start());
+        }
+      },
+      resign() {
+        const { server } = election;
+        election.server = undefined;
+        return server;
+      },
+      async stop() {
+        isStopped = true;
+        await starting;
+      },
+    };
+    return election;
+  }
+
+  async #work(client: LockClient): Promise<void> {
+    const { world, history } = this.#context;
+    const { host } = this.#setup;
+    const chance = this.#chance;
+    const time = workloadTime(world, this.process, () => 1);
+    const hold = async (lock: HeldLock): Promise<void> => {
+      history.granted(host, lock);
+      this.grants += 1;
+      this.#host.onGrant();
+      await time.sleep(chance.between(10, 200), lock.signal);
+    };
+    const runJob = async (key: string): Promise<void> => {
+      let token = 0;
+      const { ran } = await client.once('payroll', { key, wait: 1000, keep: KEEP_MS }, (lock) => {
+        token = lock.token;
+        history.jobRuns(host, key, lock);
+        return hold(lock);
+      });
+      if (ran) history.jobDone(key, token);
+    };
+    while (!this.isClosing) {
+      try {
+        if (chance.oneIn(3)) await runJob(`job ${chance.below(2 * history.jobsDone + 1)}`);
+        else await client.withLock('payroll', { wait: 1000 }, hold);
+      } catch (error) {
+        if (!(error instanceof LockdError)) throw error;
+        this.lastError = error.message;
+      }
+      await time.sleep(chance.between(500, 2500));
+    }
+  }
+}

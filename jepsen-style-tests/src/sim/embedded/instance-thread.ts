@@ -1,0 +1,98 @@
+import type { Chance, SimulatedProcess } from '@lockd/raft/testing';
+import { Controller } from 'lockd/service';
+import { LocalProcesses, type Machine } from 'lockd/simulator';
+import { ObservedMachine } from '../service/observed-machine.ts';
+import {
+  type ControllerEnvironment,
+  clientUrlAt,
+  dialerOf,
+  PORT,
+  type PodSetup,
+  type Surroundings,
+} from './context.ts';
+
+export type InstanceConfiguration = Parameters<Machine['startInstance']>[0];
+
+/** The worker thread that holds the lock of a machine's data directory. Its event loop is a simulated process. */
+export interface InstanceThread {
+  readonly process: SimulatedProcess;
+  readonly directoryId: string;
+  /** Set once the instance listens. */
+  server?: { readonly controller: Controller; readonly processes: LocalProcesses };
+}
+
+/** Does in a simulated thread what `startInstanceServer` does. */
+export async function startServer(
+  { process, directoryId }: InstanceThread,
+  { address, fixedPeers }: InstanceConfiguration,
+  { host, volume, domain, open = (environment) => Controller.open(environment) }: PodSetup,
+  parts: {
+    readonly context: Surroundings;
+    readonly chance: Chance;
+    readonly log: (message: string, fields?: object) => void;
+    readonly onDiscovery: (clients: readonly string[], isFirst: boolean) => void;
+  },
+): Promise<NonNullable<InstanceThread['server']>> {
+  const { context, chance, log, onDiscovery } = parts;
+  const { world, internet, dns, judge } = context;
+  const party = { host, process, usesPromises: true };
+  const peerParty = { ...party, usesPromises: false };
+  const { clock, dial } = dialerOf(context, party);
+  let answers = 0;
+  const environment: ControllerEnvironment = {
+    client: clientUrlAt(address.host),
+    store: volume.mount(process),
+    dial,
+    discover: async () => {
+      await new Promise<void>((resolve) => clock.after(chance.between(1, 20), resolve));
+      let clients: readonly string[] = [];
+      try {
+        // A list ends with its scenario, because later ones add instances.
+        clients = (dns.list && fixedPeers) ?? dns.resolve();
+        return clients;
+      } finally {
+        onDiscovery(clients, ++answers === 1);
+      }
+    },
+    isOtherMachine: (client) => !internet.resolverOf(host).isLocal(new URL(client).hostname),
+    processes: {
+      answer: (args, connection) => processes.answer(args, connection),
+      onClosed: (connection) => processes.onClosed(connection),
+    },
+    newName: () => `${chance.below(1_000_000)}-${host}`,
+    hasFixedPeers: dns.list !== undefined,
+    initCommand: 'lockd init',
+    node: {
+      log: { debug: () => {}, info: log, warn: log, error: log },
+      clock,
+      random: chance.below,
+      dialPeer: (peer) => internet.dial(peerParty, '', peer),
+      newClusterId: () => `cluster-${chance.below(1_000_000_000)}`,
+      pid: 1,
+      failureDomain: domain,
+      firstIndexMin: 1,
+      // Vary how much log is kept, so that new members catch up from both old and recent snapshots.
+      tuning: { keepLogBytes: chance.pick([0, 1000, 100_000]) },
+      observe: (machine, table) => new ObservedMachine(machine, table, judge.eventsOf(volume.record?.cluster.id ?? '')),
+    },
+  };
+  const controller = await open(environment, process);
+  const processes: LocalProcesses = new LocalProcesses({
+    clock,
+    directoryId,
+    isMember: volume.record !== undefined,
+    controller,
+  });
+  internet.listen(`${address.host}:${PORT + 100}`, {
+    ...peerParty,
+    choose: () => '',
+    onSocket: (peer) => controller.acceptPeer(peer),
+  });
+  internet.listen(`${address.host}:${PORT}`, {
+    ...party,
+    choose: (offered) => offered[0] ?? '',
+    onSocket: (socket) => controller.acceptClient(socket, socket.protocol),
+  });
+  controller.run().catch((error: unknown) => world.fail(error));
+  return { controller, processes };
+}
