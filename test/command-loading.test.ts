@@ -43,7 +43,7 @@ test.each(['commands/start', 'commands/verify'])('the CLI module %s loads the Ra
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
 
-test.each(['index', 'embed/thread/node-thread'])(
+test.each(['index', 'embed/thread-bridge/node-thread'])(
   'the module %s, which runs in the application’s thread, does not load Raft',
   (name) => {
     const path = `packages/lockd/src/${name}.ts`;

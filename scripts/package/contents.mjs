@@ -16,7 +16,7 @@ export const publicPackages = [
     folder: '.',
     sources: 'packages/lockd',
     programs: { main: 'packages/lockd/src/cli/process.ts', level },
-    threads: { 'server-worker': 'packages/lockd/src/embed/thread/server-worker.ts' },
+    threads: { 'server-worker': 'packages/lockd/src/embed/thread-bridge/server-worker.ts' },
     inBrowsers: ['client'],
   },
   { folder: 'packages/client', sources: 'packages/client', programs: {}, inBrowsers: ['index', 'protocol'] },

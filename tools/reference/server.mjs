@@ -100,7 +100,7 @@ async function declaredMetrics() {
   const { LockNode } = await built('lockd', 'node/lock-node');
   const { MetricsRegistry } = await built('lockd', 'metrics/registry');
   const { declareCertificateMetrics } = await built('lockd', 'security/certificates');
-  const { declareInstanceMetrics } = await built('lockd', 'embed/member/instance-metrics');
+  const { declareInstanceMetrics } = await built('lockd', 'embed/worker-thread/member/instance-metrics');
   const others = new MetricsRegistry();
   declareCertificateMetrics(others, {}, {});
   declareInstanceMetrics(others, () => ({}));

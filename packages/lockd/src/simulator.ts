@@ -1,10 +1,10 @@
 /** `lockd/simulator`: what the simulator needs besides `lockd/service`. This entry point is not published, so it may change. */
 
-export { Clustered } from './embed/clustered.ts';
+export { Clustered } from './embed/app-thread/several-machines/clustered.ts';
+export type { Election, HostedInstance, Machine } from './embed/app-thread/several-machines/machine.ts';
 export { LocalProcesses } from './embed/discovery/local-processes.ts';
+export { type ClusterPeers, type Resolver } from './embed/discovery/locate.ts';
 export { findOwnPod } from './embed/kubernetes/own-pod.ts';
 export type { Pod, PodApi, PodListener, PodQuery } from './embed/kubernetes/pod.ts';
-export { openPodController } from './embed/kubernetes/pod-platform.ts';
-export { type ClusterPeers, type Resolver } from './embed/locate.ts';
-export type { Election, HostedInstance, Machine } from './embed/machine.ts';
+export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
 export { chainFrom, explain } from './support/lock-text.ts';

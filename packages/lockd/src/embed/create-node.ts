@@ -3,10 +3,10 @@ import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { warn } from '../support/log.ts';
-import type { EmbeddedNode, EmbeddingOptions } from './thread/embedded-node.ts';
-import { localTransport } from './thread/local-transport.ts';
-import { isDeniedByPermissionModel, permissionModelError } from './thread/permission-model.ts';
-import { PortSocket, portSocketEnds } from './thread/port-socket.ts';
+import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
+import { localTransport } from './thread-bridge/local-transport.ts';
+import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
+import { PortSocket, portSocketEnds } from './thread-bridge/port-socket.ts';
 
 const OPTIONS: Readonly<Record<keyof EmbeddingOptions, true>> = { log: true, onFatal: true, thread: true };
 
@@ -34,7 +34,7 @@ export async function createNode(
   try {
     return await (given.thread === 'caller'
       ? startInCallersThread(configuration, given)
-      : (await import('./thread/node-thread.ts')).startNodeThread(configuration, given));
+      : (await import('./thread-bridge/node-thread.ts')).startNodeThread(configuration, given));
   } catch (error) {
     if (isDeniedByPermissionModel(error)) throw permissionModelError(error);
     if (!(error instanceof NodeStartError)) throw error;

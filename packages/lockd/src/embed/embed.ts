@@ -8,14 +8,14 @@ import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger, warn } from '../support/log.ts';
-import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './cluster.ts';
-import { type Instance, type InstanceReference, referenceInstance } from './instance.ts';
-import { refuseOrchestrator } from './local-checks.ts';
-import { OpenConnections } from './open-connections.ts';
-import { type EmbedOptions, type InstanceSettings, parseOptions } from './options.ts';
-import { directoryOfPort } from './port-record.ts';
-import { ThisMachine } from './this-machine.ts';
-import { isDeniedByPermissionModel, permissionModelError } from './thread/permission-model.ts';
+import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './app-thread/cluster-api.ts';
+import { refuseOrchestrator } from './app-thread/one-machine/local-checks.ts';
+import { directoryOfPort } from './app-thread/one-machine/port-record.ts';
+import { ThisMachine } from './app-thread/one-machine/this-machine.ts';
+import { OpenConnections } from './app-thread/open-connections.ts';
+import { type EmbedOptions, type InstanceSettings, parseOptions } from './app-thread/options.ts';
+import { type Instance, type InstanceReference, referenceInstance } from './app-thread/shared-instance.ts';
+import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
 
 export interface EmbeddedCloseOptions extends CloseOptions {
   /**
@@ -58,7 +58,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
     const settings = { ...given, dataDir: await makeDirectory(await chooseDirectory(given), given) };
     if (settings.peers.type === 'kubernetes')
-      (await import('./in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
+      (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
     reference = await referenceInstance(settings, () => startInstance(settings));
     const { target } = reference.instance;
     const bound = session.onDisconnect === 'release' ? new OpenConnections(target.transport) : undefined;
@@ -77,7 +77,10 @@ async function startInstance(settings: InstanceSettings): Promise<Instance> {
   const { peers } = settings;
   if (peers.type === 'this-machine') return ThisMachine.start(settings, realClock);
   // Imported on demand, so that a short script with `peers: 'this-machine'` does not pay for loading it.
-  const [{ Clustered }, { realMachine }] = await Promise.all([import('./clustered.ts'), import('./machine.ts')]);
+  const [{ Clustered }, { realMachine }] = await Promise.all([
+    import('./app-thread/several-machines/clustered.ts'),
+    import('./app-thread/several-machines/machine.ts'),
+  ]);
   return Clustered.start(settings, peers, realMachine(settings));
 }
 
@@ -88,7 +91,7 @@ async function chooseDirectory(settings: InstanceSettings): Promise<string> {
   // In Kubernetes, never reuse an earlier directory, because it may be that of another pod.
   if (settings.isDataDirGiven || settings.peers.type === 'kubernetes') return settings.dataDir;
   if (settings.peers.type !== 'this-machine') {
-    const { adoptDirectory } = await import('./adoption.ts');
+    const { adoptDirectory } = await import('./app-thread/several-machines/adoption.ts');
     await adoptDirectory(settings, realClock);
     return settings.dataDir;
   }

@@ -9,7 +9,7 @@ import { WebSocketServer } from 'ws';
 import { queryFor } from '../../src/cli/client/query.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { main } from '../../src/cli/main.ts';
-import { ControlServer } from '../../src/embed/member/control-server.ts';
+import { ControlServer } from '../../src/embed/worker-thread/member/control-server.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 

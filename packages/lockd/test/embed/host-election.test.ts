@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '@lockd/testkit';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { HostElection } from '../../src/embed/host-election.ts';
+import { HostElection } from '../../src/embed/app-thread/host-election.ts';
 
 let dataDir: string;
 let marker: string;

@@ -1,7 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { type Instance, type InstanceReference, referenceInstance } from '../../src/embed/instance.ts';
-import type { InstanceSettings } from '../../src/embed/options.ts';
+import type { InstanceSettings } from '../../src/embed/app-thread/options.ts';
+import {
+  type Instance,
+  type InstanceReference,
+  referenceInstance,
+} from '../../src/embed/app-thread/shared-instance.ts';
 
 test.each([
   ['embed a, embed b, leave a, close a', true],

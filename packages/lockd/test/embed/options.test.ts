@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
-import { defaultFailureDomain } from '../../src/embed/locate.ts';
-import { type EmbedOptions, parseOptions } from '../../src/embed/options.ts';
+import { type EmbedOptions, parseOptions } from '../../src/embed/app-thread/options.ts';
+import { defaultFailureDomain } from '../../src/embed/discovery/locate.ts';
 
 const secret = 'a'.repeat(32);
 const settingsOf = (options: object) => parseOptions({ secret, ...options } as EmbedOptions).settings;

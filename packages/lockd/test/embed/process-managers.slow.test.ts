@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { connect, type HeldLock, type LockClient } from '@lockd/client';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { readIdentity } from '../../src/embed/directory.ts';
+import { readIdentity } from '../../src/embed/app-thread/directory.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
 
 type Line = readonly [event: string, pid: number, name: string, token: number, atMs: number];

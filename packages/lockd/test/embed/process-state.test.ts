@@ -1,6 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import type { MachinePhase } from '../../src/embed/discovery/local-processes.ts';
-import type { Finding, Report } from '../../src/embed/discovery/protocol.ts';
 import {
   awaitsHandover,
   initialState,
@@ -15,7 +13,9 @@ import {
   pausedBetween,
   problemOf,
   startupTimes,
-} from '../../src/embed/process-state.ts';
+} from '../../src/embed/app-thread/several-machines/process-state.ts';
+import type { MachinePhase } from '../../src/embed/discovery/local-processes.ts';
+import type { Finding, Report } from '../../src/embed/discovery/protocol.ts';
 import { OLD, report } from './kubernetes/examples.ts';
 
 /** Applies the events. A number sets the time. */

@@ -7,8 +7,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { refuseOrchestrator, warnOfContainer, warnOfOtherApplication } from '../../src/embed/local-checks.ts';
-import { parseOptions } from '../../src/embed/options.ts';
+import {
+  refuseOrchestrator,
+  warnOfContainer,
+  warnOfOtherApplication,
+} from '../../src/embed/app-thread/one-machine/local-checks.ts';
+import { parseOptions } from '../../src/embed/app-thread/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
 

@@ -51,7 +51,7 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
     'a voter whose disk has failed once gives up its log because no seat is free',
     'one write of two voters fails, no seat is free',
     {
-      module: 'lockd/dist/embed/member/controller-policy',
+      module: 'lockd/dist/embed/worker-thread/member/controller-policy',
       find: "seat === 'full' && !isListed",
       replace: "seat === 'full'",
     },

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const MEMBER = 'lockd/dist/embed/member';
+const MEMBER = 'lockd/dist/embed/worker-thread/member';
 /** The scenario with random faults, for bugs that need no scripted scenario to be exposed. */
 const RANDOM = 'random faults on machines';
 
@@ -52,7 +52,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
   ),
   bug('guess-is-final', 'an instance keeps the address that it chose before the network was up', 'boot before DNS', [
     {
-      module: 'lockd/dist/embed/process-state',
+      module: 'lockd/dist/embed/app-thread/several-machines/process-state',
       find: "return phase !== 'stopped' && choice?.isGuess === true",
       replace: 'return false',
     },

@@ -1,7 +1,7 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const CONDITIONS = 'lockd/dist/embed/kubernetes/conditions';
-const AUTO_INIT = 'lockd/dist/embed/kubernetes/auto-init';
+const CONDITIONS = 'lockd/dist/embed/worker-thread/pod/conditions';
+const AUTO_INIT = 'lockd/dist/embed/worker-thread/pod/auto-init';
 
 function bug(name: string, what: string, scenario: string, edits: PlantedBug['edits'], seed = 1): PlantedBug {
   return { name, what, edits, shownBy: { world: 'kubernetes', seed, faults: ['first install', scenario] } };
@@ -60,7 +60,7 @@ export const KUBERNETES_BUGS: readonly PlantedBug[] = [
     'pods are force-deleted while their kubelets hang',
     [
       {
-        module: 'lockd/dist/embed/kubernetes/pod-platform',
+        module: 'lockd/dist/embed/worker-thread/pod/pod-platform',
         find: 'await instance.retire(DELETED, TIMING.deletedMs);',
         replace: '',
       },

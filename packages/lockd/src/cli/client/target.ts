@@ -2,10 +2,10 @@
 import { addressesOf, takesSecretVariable } from '@lockd/client/node';
 import { expandEndpoints, readEndpoints, withoutSecrets } from '@lockd/client/protocol';
 import { formatHostPort } from '../../config/addresses.ts';
-import { defaultDataDir, type LocalIdentity, readIdentity } from '../../embed/directory.ts';
-import { commandDiscoveryOf, realResolver } from '../../embed/locate.ts';
-import { type Peers, parsePeers, THIS_MACHINE } from '../../embed/peers.ts';
-import { directoryOfPort } from '../../embed/port-record.ts';
+import { defaultDataDir, type LocalIdentity, readIdentity } from '../../embed/app-thread/directory.ts';
+import { directoryOfPort } from '../../embed/app-thread/one-machine/port-record.ts';
+import { commandDiscoveryOf, realResolver } from '../../embed/discovery/locate.ts';
+import { type Peers, parsePeers, THIS_MACHINE } from '../../embed/discovery/peers.ts';
 import { realClock } from '../../support/clock.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { conclude, type DiscoveryResult } from '../../../src/embed/discovery/discovery-result.ts';
 import type { ProbeResults } from '../../../src/embed/discovery/prober.ts';
 import type { ClusterRecord, Report } from '../../../src/embed/discovery/protocol.ts';
-import { diagnose, type Situation, splitWarnings } from '../../../src/embed/member/diagnosis.ts';
+import { diagnose, type Situation, splitWarnings } from '../../../src/embed/worker-thread/member/diagnosis.ts';
 
 /**
  * Example clusters. `x` and `y` are unrelated. `x1` and `x2` were both created to replace `x`, and `x3` replaces `x1`.

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { chooseAddress, commandDiscoveryOf, type Resolver } from '../../../src/embed/locate.ts';
+import { chooseAddress, commandDiscoveryOf, type Resolver } from '../../../src/embed/discovery/locate.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const addresses = ['vm1', 'vm2'].map((host) => ({ host, port: 7101 }));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { familyOf, type InitRequest, initCluster } from '../../../src/embed/discovery/init.ts';
 import type { Report } from '../../../src/embed/discovery/protocol.ts';
-import { describeObstacles } from '../../../src/embed/kubernetes/auto-init.ts';
-import type { Plan } from '../../../src/embed/kubernetes/conditions.ts';
 import { watchOwnPod } from '../../../src/embed/kubernetes/own-pod.ts';
 import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
+import { describeObstacles } from '../../../src/embed/worker-thread/pod/auto-init.ts';
+import type { Plan } from '../../../src/embed/worker-thread/pod/conditions.ts';
 import { clientOf, OLD, pod, report, SELF, voter, voterIn } from './examples.ts';
 import { World } from './world.ts';
 

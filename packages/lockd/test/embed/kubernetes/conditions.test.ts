@@ -1,8 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { familyOf } from '../../../src/embed/discovery/init.ts';
 import type { Report } from '../../../src/embed/discovery/protocol.ts';
-import { isPodOfMissingVoter, judge, objectionOfOutsider, rankOf } from '../../../src/embed/kubernetes/conditions.ts';
 import { addressesIn, failureDomainOf, type Pod } from '../../../src/embed/kubernetes/pod.ts';
+import {
+  isPodOfMissingVoter,
+  judge,
+  objectionOfOutsider,
+  rankOf,
+} from '../../../src/embed/worker-thread/pod/conditions.ts';
 import { clientOf, OLD, pod, report, SELF, voter, voterIn } from './examples.ts';
 
 /** Decides whether pod `a` may create a cluster. Pods that have no report in `reports` refuse the connection. */

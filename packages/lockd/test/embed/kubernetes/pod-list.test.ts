@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
-import { PodList } from '../../../src/embed/kubernetes/pod-list.ts';
+import { PodList } from '../../../src/embed/worker-thread/pod/pod-list.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { pod, SELF } from './examples.ts';
 

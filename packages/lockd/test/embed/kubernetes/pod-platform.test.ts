@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Origin } from '../../../src/embed/discovery/protocol.ts';
 import type { Pod, PodApi, PodListener } from '../../../src/embed/kubernetes/pod.ts';
-import { openPodController } from '../../../src/embed/kubernetes/pod-platform.ts';
-import { declareInstanceMetrics } from '../../../src/embed/member/instance-metrics.ts';
+import { declareInstanceMetrics } from '../../../src/embed/worker-thread/member/instance-metrics.ts';
+import { openPodController } from '../../../src/embed/worker-thread/pod/pod-platform.ts';
 import { MetricsRegistry } from '../../../src/metrics/registry.ts';
 import { silentLogger } from '../../../src/support/log.ts';
 import { clientOf, OLD, pod, report, SELF, voter } from './examples.ts';

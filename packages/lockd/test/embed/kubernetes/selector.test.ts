@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { parsePeers } from '../../../src/embed/discovery/peers.ts';
 import { matchesSelector } from '../../../src/embed/kubernetes/selector.ts';
-import { parsePeers } from '../../../src/embed/peers.ts';
 
 const parse = (given: unknown) => parsePeers(given, undefined, { peers: '`peers`', port: '`port`' }).peers;
 

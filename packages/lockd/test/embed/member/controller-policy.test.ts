@@ -11,7 +11,7 @@ import {
   observe,
   probePlan,
   withLeaving,
-} from '../../../src/embed/member/controller-policy.ts';
+} from '../../../src/embed/worker-thread/member/controller-policy.ts';
 
 const NOW = 100_000;
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { EarlyPeers } from '../../../src/embed/member/early-peers.ts';
+import { EarlyPeers } from '../../../src/embed/worker-thread/member/early-peers.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** Starts a server that offers each connection to `peers`. `dial` resolves after it has sent a hello. */

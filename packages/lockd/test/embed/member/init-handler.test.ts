@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { RESERVATION_MS, type Report } from '../../../src/embed/discovery/protocol.ts';
-import { InitHandler } from '../../../src/embed/member/init-handler.ts';
-import type { Member } from '../../../src/embed/member/member.ts';
+import { InitHandler } from '../../../src/embed/worker-thread/member/init-handler.ts';
+import type { Member } from '../../../src/embed/worker-thread/member/member.ts';
 import type { Connection } from '../../../src/gateway/connection.ts';
 import { silentLogger } from '../../../src/support/log.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

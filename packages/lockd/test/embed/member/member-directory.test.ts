@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lockDirectory } from '@lockd/raft/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { MemberDirectory } from '../../../src/embed/member/member-directory.ts';
+import { MemberDirectory } from '../../../src/embed/worker-thread/member/member-directory.ts';
 import { realClock } from '../../../src/support/clock.ts';
 
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Member } from '../../../src/embed/member/member.ts';
-import { MemberDirectory } from '../../../src/embed/member/member-directory.ts';
+import { Member } from '../../../src/embed/worker-thread/member/member.ts';
+import { MemberDirectory } from '../../../src/embed/worker-thread/member/member-directory.ts';
 import { realClock as clock } from '../../../src/support/clock.ts';
 import { silentLogger as log } from '../../../src/support/log.ts';
 

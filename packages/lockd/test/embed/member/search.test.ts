@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { SUBPROTOCOL_CONTROL } from '../../../src/embed/discovery/protocol.ts';
-import { Controller, type ControllerEnvironment } from '../../../src/embed/member/controller.ts';
+import { Controller, type ControllerEnvironment } from '../../../src/embed/worker-thread/member/controller.ts';
 import { clientOf, OLD, report, voter, voterIn } from '../kubernetes/examples.ts';
 import { World } from '../kubernetes/world.ts';
 

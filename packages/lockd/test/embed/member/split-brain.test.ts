@@ -9,7 +9,7 @@ import {
   suspectsAmong,
   verdictOn,
   verdictOnOnlyVoter,
-} from '../../../src/embed/member/split-brain.ts';
+} from '../../../src/embed/worker-thread/member/split-brain.ts';
 
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
 const successor = { id: 'x1', family: 'x', firstIndex: 20, replaces: 'x' };

@@ -1,8 +1,8 @@
 import type { ConnectionHandler } from '@lockd/client';
 import { until } from '@lockd/testkit';
 import { expect, test } from 'vitest';
-import { localTransport } from '../../../src/embed/thread/local-transport.ts';
-import { PortSocket, portSocketEnds } from '../../../src/embed/thread/port-socket.ts';
+import { localTransport } from '../../../src/embed/thread-bridge/local-transport.ts';
+import { PortSocket, portSocketEnds } from '../../../src/embed/thread-bridge/port-socket.ts';
 import { GATEWAY_LIMITS } from '../../../src/requests/limits.ts';
 
 /** Returns both ends of a connection, and a list that collects the events of the `far` end. */

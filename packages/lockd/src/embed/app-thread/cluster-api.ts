@@ -1,0 +1,173 @@
+import { type Duration, type LockClient, LockdError } from '@lockd/client';
+import { DURATION_UNITS, durationMs, LIMITS } from '@lockd/client/protocol';
+import { type Clock, pause } from '../../support/clock.ts';
+import { type Logger, warn } from '../../support/log.ts';
+import type { InitRequest, InitResult } from '../discovery/init.ts';
+import type { InstanceReference, InstanceStatus, SettledState } from './shared-instance.ts';
+
+const POLL_MS = 50;
+/** A problem that lasts this long causes a process warning. A normal failover or election is much shorter. */
+const WARN_AFTER_MS = 10_000;
+
+/** The default of the option `handover`. */
+export const HANDOVER_MS = 10_000;
+
+/** Options of `cluster.leave()`. */
+export interface LeaveOptions {
+  /**
+   * How long to wait until other instances of the application have taken over this instance's role as a cluster
+   * member, counted from the start of the handover. The handover continues after this time.
+   *
+   * @default '10s'
+   */
+  readonly handover?: Duration | undefined;
+}
+
+/** Options of `cluster.init()`, which are the flags of `lockd init`. */
+export interface InitOptions extends Omit<InitRequest, 'pauseMs'> {
+  /**
+   * Time to wait before the cluster is created, so that the locks of an earlier cluster can expire.
+   *
+   * @default no pause; with `replaces` or `peers: 'kubernetes:…'`, until the leases of the earlier cluster have expired
+   */
+  readonly pause?: Duration | undefined;
+}
+
+/** The cluster behind a client from `embed`. */
+export interface EmbeddedCluster {
+  /** Reports whether this process can get locks, and if not, why. Never rejects. */
+  status(): Promise<InstanceStatus>;
+  /**
+   * Waits for the cluster during the application's startup. Resolves with `'ready'` when this process can get locks.
+   * If further waiting would not help, it resolves with `'uninitialized'` (`lockd init` has not run yet) or
+   * `'no-quorum'` (no leader for 30 s). Use this method for a readiness probe, never for liveness. Rejects with
+   * LOCKD_CLOSED if the client is closed first.
+   *
+   * @example
+   * ```ts
+   * const locks = await embed({ peers: 'dns:api', secret: process.env.LOCKD_SECRET });
+   * await locks.cluster.settled();
+   * server.listen(3000);
+   * ```
+   */
+  settled(): Promise<SettledState>;
+  /**
+   * Hands this instance's vote over to another instance. The client keeps working. Call this method first at shutdown,
+   * so that the cluster survives even if the rest of the shutdown hangs. `close()` includes it.
+   *
+   * Processes that share a data directory share one vote, which only the last of them hands over. For the others, and
+   * with `peers: 'this-machine'`, the method resolves without waiting. It applies to all clients of that directory in
+   * this process, and rejects only for an invalid option.
+   *
+   * With `onDisconnect: 'release'`, a client that is connected to its own instance would lose its locks in the handover.
+   * The handover therefore starts when that client holds none.
+   *
+   * @example
+   * ```ts
+   * process.once('SIGTERM', async () => {
+   *   await locks.cluster.leave();
+   *   await new Promise((done) => server.close(done));
+   *   await locks.close({ drain: '10s' });
+   * });
+   * ```
+   */
+  leave(options?: LeaveOptions): Promise<void>;
+  /**
+   * Creates the cluster, like `lockd init`, and logs the assumptions under which creating it is safe. Never call this
+   * method in startup code or a deploy script: if discovery misses a running cluster, two clusters grant the same
+   * locks. Rejects with an `InitError`.
+   */
+  init(options?: InitOptions): Promise<InitResult>;
+}
+
+/**
+ * Creates `client.cluster`, and emits one process warning for each lasting problem. The warning about a missing first
+ * session comes from the client itself.
+ */
+export function clusterOf(
+  client: LockClient,
+  reference: InstanceReference,
+  parts: { readonly clock: Clock; readonly log: Logger | undefined; readonly isClosing: () => boolean },
+): EmbeddedCluster {
+  const { clock, log, isClosing } = parts;
+  const { instance } = reference;
+  const status = (): Promise<InstanceStatus> => instance.status(client);
+
+  /** Set from the start of a problem until the client has recovered, so that the warning is not repeated. */
+  let cancelWarning: (() => void) | undefined;
+  const recovered = (): void => {
+    cancelWarning?.();
+    cancelWarning = undefined;
+  };
+  const warnUnlessReady = async (): Promise<void> => {
+    const { state, reason, node } = await status();
+    // The client may be connected to a working leader although the local instance is not ready. The warning must not
+    // claim then that the process cannot get locks.
+    const isServed =
+      node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
+    if (state === 'ready') recovered();
+    else if (!isClosing()) warn(`this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`);
+  };
+  const troubled = (): void => {
+    cancelWarning ??= clock.after(WARN_AFTER_MS, () => void warnUnlessReady());
+  };
+  for (const event of ['disconnected', 'suspect'] as const) client.on(event, troubled);
+  for (const event of ['connected', 'opened', 'recovered'] as const) client.on(event, recovered);
+
+  return {
+    status,
+    init: async (options) => instance.init(parseInitOptions(options), (line) => log?.info(line)),
+    leave: async (options) => reference.leave(parseLeaveOptions(options)),
+    async settled() {
+      while (!isClosing()) {
+        // Many instances may be joining at once, and their status requests would delay the leader's commits.
+        const { state } = await instance.status(client, true);
+        if (state === 'ready') recovered();
+        if (state !== 'pending') return state;
+        // Start the warning timer here, because a connected client emits no event for a problem such as a full disk.
+        if (client.session !== 0) troubled();
+        await pause(POLL_MS);
+      }
+      throw new LockdError('LOCKD_CLOSED', 'the client was closed while settled() was waiting for the cluster', {
+        retryable: false,
+        outcome: 'not-applied',
+      });
+    },
+  };
+}
+
+/**
+ * Returns the handover timeout in milliseconds. Accepts a signal name too, because `leave` may be a signal listener.
+ */
+function parseLeaveOptions(options: unknown): number {
+  if (options === undefined || (typeof options === 'string' && options.startsWith('SIG'))) return HANDOVER_MS;
+  if (typeof options !== 'object') throw invalid("leave takes an object with options, such as { handover: '10s' }");
+  const { handover, ...rest } = (options ?? {}) as LeaveOptions;
+  const [unknown] = Object.keys(rest);
+  if (unknown !== undefined) throw invalid(`leave has no option \`${unknown}\`: it takes handover`);
+  return parseDuration(handover, '`handover`') ?? HANDOVER_MS;
+}
+
+/** Rejects unknown options, because a misspelled `replaces` or `pause` would skip the wait for old locks to expire. */
+function parseInitOptions(options: InitOptions | undefined): InitRequest {
+  if (options !== undefined && typeof options !== 'object') throw invalid('init takes an object with options');
+  const { pause: given, force, replaces, ...rest } = options ?? {};
+  const [unknown] = Object.keys(rest);
+  if (unknown !== undefined) throw invalid(`init has no option \`${unknown}\`: it takes pause, force and replaces`);
+  if (force !== undefined && typeof force !== 'boolean') throw invalid('`force` must be true or false');
+  if (replaces !== undefined && (typeof replaces !== 'string' || replaces.trim() === ''))
+    throw invalid('`replaces` must be the ID of a cluster');
+  return { pauseMs: parseDuration(given, '`pause`'), force, replaces: replaces?.trim() };
+}
+
+/** Returns milliseconds, or undefined if the option is not set. Throws LOCKD_INVALID. */
+export function parseDuration(given: unknown, what: string): number | undefined {
+  if (given === undefined) return undefined;
+  const ms = durationMs(given);
+  if (ms !== undefined && ms >= 0 && ms <= LIMITS.maxTtlMs * 2) return ms;
+  throw invalid(`${what} must be at most two days, in milliseconds or with units (${DURATION_UNITS})`);
+}
+
+function invalid(message: string): LockdError {
+  return new LockdError('LOCKD_INVALID', message, { retryable: false, outcome: 'not-applied' });
+}

@@ -1,0 +1,156 @@
+/** The data directory of `embed`: its default location, and the small files beside the node's log. */
+import { randomBytes, randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
+import { homedir, userInfo } from 'node:os';
+import { isAbsolute, join } from 'node:path';
+import { ConfigurationError } from '../../config/config.ts';
+import type { Peers } from '../discovery/peers.ts';
+
+/** The auth token and cluster ID of `peers: 'this-machine'`. Other users of the machine cannot read them. */
+export interface LocalIdentity {
+  readonly token: string;
+  readonly clusterId: string;
+}
+
+const FILES = { token: 'token', clusterId: 'cluster-id' } as const;
+
+/**
+ * Returns the default data directory. It depends only on the user, the environment and the arguments, so that a
+ * restarted process finds its data.
+ */
+export function defaultDataDir(peers: Peers, port: number, host?: string): string {
+  const name = directoryName(peers, port, host);
+  const given = process.env['XDG_STATE_HOME'];
+  if (given !== undefined && isAbsolute(given)) return join(given, 'lockd', name);
+  const home = currentHome() ?? accountHome();
+  if (home === undefined) throw new ConfigurationError('this user has no home directory: set `dataDir`');
+  return join(lockdDirectoryIn(home), name);
+}
+
+export function directoryName(peers: Peers, port: number, host?: string): string {
+  const mode = peers.type === 'this-machine' ? peers.type : 'cluster';
+  return [mode, port, ...(host === undefined ? [] : [host.toLowerCase().replace(/[^\w.-]/g, '_')])].join('-');
+}
+
+/** Returns lockd's state directory under `home`, following the convention of the operating system. */
+export function lockdDirectoryIn(home: string): string {
+  if (process.platform === 'darwin') return join(home, 'Library', 'Application Support', 'lockd');
+  return process.platform === 'win32'
+    ? join(home, 'AppData', 'Local', 'lockd')
+    : join(home, '.local', 'state', 'lockd');
+}
+
+/** Returns the home directory from the environment (`HOME`), or otherwise from the password file. */
+export function currentHome(): string | undefined {
+  return absolutePath(homedir);
+}
+
+/** Returns the home directory in the password file, which is the same in every environment. */
+export function accountHome(): string | undefined {
+  return absolutePath(() => userInfo().homedir);
+}
+
+function absolutePath(read: () => string): string | undefined {
+  try {
+    const path = read();
+    return isAbsolute(path) ? path : undefined;
+  } catch {
+    // In a container, the user id may have no entry in the password file.
+    return undefined;
+  }
+}
+
+/** Whether an application with `peers: 'this-machine'` has used the directory, and so has stored a cluster ID in it. */
+export function hasIdentity(dataDir: string): boolean {
+  return existsSync(join(dataDir, FILES.clusterId));
+}
+
+/** Returns the directory's auth token and cluster ID, or undefined if it has neither. Throws if one is unreadable. */
+export function readIdentity(dataDir: string): LocalIdentity | undefined {
+  const token = readRecord(dataDir, FILES.token);
+  const clusterId = readRecord(dataDir, FILES.clusterId);
+  if (token !== undefined && clusterId !== undefined) return { token, clusterId };
+  if (token === undefined && clusterId === undefined) return undefined;
+  const name = token === undefined ? FILES.token : FILES.clusterId;
+  throw new Error(`the file ${name} is missing until the application is restarted`);
+}
+
+/** Whether `identity` came from this directory. One of its files may be lost since. Throws file system errors. */
+export function isDirectoryOf(dataDir: string, { token, clusterId }: LocalIdentity): boolean {
+  return readRecord(dataDir, FILES.clusterId) === clusterId || readRecord(dataDir, FILES.token) === token;
+}
+
+/** Replaces the stored cluster ID atomically, and returns the path of its file. Throws file system errors. */
+export function replaceClusterId(dataDir: string, clusterId: string): string {
+  const path = join(dataDir, FILES.clusterId);
+  writeWhole(path, clusterId, renameSync);
+  return path;
+}
+
+/** Returns the directory's auth token and cluster ID, and generates them if necessary. Throws file system errors. */
+export function ensureIdentity(dataDir: string): LocalIdentity {
+  return {
+    token: recordOnce(dataDir, FILES.token, randomBytes(32).toString('hex')),
+    clusterId: recordOnce(dataDir, FILES.clusterId, randomUUID()),
+  };
+}
+
+/**
+ * Writes `value` to a private file unless the file exists, and returns the file's content. Concurrent callers all get
+ * the value of the first writer.
+ */
+export function recordOnce(dataDir: string, name: string, value: string): string {
+  const recorded = readRecord(dataDir, name);
+  if (recorded !== undefined) return recorded;
+  try {
+    // Unlike a rename, a link never replaces a file.
+    writeWhole(join(dataDir, name), value, linkSync);
+    return value;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    const winner = readRecord(dataDir, name);
+    if (winner === undefined) throw error;
+    return winner;
+  }
+}
+
+/** Writes a private temporary file, and lets `publish` give it its path once it is durable. */
+function writeWhole(path: string, value: string, publish: (from: string, to: string) => void): void {
+  const temporary = `${path}.${randomUUID()}.tmp`;
+  const file = openSync(temporary, 'wx', 0o600);
+  try {
+    try {
+      writeSync(file, `${value}\n`);
+      fsyncSync(file);
+    } finally {
+      closeSync(file);
+    }
+    publish(temporary, path);
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+}
+
+/** Returns what `recordOnce` has written, or undefined. Throws file system errors. */
+export function readRecord(dataDir: string, name: string): string | undefined {
+  const path = join(dataDir, name);
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8').trim();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+  if (text === '') throw new Error(`${path} is empty: restore it, or stop all processes and delete the directory`);
+  return text;
+}

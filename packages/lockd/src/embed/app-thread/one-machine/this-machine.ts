@@ -1,0 +1,318 @@
+import { existsSync } from 'node:fs';
+import {
+  type Connection,
+  type ConnectionHandler,
+  type LockClient,
+  type NodeStatus,
+  type Transport,
+  webSocketTransport,
+} from '@lockd/client';
+import { EMBEDDING } from '@lockd/client/node';
+import { spaceRemedy } from '../../../node/remedies.ts';
+import { logDirectory } from '../../../storage/data-directory.ts';
+import { NodeStartError } from '../../../storage/node-error.ts';
+import { type Clock, within } from '../../../support/clock.ts';
+import { instanceWarnings } from '../../../support/conditions.ts';
+import { isListening } from '../../../support/listening.ts';
+import { warn } from '../../../support/log.ts';
+import type { NodeAnswer } from '../../../support/node-connection.ts';
+import { InitError } from '../../discovery/init-error.ts';
+import type { EmbeddedNode } from '../../thread-bridge/embedded-node.ts';
+import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
+import { HostElection, isDirectoryLocked } from '../host-election.ts';
+import type { InstanceSettings } from '../options.ts';
+import type { Instance, InstanceStatus } from '../shared-instance.ts';
+import { warnOfContainer, warnOfOtherApplication } from './local-checks.ts';
+
+const HOST = '127.0.0.1';
+const NODE_NAME = 'this-machine';
+/** Timeout for a response from the node. */
+const RESPONSE_MS = 2000;
+/**
+ * A client that has a session normally gets the node's status within this time. After that, the node is asked directly.
+ */
+const PROMPT_MS = 250;
+/** A node that has no leader for this long needs an operator. */
+const NO_QUORUM_MS = 30_000;
+/** Take snapshots early, because a process that takes the node over must replay the log since the last snapshot. */
+const SNAPSHOT_MIN_BYTES = 4 * 1024 * 1024;
+
+/**
+ * Implements `peers: 'this-machine'`. Every process is a client of one node on loopback. A process that finds the port
+ * closed tries to start that node, and succeeds if it gets both the directory lock and the port. A frozen host process
+ * keeps both, so no other process can take over.
+ */
+export class ThisMachine implements Instance {
+  readonly #settings: InstanceSettings;
+  #identity: LocalIdentity;
+  readonly #clock: Clock;
+  readonly #url: string;
+  readonly #election: HostElection<EmbeddedNode>;
+  readonly #sockets: Transport = webSocketTransport();
+  /** The attempt in progress to find or start the node. Concurrent connection attempts share it. */
+  #search: Promise<void> | undefined;
+  /** Whether this process has reached the cluster. If so, it must never bootstrap a second one. */
+  #hasSeenCluster = false;
+  #leaderlessSinceMs: number | undefined;
+
+  private constructor(settings: InstanceSettings, identity: LocalIdentity, clock: Clock) {
+    this.#settings = settings;
+    this.#identity = identity;
+    this.#clock = clock;
+    this.#url = `ws://${HOST}:${settings.port}`;
+    this.#election = new HostElection({
+      dataDir: settings.dataDir,
+      clock,
+      checkDirectory: () => this.#refuseOtherDirectory(),
+      start: () => this.#startNode(),
+    });
+  }
+
+  get target(): Instance['target'] {
+    return {
+      clusterId: this.#identity.clusterId,
+      transport: {
+        ...{ [EMBEDDING]: {} },
+        takesUrls: true,
+        defaults: { endpoints: [this.#url], credentials: this.#identity.token },
+        open: (_endpoint, handler) => this.#open(handler),
+      },
+    };
+  }
+
+  /** Hosts the node unless another process does. Rejects with a {@link NodeStartError} for a local fault. */
+  static async start(settings: InstanceSettings, clock: Clock): Promise<ThisMachine> {
+    let identity: LocalIdentity;
+    try {
+      identity = ensureIdentity(settings.dataDir);
+      warnOfOtherApplication(settings);
+    } catch (error) {
+      const message = `${settings.dataDir}: ${(error as Error).message}`;
+      throw explained(new NodeStartError('data-directory', message, error), settings);
+    }
+    warnOfContainer();
+    const instance = new ThisMachine(settings, identity, clock);
+    try {
+      // An open port is not enough, because another program may listen on it. Starting the node then reports the
+      // conflict.
+      await instance.#findOrHost(async () => {
+        const answer = (await isListening({ host: HOST, port: settings.port })) ? await instance.#askNode() : undefined;
+        if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
+        return answer?.isReachable === true;
+      });
+      const hosted = await instance.#election.server?.status().catch(() => undefined);
+      if (hosted !== undefined) instance.#adoptClusterId(hosted);
+    } catch (error) {
+      // A locked directory is not an error: another process hosts the node, although it may be frozen or stopping.
+      if (!isDirectoryLocked(error)) throw error;
+    }
+    return instance;
+  }
+
+  /** The log has the true cluster ID. The file has another one if it was lost and generated again. */
+  #adoptClusterId({ clusterId }: NodeStatus): void {
+    if (!clusterId || clusterId === this.#identity.clusterId) return;
+    this.#identity = { ...this.#identity, clusterId };
+    try {
+      warn(
+        `${replaceClusterId(this.#settings.dataDir, clusterId)} was missing or wrong, and was restored from the log`,
+      );
+    } catch (error) {
+      warn(`cannot restore the cluster ID in ${this.#settings.dataDir}: ${(error as Error).message}`);
+    }
+  }
+
+  async status(client: LockClient): Promise<InstanceStatus> {
+    let node: NodeStatus | null = null;
+    let problem: string | undefined;
+    try {
+      node = await this.#nodeStatus(client);
+      problem = refusalOf(node);
+      if (node.isReady !== true) problem ??= node.reason ?? 'the node is starting';
+      if (client.session === 0) problem ??= 'the client has no session yet';
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      const remedy = `Check whether the process that listens on port ${this.#settings.port} is frozen`;
+      const isExplained = code === 'LOCKD_CLOSED' || error instanceof NodeStartError;
+      problem = isExplained ? message : (this.#election.failure?.message ?? `${message}. ${remedy}`);
+    }
+    const nowMs = this.#clock.nowMs();
+    this.#leaderlessSinceMs = node?.leader === null ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
+    const isDown = nowMs - (this.#leaderlessSinceMs ?? nowMs) >= NO_QUORUM_MS;
+    return {
+      state: problem === undefined ? 'ready' : isDown ? 'no-quorum' : 'pending',
+      reason: problem ?? null,
+      warnings: instanceWarnings(node, problem),
+      clusterId: this.#identity.clusterId,
+      isHost: this.#election.server !== undefined,
+      dataDir: this.#settings.dataDir,
+      node,
+    };
+  }
+
+  /**
+   * Gets the node's status through the client. If that is slow, also asks the node directly: the client sends no
+   * request without a session, and the node may be refusing sessions.
+   */
+  async #nodeStatus(client: LockClient): Promise<NodeStatus> {
+    const throughClient = client.status({ timeout: RESPONSE_MS });
+    const prompt = await within(this.#clock, PROMPT_MS, throughClient);
+    if (prompt !== undefined) return prompt;
+    const direct = await this.#askNode();
+    this.#refuseOtherIdentity(direct);
+    return direct.isReachable && refusalOf(direct.status) !== undefined ? direct.status : throughClient;
+  }
+
+  /** Throws if the node responds, but can never accept this process's client. */
+  #refuseOtherIdentity(answer: NodeAnswer): void {
+    const { dataDir, port } = this.#settings;
+    const { clusterId } = this.#identity;
+    const isOther = answer.isReachable
+      ? (answer.status.clusterId || clusterId) !== clusterId
+      : answer.code === 'LOCKD_UNAUTHORIZED';
+    if (!isOther) return;
+    throw new NodeStartError(
+      'data-directory',
+      `the node on port ${port} has another ${answer.isReachable ? 'cluster ID' : 'auth token'} than this process, because a file in ${dataDir} was deleted or replaced, or the node has another \`dataDir\`: restart all processes that use this port, with the same \`dataDir\``,
+      undefined,
+    );
+  }
+
+  async init(): Promise<never> {
+    throw new InitError('initialized', "peers: 'this-machine' creates its cluster by itself");
+  }
+
+  async stop(): Promise<void> {
+    await this.#election.stop();
+    await this.#stopNode('the hosting process has closed its last client');
+  }
+
+  /**
+   * Opens a connection as soon as a node runs. Failing at once would add the client's reconnect backoff to every
+   * failover.
+   */
+  #open(handler: ConnectionHandler): Connection {
+    let connection: Connection | undefined;
+    let isClosed = false;
+    let isUnreferenced = false;
+    this.#search ??= this.#findOrHost(() => isListening({ host: HOST, port: this.#settings.port })).finally(() => {
+      this.#search = undefined;
+    });
+    this.#search.then(
+      () => {
+        if (isClosed) handler.onClose('the connection was closed');
+        else connection = (this.#election.server?.localTransport() ?? this.#sockets).open(this.#url, handler);
+        if (isUnreferenced) connection?.unref?.();
+      },
+      (error: unknown) => handler.onClose((error as Error).message),
+    );
+    return {
+      send: (frame) => connection?.send(frame),
+      close() {
+        isClosed = true;
+        connection?.close();
+      },
+      unref() {
+        isUnreferenced = true;
+        connection?.unref?.();
+      },
+    };
+  }
+
+  /** Resolves when this process hosts the node, or `isRunning` finds it in another. Rejects if the node cannot start. */
+  async #findOrHost(isRunning: () => Promise<boolean>): Promise<void> {
+    await this.#election.findOrHost(isRunning);
+    this.#hasSeenCluster ||= existsSync(logDirectory(this.#settings.dataDir));
+  }
+
+  /**
+   * Throws if the data directory was deleted or replaced. A node on it would start a new cluster, and grant locks that
+   * clients of the old one still hold.
+   */
+  #refuseOtherDirectory(): void {
+    const { dataDir } = this.#settings;
+    const isSame = isDirectoryOf(dataDir, this.#identity);
+    if (isSame && (!this.#hasSeenCluster || existsSync(logDirectory(dataDir)))) return;
+    throw new NodeStartError(
+      'data-directory',
+      `the data directory ${dataDir} was deleted or replaced while this process was running: restart all processes that use it`,
+      undefined,
+    );
+  }
+
+  async #startNode(): Promise<EmbeddedNode> {
+    const { dataDir, port, log } = this.#settings;
+    const { token, clusterId } = this.#identity;
+    // Only the hosting process loads the node.
+    const { startNodeThread } = await import('../../thread-bridge/node-thread.ts');
+    const configuration = {
+      name: NODE_NAME,
+      dataDir,
+      listenClient: { host: HOST, port },
+      listenPeer: { host: HOST, port: 0 },
+      initialCluster: new Map([[NODE_NAME, `${HOST}:0`]]),
+      clientToken: token,
+      snapshotMinBytes: SNAPSHOT_MIN_BYTES,
+    };
+    const onFatal = (reason: string): void => void this.#stopNode(reason);
+    try {
+      return await startNodeThread(configuration, { log, onFatal }, { singleNode: { clusterId } });
+    } catch (error) {
+      throw isDirectoryLocked(error)
+        ? await explainedLock(error as NodeStartError, this.#settings)
+        : explained(error, this.#settings);
+    }
+  }
+
+  /**
+   * Stops the node if this process hosts it. The remaining clients reconnect, and one of their processes restarts it.
+   */
+  async #stopNode(reason: string): Promise<void> {
+    const node = this.#election.resign();
+    await node?.stop(reason).catch((error: unknown) => {
+      this.#settings.log?.error('the node did not stop cleanly', { reason: (error as Error).message });
+    });
+  }
+
+  async #askNode(): Promise<NodeAnswer> {
+    // Imported on demand, because a script that runs alone never queries another process's node.
+    const { askNode } = await import('../../../support/node-connection.ts');
+    const access = { credentials: this.#identity.token, tls: undefined };
+    const answer = await askNode(this.#url, access, RESPONSE_MS, this.#clock);
+    // The auth token proves the directory, except to a standalone node that requires none.
+    if (!answer.isReachable || answer.status.name === NODE_NAME) return answer;
+    return { isReachable: false, reason: 'a standalone node uses the port' };
+  }
+}
+
+/**
+ * Returns why the node refuses locks, or undefined. Also checks `role`, because lockd 0.3 reports no `conditions`, and
+ * reports ready even with a full disk.
+ */
+function refusalOf({ conditions, role, reason }: NodeStatus): string | undefined {
+  const refusal = conditions?.find(({ code, effect }) => effect === 'refuses-locks' && code !== 'no-leader');
+  return refusal?.message ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
+}
+
+/** Explains a locked data directory. A frozen host still listens, whereas another container has its own loopback. */
+async function explainedLock({ code, cause }: NodeStartError, { dataDir, port }: InstanceSettings): Promise<Error> {
+  const problem = (await isListening({ host: HOST, port }))
+    ? `does not respond on port ${port}: it is frozen, or has another \`port\``
+    : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container, or has another \`port\`. Stop it, or give both the same \`port\` and network (in Compose: network_mode: service:NAME)`;
+  return new NodeStartError(code, `another process uses ${dataDir}, but ${problem}`, cause);
+}
+
+/** Rewrites a start error for users of `embed`. The original advice is meant for the operator of a standalone node. */
+function explained(error: unknown, { dataDir }: InstanceSettings): unknown {
+  if (!(error instanceof NodeStartError)) return error;
+  const { code, message } = (error.cause ?? {}) as Partial<NodeJS.ErrnoException>;
+  if (code === 'STORAGE_FULL' || code === 'ENOSPC' || code === 'EDQUOT')
+    return new NodeStartError(
+      error.code,
+      `the disk is full${message ? `: ${message}` : ''}. ${spaceRemedy(dataDir)}`,
+      error.cause,
+    );
+  if (error.code !== 'listen') return error;
+  const remedy = `Choose another \`port\`. Processes that share a port must have the same \`dataDir\`, and this one has ${dataDir}`;
+  return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
+}

@@ -1,0 +1,271 @@
+import { isIP } from 'node:net';
+import { isAbsolute, resolve } from 'node:path';
+import type { ConnectOptions } from '@lockd/client';
+import { readSecrets } from '@lockd/client/node';
+import { hostProblem, printableJson } from '@lockd/client/protocol';
+import { type HostPort, isLoopback } from '../../config/addresses.ts';
+import { ConfigurationError } from '../../config/config.ts';
+import { newPathProblem } from '../../config/new-path.ts';
+import { LOG_LEVELS, type Logger, warn } from '../../support/log.ts';
+import { type Peers, parseAddress, parsePeers, THIS_MACHINE } from '../discovery/peers.ts';
+import { defaultDataDir } from './directory.ts';
+
+/** Options of `connect` that `embed` sets itself. */
+const TARGET_OPTIONS = [
+  'endpoints',
+  'clusterId',
+  'transport',
+  'tls',
+  'headers',
+  'agent',
+  'credentials',
+  'credentialsFile',
+] as const;
+
+/**
+ * Misspellings and synonyms of the options of `embed`, in lower case and without separators. They are rejected, because a
+ * process that falls back to another port or directory may not share its locks. `connect` warns about other unknown names.
+ */
+const MEANT = {
+  peers: /^(peer\w*|nodes|hosts|members|seeds|initialcluster)$/,
+  secret: /^(shared|cluster)?secrets?$/,
+  dataDir: /^(data\w*|dir|directory|path|folder)$/,
+  host: /^(host(name)?|address|bind|listen\w*)$/,
+  port: /^(client)?ports?$/,
+  log: /^log(ger|ging)?$/,
+} as const;
+
+/**
+ * Misspellings that cause a warning instead of an error, because existing programs already pass them without effect.
+ */
+const PROBABLY_MEANT = {
+  advertise: /^(adverti[sz]e\w*|(public|external|announced?)(host|address|ip|port))$/,
+  failureDomain: /^((failure|fault)(domain|zone)s?|(availability)?zone|rack|machine)$/,
+} as const;
+
+const MAX_DOMAIN_LENGTH = 255;
+
+/** The options of `connect` that `embed` passes on. */
+export type SessionOptions = Omit<ConnectOptions, (typeof TARGET_OPTIONS)[number] | 'secret'>;
+
+/** Options of `embed`, including those of `connect` that it passes on. */
+export interface EmbedOptions extends SessionOptions {
+  /**
+   * How the instances of the application find each other: `'this-machine'`, `'kubernetes:SELECTOR'` (the pods of the own
+   * namespace that match a label selector, which create their cluster by themselves), `'dns:NAME'` (A and AAAA
+   * records), a list of `HOST` or `HOST:PORT` (an array, or one string with commas), or a function that returns such a
+   * list. `undefined`, as from an unset environment variable, is rejected.
+   */
+  readonly peers:
+    | string
+    | readonly string[]
+    | (() => string | readonly string[] | Promise<string | readonly string[]>)
+    | undefined;
+  /**
+   * Encrypts and authenticates all connections. At least 32 characters. The mTLS certificates are derived from this
+   * secret. If you pass several secrets, the first one signs this process's certificates, and certificates signed with
+   * any of them are trusted. Required, except with `'this-machine'`, which ignores it.
+   */
+  readonly secret?: string | readonly string[] | undefined;
+  /**
+   * Data directory. It must be the same after a restart, so a relative path causes a warning.
+   *
+   * @default a directory under `lockd/` in the user's state directory
+   */
+  readonly dataDir?: string | undefined;
+  /**
+   * Address to listen on. Unless `advertise` is set, the other instances connect to it. Ignored if `peers` is
+   * `'this-machine'`.
+   *
+   * @default this machine's own address among those that `peers` resolves to, or all addresses if `advertise` is set
+   */
+  readonly host?: string | undefined;
+  /** Client port, from 1 to 65435. The peer port is 100 higher. @default 7101, or 7100 with `'this-machine'` */
+  readonly port?: number | string | undefined;
+  /**
+   * Address at which the other instances reach this one, if it cannot listen there, as in a container with published
+   * ports. Either `HOST`, or `HOST:PORT` if `port` is published under another number. The peer port must be published as
+   * `PORT` plus 100, and `PORT` is the default for the addresses of `peers`. Ignored if `peers` is `'this-machine'`.
+   *
+   * @default `host` and `port`
+   */
+  readonly advertise?: string | undefined;
+  /**
+   * The machine that this instance runs on, as `MACHINE` or `ZONE/MACHINE`. The cluster spreads its voters over zones,
+   * and then over machines. Ignored if `peers` is `'this-machine'`.
+   *
+   * @default the host of the advertised address, unless that is a loopback address
+   */
+  readonly failureDomain?: string | undefined;
+  /** Receives the log of the node, while this process hosts it. @default silent */
+  readonly log?: Logger | undefined;
+  /** Resolves without waiting for a session. If false, `embed` waits for one like `connect`. @default true */
+  readonly background?: boolean | undefined;
+}
+
+/** The validated options that select and configure an instance. */
+export interface InstanceSettings {
+  readonly peers: Peers;
+  /** The shared secrets. The first signs certificates, and all are trusted. Empty for `'this-machine'`. */
+  readonly secrets: readonly string[];
+  /** An absolute path. */
+  readonly dataDir: string;
+  readonly isDataDirGiven: boolean;
+  /** The address to listen on, without brackets for IPv6. Undefined if none was given, and for `'this-machine'`. */
+  readonly host: string | undefined;
+  readonly port: number;
+  /** `advertise` and `failureDomain` are undefined if they were not given, and for `'this-machine'`. */
+  readonly advertise: HostPort | undefined;
+  readonly failureDomain: string | undefined;
+  readonly log: Logger | undefined;
+}
+
+/** Validates the options of `embed`, except those that it passes to `connect`. Throws a {@link ConfigurationError}. */
+export function parseOptions(options: EmbedOptions): {
+  readonly settings: InstanceSettings;
+  readonly session: SessionOptions;
+} {
+  if (typeof options !== 'object' || options === null || Array.isArray(options))
+    throw new ConfigurationError(`embed needs an object with options, such as { peers: '${THIS_MACHINE}' }`);
+  const { peers: givenPeers, secret, dataDir: givenDir, host: givenHost, port: givenPort, log, ...others } = options;
+  const { advertise: givenAdvertise, failureDomain: givenDomain, ...rest } = others;
+  const session = Object.fromEntries(
+    Object.entries(rest).filter(([name, value]) => value === undefined || isSessionOption(name)),
+  );
+  const names = { peers: '`peers`', port: '`port`' };
+  if (!givenPeers && process.env['NEXT_PHASE'] === 'phase-production-build')
+    throw new ConfigurationError(
+      '`peers` is missing during next build, which loads modules and prerenders pages: call embed in a function that runs only for requests (see docs/guides/nextjs.md)',
+    );
+  const parsed = parsePeers(givenPeers, givenPort, names);
+  const { port } = parsed;
+  const isLocal = parsed.peers.type === 'this-machine';
+  const secrets = isLocal ? [] : parseSecret(secret);
+  const advertise = isLocal ? undefined : parseAdvertise(givenAdvertise, port, parsed.peers);
+  const { peers } = advertise === undefined ? parsed : parsePeers(givenPeers, advertise.port, names);
+  const host = isLocal ? undefined : parseHost(givenHost, advertise !== undefined);
+  const failureDomain = isLocal ? undefined : parseFailureDomain(givenDomain);
+  const dataDir = parseDataDir(givenDir);
+  if (log !== undefined && !LOG_LEVELS.every((level) => typeof log?.[level] === 'function'))
+    throw new ConfigurationError(`\`log\` must have the methods ${LOG_LEVELS.join(', ')}, like console`);
+  return {
+    settings: {
+      peers,
+      secrets,
+      dataDir: dataDir ?? defaultDataDir(peers, port, host === undefined || isWildcard(host) ? undefined : host),
+      isDataDirGiven: dataDir !== undefined,
+      host,
+      port,
+      advertise,
+      failureDomain,
+      log,
+    },
+    session,
+  };
+}
+
+/** Whether to pass an option on to `connect`. Throws or warns if it is a mistake. */
+function isSessionOption(name: string): boolean {
+  const normal = name.toLowerCase().replace(/[-_]/g, '');
+  const meantIn = (patterns: Readonly<Record<string, RegExp>>): string | undefined =>
+    Object.entries(patterns).find(([, pattern]) => pattern.test(normal))?.[0];
+  const meant = meantIn(MEANT);
+  if (meant !== undefined) throw new ConfigurationError(`embed has no option \`${name}\`: did you mean \`${meant}\`?`);
+  if (normal === 'accessfile')
+    throw new ConfigurationError(
+      `embed has no option \`${name}\`, because every instance has all rights: use createNode or lockd start`,
+    );
+  if (TARGET_OPTIONS.some((each) => each === name))
+    throw new ConfigurationError(
+      `embed has no option \`${name}\`: use \`peers\` and \`secret\`, or call connect to use a standalone cluster`,
+    );
+  const probably = meantIn(PROBABLY_MEANT);
+  if (probably !== undefined) warn(`embed has no option \`${name}\`, and ignores it: did you mean \`${probably}\`?`);
+  return probably === undefined;
+}
+
+function parseSecret(given: unknown): readonly string[] {
+  if (given === undefined || given === null)
+    throw new ConfigurationError(
+      `\`secret\` is required unless \`peers\` is '${THIS_MACHINE}': generate one with openssl rand -hex 32, and give it to every instance`,
+    );
+  const read = readSecrets(given);
+  if ('problem' in read) throw new ConfigurationError(`\`secret\` ${read.problem}`);
+  return read.secrets;
+}
+
+export function isWildcard(host: string): boolean {
+  return /^[0.:]+$/.test(host);
+}
+
+function parseHost(given: unknown, isAdvertised: boolean): string | undefined {
+  const host = optionalText(given, '`host`')
+    ?.trim()
+    .replace(/^\[(.*)\]$/, '$1');
+  if (host === undefined) return undefined;
+  const problem =
+    isWildcard(host) && !isAdvertised
+      ? 'other instances cannot connect to a wildcard address: use the address of this machine, or omit `host`. In a container with published ports, set `advertise`'
+      : isIP(host) !== 0
+        ? undefined
+        : host.includes(':')
+          ? 'expected a host name or an IP address: set the port with `port`'
+          : hostProblem(host);
+  if (problem !== undefined) throw new ConfigurationError(`\`host\` ${printableJson(host)}: ${problem}`);
+  return host;
+}
+
+function parseAdvertise(given: unknown, port: number, peers: Peers): HostPort | undefined {
+  const text = optionalText(given, '`advertise`')?.trim();
+  if (text === undefined || text === '') return undefined;
+  const address = parseAddress(isIP(text) === 6 ? `[${text}]` : text, port, '`advertise`');
+  const { host } = address;
+  const hasRemotePeers = peers.type === 'list' && peers.addresses.some((peer) => !isLoopback(peer.host));
+  const problem = isUnset(host)
+    ? 'is a variable not set?'
+    : isWildcard(host) || (isLoopback(host) && hasRemotePeers)
+      ? 'the other instances cannot connect to this address: use that of the machine which publishes the ports'
+      : undefined;
+  if (problem !== undefined) throw new ConfigurationError(`\`advertise\` ${printableJson(text)}: ${problem}`);
+  return address;
+}
+
+function parseFailureDomain(given: unknown): string | undefined {
+  const text = optionalText(given, '`failureDomain`')?.trim();
+  if (text === undefined || text === '') return undefined;
+  const parts = text.split('/').map((part) => part.trim());
+  const problem = parts.some(isUnset)
+    ? 'a name is missing: is a variable not set?'
+    : parts.length > 2
+      ? 'expected MACHINE or ZONE/MACHINE, such as eu-west-1a/web-3'
+      : parts.some((part) => part.length > MAX_DOMAIN_LENGTH || /[\s\p{C},]/u.test(part))
+        ? `a name must have at most ${MAX_DOMAIN_LENGTH} characters, without spaces or commas`
+        : undefined;
+  if (problem !== undefined) throw new ConfigurationError(`\`failureDomain\` ${printableJson(text)}: ${problem}`);
+  return parts.join('/');
+}
+
+/** Whether a template or a manifest has produced this text from a variable that is not set. */
+function isUnset(text: string): boolean {
+  return /^(undefined|null|)$|\$/.test(text);
+}
+
+function parseDataDir(given: unknown): string | undefined {
+  const path = optionalText(given, '`dataDir`');
+  if (path === undefined) return undefined;
+  const problem = newPathProblem(path, 'directory');
+  if (problem !== undefined) throw new ConfigurationError(`\`dataDir\` ${problem}`);
+  const absolute = resolve(path);
+  if (!isAbsolute(path))
+    warn(
+      `\`dataDir\` ${printableJson(path)} is relative, so a process with another working directory, as under cron or systemd, does not find its locks and \`once\` records. Use the absolute path ${absolute}`,
+    );
+  return absolute;
+}
+
+/** Validates an optional string. Returns undefined for an empty string, as from an empty environment variable. */
+function optionalText(given: unknown, what: string): string | undefined {
+  if (given === undefined || given === null || given === '') return undefined;
+  if (typeof given !== 'string') throw new ConfigurationError(`${what} must be a string`);
+  return given;
+}

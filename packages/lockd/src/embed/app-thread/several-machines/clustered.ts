@@ -1,0 +1,481 @@
+import { dirname } from 'node:path';
+import type { LockClient, NodeStatus, Transport } from '@lockd/client';
+import { EMBEDDING, type Embedding } from '@lockd/client/node';
+import { formatHostPort, isLoopback, PEER_PORT_OFFSET } from '../../../config/addresses.ts';
+import { ConfigurationError } from '../../../config/config.ts';
+import { DEFAULTS } from '../../../config/settings.ts';
+import { NodeStartError } from '../../../storage/node-error.ts';
+import { sleep, within } from '../../../support/clock.ts';
+import { instanceWarnings } from '../../../support/conditions.ts';
+import { ControlConnection } from '../../discovery/control-connection.ts';
+import { hostIn } from '../../discovery/directory-id.ts';
+import { type InitRequest, type InitResult, initCluster } from '../../discovery/init.ts';
+import type { Registration } from '../../discovery/local-processes.ts';
+import {
+  type Choice,
+  type ClusterPeers,
+  chooseAddress,
+  clientUrlOf,
+  commandDiscoveryOf,
+  configuredHost,
+  defaultFailureDomain,
+  discoveryOf,
+  initCommandOf,
+  ownAddresses,
+  resolvePeers,
+} from '../../discovery/locate.ts';
+import { isDeniedByPermissionModel } from '../../thread-bridge/permission-model.ts';
+import { isDirectoryLocked } from '../host-election.ts';
+import type { InstanceSettings } from '../options.ts';
+import type { Instance, InstanceStatus } from '../shared-instance.ts';
+import type { Election, HostedInstance, Machine } from './machine.ts';
+import {
+  awaitsHandover,
+  currentReport,
+  initialState,
+  isLeaving,
+  isReadyToExit,
+  isSteady,
+  keepsChoosing,
+  mustMove,
+  nextState,
+  type ProcessEvent,
+  type ProcessState,
+  pausedBetween,
+  problemOf,
+  startupTimes,
+  wasVoterWith,
+} from './process-state.ts';
+
+/** Placeholder for the client's only endpoint, this machine's instance, until that instance's address is known. */
+const OWN_INSTANCE = 'wss://this-instance.invalid';
+/** Interval at which this process polls the instance, to explain errors and to take over if its host is gone. */
+const CHECK_MS = 1000;
+/** The interval between two choices of a guessed address doubles from `CHECK_MS` up to this. */
+const MAX_CHOOSE_MS = 15_000;
+const LOCATE_MS = 5000;
+const RESPONSE_MS = 2000;
+/** After `init`, wait at most this long for this machine's instance to find the new cluster. */
+const FIND_CLUSTER_MS = 10_000;
+const POLL_MS = 20;
+
+/**
+ * Implements every `peers` mode except `'this-machine'`. One process per machine hosts the embedded instance in a
+ * worker thread, and all processes register there. The client first connects to that instance, which redirects it to
+ * the leader. The client therefore uses the cluster that the instance has chosen, even if discovery finds others.
+ * `process-state.ts` has the decisions.
+ */
+export class Clustered implements Instance {
+  readonly #settings: InstanceSettings;
+  readonly #peers: ClusterPeers;
+  readonly #machine: Machine;
+  readonly #election: Election;
+  /** The endpoints that clients were given for this machine's instance. They stay valid when it moves. */
+  readonly #endpoints = new Set([OWN_INSTANCE]);
+  readonly #cancelExitWarning: () => void;
+  #state: ProcessState;
+  /** The connection to the instance, if another process hosts it. */
+  #control: ControlConnection | undefined;
+  #mayLeave = (): boolean => true;
+
+  private constructor(settings: InstanceSettings, peers: ClusterPeers, machine: Machine) {
+    this.#settings = settings;
+    this.#peers = peers;
+    this.#machine = machine;
+    this.#state = initialState(machine.clock.nowMs());
+    this.#election = machine.election(() => this.#host());
+    this.#cancelExitWarning = machine.warnAtExit(() => this.#isVoteAbandoned());
+  }
+
+  /**
+   * Starts the instance in this process, unless another process hosts it. Rejects for a local fault, such as an
+   * unusable directory, but not if discovery fails.
+   */
+  static async start(settings: InstanceSettings, peers: ClusterPeers, machine: Machine): Promise<Clustered> {
+    const instance = new Clustered(settings, peers, machine);
+    const error = (await machine.keptAlive(instance.#check())) ?? instance.#otherDirectoryError();
+    const isLocalFault = error instanceof NodeStartError && !isDirectoryLocked(error);
+    if (!(isLocalFault || error instanceof ConfigurationError || isDeniedByPermissionModel(error))) return instance;
+    await instance.stop();
+    throw error as Error;
+  }
+
+  /**
+   * Returns an error if the running instance uses another data directory than this process. If this process took the
+   * instance over, it would lack the log and lose the vote. A different directory at the same path is accepted: it
+   * belongs to a replacement container that is waiting for the port.
+   */
+  #otherDirectoryError(): NodeStartError | undefined {
+    const { dataDir, port } = this.#settings;
+    const report = currentReport(this.#state);
+    const theirs = report === undefined ? dataDir : dirname(report.directory);
+    if (this.#state.registration !== undefined || theirs === dataDir) return undefined;
+    const message = `port ${port} belongs to an instance with the data directory ${theirs}. Use that \`dataDir\`, or another \`port\``;
+    return new NodeStartError('listen', message, undefined);
+  }
+
+  async status(client: LockClient, isStateOnly = false): Promise<InstanceStatus> {
+    const { clock, keptAlive } = this.#machine;
+    await keptAlive(within(clock, RESPONSE_MS, this.#check()));
+    const report = currentReport(this.#state);
+    let problem = problemOf(this.#state);
+    let node: NodeStatus | null = null;
+    const asksLeader = typeof report?.leader === 'string' && (report.state === 'ready' || !isStateOnly);
+    try {
+      if (client.session === 0) problem ??= 'the client has no session yet';
+      else if (asksLeader) node = await client.status({ timeout: RESPONSE_MS });
+    } catch (error) {
+      problem ??= (error as Error).message;
+    }
+    return {
+      state: report === undefined || (report.state === 'ready' && problem !== undefined) ? 'pending' : report.state,
+      reason: problem ?? null,
+      // Merge in the leader's warnings, because only the leader knows of some risks, such as a dead voter.
+      warnings: [...new Set([...(report?.warnings ?? []), ...instanceWarnings(node)])],
+      clusterId: report?.cluster?.id ?? null,
+      isHost: this.#election.server !== undefined,
+      dataDir: this.#settings.dataDir,
+      node,
+    };
+  }
+
+  async init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
+    const { clock, dial, resolver, keptAlive } = this.#machine;
+    const discover = commandDiscoveryOf(this.#peers, this.#peersPort, resolver, clock);
+    const result = await keptAlive(
+      initCluster(request, { clock, dial: (client) => dial(this.#routeTo(client)), discover, notify }),
+    );
+    await keptAlive(within(clock, FIND_CLUSTER_MS, this.#untilClusterIsFound(result.clusterId)));
+    return result;
+  }
+
+  /**
+   * Until its next probe, the instance still reports `uninitialized` or `no-quorum`, even if it has created the cluster
+   * itself. A call of `settled()` right after `init()` must not return that.
+   */
+  async #untilClusterIsFound(clusterId: string): Promise<void> {
+    const { clock } = this.#machine;
+    const endMs = clock.nowMs() + FIND_CLUSTER_MS;
+    while (!this.#isStopped && clock.nowMs() < endMs) {
+      await this.#check();
+      const report = currentReport(this.#state);
+      if (report === undefined) return;
+      if (report.cluster?.id === clusterId && (report.state === 'ready' || report.state === 'pending')) return;
+      await sleep(clock, POLL_MS);
+    }
+  }
+
+  #apply(event: ProcessEvent): void {
+    this.#state = nextState(this.#state, event, this.#machine.clock.nowMs());
+  }
+
+  get #isStopped(): boolean {
+    return this.#state.phase === 'stopped';
+  }
+
+  /** The default port for addresses in `peers` that have no port. */
+  get #peersPort(): number {
+    return this.#settings.advertise?.port ?? this.#settings.port;
+  }
+
+  // Clients ----------------------------------------------------------------------------------------------------------
+
+  get target(): Instance['target'] {
+    const { clock, sockets, pod } = this.#machine;
+    const own = this.#urlAt(this.#state.host, 'advertised') ?? OWN_INSTANCE;
+    this.#endpoints.add(own);
+    const created = startupTimes(this.#state, clock.nowMs());
+    const embedding: Embedding = {
+      pausedMs: pod && (() => pausedBetween(created, startupTimes(this.#state, clock.nowMs()))),
+    };
+    const transport: Transport = {
+      ...{ [EMBEDDING]: embedding },
+      takesUrls: true,
+      defaults: { endpoints: [own], credentials: undefined },
+      diagnose: () => (currentReport(this.#state)?.leader ? undefined : problemOf(this.#state)),
+      open: (endpoint, handler) => {
+        // A client that dials may have lost its leader, and then needs a current report for its errors.
+        void this.#checkLater();
+        const local = this.isOwnEndpoint(endpoint) ? this.#election.server?.connect(handler) : undefined;
+        const url = this.#routeTo(endpoint);
+        if (local !== undefined || url !== OWN_INSTANCE) return local ?? sockets.open(url, handler);
+        queueMicrotask(() => handler.onClose(problemOf(this.#state) ?? ''));
+        return { send() {}, close() {} };
+      },
+    };
+    return { transport };
+  }
+
+  isOwnEndpoint(endpoint: string): boolean {
+    const current = [this.#urlAt(this.#state.host, 'advertised'), currentReport(this.#state)?.client];
+    return this.#endpoints.has(endpoint) || current.includes(endpoint);
+  }
+
+  /** Returns the URL to dial for an instance. Many NATs do not route a container to its own published port. */
+  #routeTo(url: string): string {
+    return (this.isOwnEndpoint(url) ? this.#urlAt(this.#state.host, 'local') : undefined) ?? url;
+  }
+
+  #urlAt(host: string | undefined, kind: 'advertised' | 'local'): string | undefined {
+    return host && clientUrlOf(ownAddresses(host, this.#settings)[kind]);
+  }
+
+  // Leaving ----------------------------------------------------------------------------------------------------------
+
+  requestLeave(handoverMs: number, mayLeave: () => boolean): Promise<void> {
+    this.#askToLeave(mayLeave);
+    return this.#machine.keptAlive(this.#untilHandedOver(() => handoverMs));
+  }
+
+  cancelLeave(): void {
+    if (this.#state.phase === 'staying') return;
+    this.#apply({ type: 'leave-cancelled' });
+    void this.#announce();
+  }
+
+  leave(handoverMs: number): void {
+    this.#apply({ type: 'closing', handoverMs });
+    this.#askToLeave(() => true);
+  }
+
+  async stop(): Promise<void> {
+    await this.#machine.keptAlive(this.#untilHandedOver(() => this.#state.closeTimeoutMs ?? 0));
+    this.#apply({ type: 'stopped' });
+    this.#cancelExitWarning();
+    this.#control?.close();
+    await this.#election.stop();
+    await this.#stopHosting('the hosting process has closed its last client');
+  }
+
+  #askToLeave(mayLeave: () => boolean): void {
+    this.#mayLeave = mayLeave;
+    this.#apply({ type: 'leave-requested' });
+    void this.#announce();
+    void this.#checkLater();
+  }
+
+  async #untilHandedOver(timeoutMs: () => number): Promise<void> {
+    const { clock } = this.#machine;
+    const calledMs = clock.nowMs();
+    const isWaiting = (): boolean => awaitsHandover(this.#state, calledMs, timeoutMs(), clock.nowMs());
+    this.#apply({ type: 'wait-began' });
+    while (isWaiting()) {
+      const paused = sleep(clock, POLL_MS);
+      await Promise.race([this.#announce(), paused]);
+      if (isWaiting()) await paused;
+    }
+    this.#apply({ type: 'wait-ended' });
+  }
+
+  /** Like `#check`, but without fetching a report, which may time out on an overloaded machine. Never rejects. */
+  readonly #announce = shared(async () => {
+    const isReachable = this.#election.server !== undefined || this.#control?.isClosed === false;
+    await (isReachable && this.#state.registration !== undefined ? this.#register().catch(() => {}) : this.#check());
+  });
+
+  /** Tells the instance whether this process is leaving. Rejects if the instance does not respond. */
+  async #register(): Promise<void> {
+    const wasLeaving = this.#decideToLeave();
+    const registration = await (this.#election.server?.register(wasLeaving) ?? this.#registerAsGuest(wasLeaving));
+    this.#apply({ type: 'registered', registration, wasLeaving });
+  }
+
+  async #registerAsGuest(wasLeaving: boolean): Promise<Registration | undefined> {
+    // Read the directory ID only after the instance has responded, because each new host rewrites it before it listens.
+    const args = { directoryId: this.#machine.readDirectoryId(), isLeaving: wasLeaving };
+    const answer = await this.#control?.request('process', args);
+    return answer?.ok === true ? (answer as unknown as Registration) : undefined;
+  }
+
+  #decideToLeave(): boolean {
+    if (this.#state.phase === 'delayed' && this.#mayLeave()) this.#apply({ type: 'leave-allowed' });
+    return isLeaving(this.#state);
+  }
+
+  #isVoteAbandoned(): boolean {
+    const state = this.#state;
+    const hosted = this.#election.server;
+    if (isReadyToExit(state)) return false;
+    if (hosted !== undefined) return hosted.isLastOfVoter() ?? wasVoterWith(state, 1);
+    // The only other process was the host, and has exited.
+    return (this.#control?.isClosed === true || state.failure !== undefined) && wasVoterWith(state, 2);
+  }
+
+  // Finding or hosting the instance ----------------------------------------------------------------------------------
+
+  readonly #checkLater = shared(async () => {
+    await sleep(this.#machine.clock, CHECK_MS);
+    if (!this.#isStopped) void this.#check();
+  });
+
+  /** Reads the instance's report, and first starts the instance if no process hosts it. Resolves to the error, if any. */
+  readonly #check: () => Promise<unknown> = shared(async () => {
+    const error = await this.#findOrHost().catch((thrown: unknown) => thrown);
+    if (error !== undefined) this.#apply({ type: 'failed', reason: (error as Error).message });
+    // A process that is not registered with an instance has no vote to hand over, so `leave` must not wait.
+    if (this.#state.registration === undefined)
+      this.#apply({ type: 'registered', registration: undefined, wasLeaving: this.#decideToLeave() });
+    if (this.#election.server === undefined || !isSteady(this.#state)) void this.#checkLater();
+    return error;
+  });
+
+  async #findOrHost(): Promise<void> {
+    if (this.#isStopped) return;
+    if (this.#state.choice === undefined) {
+      this.#apply({ type: 'chosen', choice: await this.#chooseFirst() });
+      void this.#keepChoosing();
+    }
+    let silence: string | undefined;
+    const probe = async (): Promise<boolean> => {
+      silence = await this.#findInOtherProcess();
+      const { failure } = this.#election;
+      if (silence !== undefined)
+        this.#apply({
+          type: 'failed',
+          reason: failure === undefined ? silence : this.#explained(failure, silence).message,
+        });
+      return silence === undefined;
+    };
+    await this.#election.findOrHost(probe).catch((error: Error) => Promise.reject(this.#explained(error, silence)));
+    const hosted = this.#election.server;
+    if (hosted === undefined || this.#isStopped) return;
+    const answers = await within(this.#machine.clock, LOCATE_MS, Promise.all([hosted.report(), this.#register()]));
+    if (answers === undefined) throw new Error("the instance's thread does not respond");
+    this.#apply({ type: 'reported', host: this.#state.host as string, report: answers[0] });
+    if (!mustMove(this.#state)) return;
+    this.#settings.log?.info('restarting at another address', { from: this.#state.host, to: this.#state.choice?.host });
+    await this.#stopHosting('the instance is moving to another address');
+    await this.#findOrHost();
+  }
+
+  /**
+   * Registers at the instance of another process, which may have chosen another address than this one. Resolves to why
+   * it does not respond, or to undefined.
+   */
+  async #findInOtherProcess(): Promise<string | undefined> {
+    const { resolver } = this.#machine;
+    const own = (this.#control?.isClosed === false ? this.#state.host : this.#state.choice?.host) as string;
+    const silence = await this.#contact(own, 'any');
+    if (silence === undefined || configuredHost(this.#settings) !== undefined) return silence;
+    const recorded = hostIn(this.#machine.readDirectoryId()) ?? own;
+    return recorded === own || !resolver.isLocal(recorded) ? silence : this.#contact(recorded, 'own');
+  }
+
+  async #contact(host: string, directory: 'own' | 'any'): Promise<string | undefined> {
+    const address = ownAddresses(host, this.#settings).local;
+    if (this.#isStopped) return undefined;
+    if (this.#control?.isClosed !== false)
+      this.#control = new ControlConnection(clientUrlOf(address), this.#machine, () => void this.#check());
+    try {
+      const report = await this.#control.report();
+      await this.#register();
+      if (directory === 'own' && this.#state.registration === undefined)
+        throw new Error('it has another data directory');
+      this.#apply({ type: 'reported', host, report });
+      return undefined;
+    } catch (error) {
+      this.#control.close();
+      return `the instance at ${formatHostPort(address)} does not respond: ${(error as Error).message}`;
+    }
+  }
+
+  #host(): Promise<HostedInstance> {
+    const { dataDir, secrets, port, log } = this.#settings;
+    const { pod, resolver } = this.#machine;
+    const peers = this.#peers;
+    const { host, aliases = [] } = this.#state.choice as Choice;
+    const { bound: address, advertised: advertise } = ownAddresses(host, this.#settings);
+    const failureDomain = this.#settings.failureDomain ?? pod?.failureDomain ?? defaultFailureDomain(advertise);
+    const initCommand = initCommandOf(peers, this.#peersPort, DEFAULTS.clientPort);
+    const listed = peers.type === 'list' ? peers.addresses : undefined;
+    const fixedPeers = listed?.map((peer) =>
+      clientUrlOf(peer.port === port && aliases.includes(peer.host) ? advertise : peer),
+    );
+    const onFatal = (): void => {
+      this.#election.resign();
+      void this.#check();
+    };
+    this.#apply({ type: 'hosting' });
+    return this.#machine.startInstance(
+      { dataDir, address, advertise, failureDomain, secrets, initCommand, fixedPeers },
+      { log, discover: discoveryOf(peers, this.#peersPort, resolver), onFatal },
+    );
+  }
+
+  async #stopHosting(reason: string): Promise<void> {
+    await this.#election.server?.stop(reason).catch((error: unknown) => {
+      this.#settings.log?.error('the instance did not stop cleanly', { reason: (error as Error).message });
+    });
+    this.#election.resign();
+  }
+
+  #explained(error: Error, silence: string | undefined): Error {
+    if (!(error instanceof NodeStartError)) return error;
+    if (isDirectoryLocked(error))
+      return new NodeStartError(
+        error.code,
+        `another process uses ${this.#settings.dataDir}, but ${silence}`,
+        error.cause,
+      );
+    if (error.code !== 'listen') return error;
+    const remedy = `An instance listens on \`port\` and on \`port\` plus ${PEER_PORT_OFFSET}: free both ports, or change \`port\` or \`host\`. In a container with published ports, set \`advertise\` instead of \`host\``;
+    return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
+  }
+
+  // Choosing the address ---------------------------------------------------------------------------------------------
+
+  async #chooseFirst(): Promise<Choice> {
+    const { clock, pod } = this.#machine;
+    const host = pod === undefined ? configuredHost(this.#settings) : await pod.locate(LOCATE_MS);
+    if (host !== undefined) return { host, isGuess: false };
+    try {
+      const choice = await within(clock, LOCATE_MS, this.#choose('parallel'));
+      if (choice === undefined) throw new Error('discovery timed out');
+      return choice;
+    } catch (error) {
+      if (error instanceof ConfigurationError) throw error;
+      throw new Error(`this instance cannot find its own address (${messageOf(error)}). Check \`peers\``, {
+        cause: error,
+      });
+    }
+  }
+
+  async #choose(lookups: 'parallel' | 'serial'): Promise<Choice> {
+    const { clock, resolver } = this.#machine;
+    const { port } = this.#settings;
+    const discovered = await within(clock, LOCATE_MS, resolvePeers(this.#peers, port, resolver));
+    if (discovered === undefined) throw new Error('discovery timed out');
+    const choice = await chooseAddress(discovered, port, resolver, lookups);
+    const isConstant = this.#peers.type === 'list' && discovered.every(({ host }) => isLoopback(host));
+    return isConstant ? { ...choice, isGuess: false } : choice;
+  }
+
+  /** Repeats a guess until another machine has reached the instance. Every process does, because each may take over. */
+  async #keepChoosing(): Promise<void> {
+    for (let delayMs = CHECK_MS; keepsChoosing(this.#state); delayMs = Math.min(2 * delayMs, MAX_CHOOSE_MS)) {
+      await sleep(this.#machine.clock, delayMs);
+      if (!keepsChoosing(this.#state)) return;
+      await this.#choose('serial').then(
+        (choice) => this.#apply({ type: 'chosen', choice }),
+        (error: unknown) => this.#apply({ type: 'choice-failed', reason: messageOf(error) }),
+      );
+      await this.#check();
+    }
+  }
+}
+
+/** Returns a function that starts `work`, unless it is running. Concurrent callers share the result. */
+function shared<Result>(work: () => Promise<Result>): () => Promise<Result> {
+  let running: Promise<Result> | undefined;
+  return () => {
+    running ??= work().finally(() => {
+      running = undefined;
+    });
+    return running;
+  };
+}
+
+/** The application's `peers` function may throw anything. */
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

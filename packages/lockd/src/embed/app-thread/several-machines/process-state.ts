@@ -1,0 +1,192 @@
+/**
+ * The state machine of one process that shares its machine's instance: where the instance listens, what it has last
+ * reported, and how far the process is in leaving. `Clustered` feeds it events, and acts on the functions below.
+ */
+import { isLoopback } from '../../../config/addresses.ts';
+import type { Registration } from '../../discovery/local-processes.ts';
+import type { Choice } from '../../discovery/locate.ts';
+import { isVoter, type Report } from '../../discovery/protocol.ts';
+
+/** In a pod, default timeouts wait at most this long for the pods to begin creating a cluster. */
+const MAX_STARTUP_WAIT_MS = 60_000;
+
+/**
+ * ```
+ * staying → delayed → leaving ⇄ kept
+ *                        ↓
+ *                       left
+ * ```
+ *
+ * - `delayed`: the process has asked to leave, but the handover would cost it a lock.
+ * - `leaving`: the process waits for the instance, which decides, because only it knows all processes.
+ * - `kept`: the instance stays for another process, or this process has no vote to hand over.
+ *
+ * A cancellation leads back to `staying`. `stopped` is final.
+ */
+type Phase = 'staying' | 'delayed' | 'leaving' | 'kept' | 'left' | 'stopped';
+
+/** For how long the pods have been creating a cluster, and for how long they have been about to. */
+export interface StartupTimes {
+  readonly creatingMs: number;
+  readonly waitingMs: number;
+}
+
+export interface ProcessState {
+  readonly phase: Phase;
+  /** When the phase began. Timeouts count from the start of `leaving`, so `close` does not repeat the wait of `leave`. */
+  readonly sinceMs: number;
+  /** Whether a wait for the handover has ended since the process asked to leave. */
+  readonly hasWaited: boolean;
+  /** The shortest `handover` that a client has passed to `close`. */
+  readonly closeTimeoutMs: number | undefined;
+  /** Where this process would start the instance. */
+  readonly choice: Choice | undefined;
+  /** Where the instance listens, or is expected to. */
+  readonly host: string | undefined;
+  /** The instance's last report. It is out of date while there is a `failure`. */
+  readonly report: Report | undefined;
+  readonly failure: string | undefined;
+  /** Undefined if the instance uses another data directory, or runs lockd 0.3. */
+  readonly registration: Registration | undefined;
+  /** The times until `atMs`, the time of the last event. */
+  readonly startup: StartupTimes & { readonly atMs: number };
+}
+
+export type ProcessEvent =
+  | { readonly type: 'chosen'; readonly choice: Choice }
+  | { readonly type: 'choice-failed' | 'failed'; readonly reason: string }
+  /** This process is starting the instance at the address of its choice. */
+  | { readonly type: 'hosting' }
+  | { readonly type: 'reported'; readonly host: string; readonly report: Report }
+  /** `wasLeaving` is what the process's request said. */
+  | { readonly type: 'registered'; readonly registration: Registration | undefined; readonly wasLeaving: boolean }
+  | { readonly type: 'closing'; readonly handoverMs: number }
+  | {
+      readonly type: 'leave-requested' | 'leave-allowed' | 'leave-cancelled' | 'wait-began' | 'wait-ended' | 'stopped';
+    };
+
+export function initialState(nowMs: number): ProcessState {
+  return {
+    phase: 'staying',
+    sinceMs: nowMs,
+    hasWaited: false,
+    closeTimeoutMs: undefined,
+    choice: undefined,
+    host: undefined,
+    report: undefined,
+    failure: 'this instance is starting',
+    registration: undefined,
+    startup: { creatingMs: 0, waitingMs: 0, atMs: nowMs },
+  };
+}
+
+export function nextState(state: ProcessState, event: ProcessEvent, nowMs: number): ProcessState {
+  if (state.phase === 'stopped') return state;
+  const next = { ...state, ...changeOf(state, event), startup: { ...startupTimes(state, nowMs), atMs: nowMs } };
+  return next.phase === state.phase ? next : { ...next, sinceMs: nowMs };
+}
+
+function changeOf(state: ProcessState, event: ProcessEvent): Partial<ProcessState> {
+  const { phase, choice } = state;
+  switch (event.type) {
+    case 'chosen':
+      if (choice === undefined) return { choice: event.choice, host: event.choice.host };
+      // Loopback is only what remains when the other names stop resolving.
+      return choice.isGuess && (isLoopback(choice.host) || !isLoopback(event.choice.host))
+        ? { choice: event.choice }
+        : {};
+    case 'choice-failed':
+      return choice?.isGuess === true ? { choice: { ...choice, doubt: event.reason } } : {};
+    case 'hosting':
+      return { host: choice?.host };
+    case 'reported': {
+      const { host, report } = event;
+      const isProven = choice?.isGuess === true && report.isAddressProven === true;
+      return { host, report, failure: undefined, choice: isProven ? { ...choice, host, isGuess: false } : choice };
+    }
+    case 'failed':
+      return { failure: event.reason };
+    case 'registered': {
+      const { registration, wasLeaving } = event;
+      if (!wasLeaving || !isLeaving(state)) return { registration };
+      const answer = registration?.phase ?? 'staying';
+      return { registration, phase: answer === 'staying' ? 'kept' : answer };
+    }
+    case 'closing':
+      return { closeTimeoutMs: Math.min(event.handoverMs, state.closeTimeoutMs ?? event.handoverMs) };
+    case 'leave-requested':
+      return phase === 'staying' ? { phase: 'delayed', hasWaited: false } : {};
+    case 'leave-allowed':
+      return phase === 'delayed' ? { phase: 'leaving' } : {};
+    case 'leave-cancelled':
+      return { phase: 'staying' };
+    case 'wait-began':
+      // The process that kept the instance may have exited since.
+      return phase === 'kept' ? { phase: 'leaving' } : {};
+    case 'wait-ended':
+      return { hasWaited: true };
+    case 'stopped':
+      return { phase: 'stopped' };
+  }
+}
+
+/** Whether the process tells the instance that it is leaving. */
+export function isLeaving({ phase }: ProcessState): boolean {
+  return phase === 'leaving' || phase === 'kept' || phase === 'left';
+}
+
+/** Whether a wait for the handover, which began at `calledMs`, must go on. */
+export function awaitsHandover(state: ProcessState, calledMs: number, timeoutMs: number, nowMs: number): boolean {
+  const { phase, sinceMs } = state;
+  if (phase === 'delayed') return nowMs < calledMs + timeoutMs;
+  return phase === 'leaving' && nowMs < Math.min(calledMs, sinceMs) + timeoutMs;
+}
+
+/** Whether the process has asked to leave and has waited for the handover, as it should before it exits. */
+export function isReadyToExit(state: ProcessState): boolean {
+  return isLeaving(state) && state.hasWaited;
+}
+
+/** Whether the instance was a voter with this number of processes when it last responded. */
+export function wasVoterWith({ report, registration }: ProcessState, processes: number): boolean {
+  return report !== undefined && isVoter(report) && registration?.processes === processes;
+}
+
+export function currentReport({ report, failure }: ProcessState): Report | undefined {
+  return failure === undefined ? report : undefined;
+}
+
+export function keepsChoosing({ phase, choice }: ProcessState): boolean {
+  return phase !== 'stopped' && choice?.isGuess === true;
+}
+
+/** Whether the process that hosts the instance must restart it at another address. */
+export function mustMove(state: ProcessState): boolean {
+  return !isLeaving(state) && state.choice?.host !== state.host && currentReport(state)?.isAddressProven === false;
+}
+
+/** Whether nothing is expected to change. The host then stops polling until its client has trouble. */
+export function isSteady(state: ProcessState): boolean {
+  return state.phase === 'staying' && currentReport(state)?.state === 'ready';
+}
+
+/** Returns why the process cannot get locks, or undefined if the instance is ready. */
+export function problemOf({ failure, report, choice, host }: ProcessState): string | undefined {
+  const reason = failure ?? report?.reason ?? undefined;
+  if (reason === undefined || choice?.isGuess !== true || choice.doubt === undefined || !report?.cluster) return reason;
+  return `no other machine has reached this instance at ${host}, which is a guess (${choice.doubt}). It moves by itself when the network is complete. Meanwhile, ${reason}`;
+}
+
+export function startupTimes(state: ProcessState, nowMs: number): StartupTimes {
+  const { creatingMs, waitingMs, atMs } = state.startup;
+  const { leader = null, pod } = currentReport(state) ?? {};
+  if (leader !== null || pod?.finding?.type === 'other-secret') return { creatingMs, waitingMs };
+  return pod?.isInitializing === true || pod?.finding?.type === 'initializing'
+    ? { creatingMs: creatingMs + nowMs - atMs, waitingMs }
+    : { creatingMs, waitingMs: waitingMs + nowMs - atMs };
+}
+
+/** Returns for how long the default timeouts of a client in a pod have not run, between these two readings. */
+export function pausedBetween(from: StartupTimes, to: StartupTimes): number {
+  return to.creatingMs - from.creatingMs + Math.min(MAX_STARTUP_WAIT_MS, to.waitingMs - from.waitingMs);
+}

@@ -1,0 +1,466 @@
+/** The decisions of an instance's `Controller`, as pure functions of its state. The controller only carries them out. */
+import type { AdminAnswer } from '@lockd/client/protocol';
+import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
+import type { Commit, Unreachable } from '../../discovery/control-connection.ts';
+import { conclude, type DiscoveryResult } from '../../discovery/discovery-result.ts';
+import type { ProbePlan, ProbeResults } from '../../discovery/prober.ts';
+import {
+  addressOf,
+  type ClusterRecord,
+  isLater,
+  isMembershipAnswer,
+  type MembershipAnswer,
+  type Report,
+} from '../../discovery/protocol.ts';
+import type { MemberRecord } from './member.ts';
+import { backsOff, type Leads, leadsAfter, NO_LEADS, quietPlan } from './quiet-search.ts';
+import { type Evidence, secondLeaderAmong, suspectsAmong } from './split-brain.ts';
+
+/** Durations are in milliseconds. */
+export const TIMING = {
+  /**
+   * Before it starts its node, a restarted member spends at most this long checking whether its cluster was replaced,
+   * or whether a copy of its directory is running.
+   */
+  startupProbeMs: 2000,
+  /** Time between two checks of the node. */
+  checkMs: 250,
+  /** An accepted join or leave request is repeated at this interval at first, and then less and less often. */
+  minRepeatMs: 20,
+  maxRepeatMs: 500,
+  maxRepeatLeavingMs: 100,
+  /** Time between two requests to the leader from an instance that is not a member, and only acts as a client. */
+  clientRepeatMs: 1000,
+  /** After an answer from the leader, the instance counts as in contact with it for this long. */
+  contactMs: 3000,
+  /**
+   * Delay before an instance tries to join again after a disk error. Otherwise a failing disk would fill the cluster
+   * with dead members.
+   */
+  storeRetryMs: 30_000,
+  /**
+   * A member with a leader queries the instances that it cannot reach only after this time. Most of them are just
+   * starting or stopping.
+   */
+  missingMs: 3000,
+  /** A call counts for this long. Members call every 10 s, and one call may fail. */
+  callerMs: 25_000,
+} as const;
+
+const MAX_CALLERS = 4;
+
+/**
+ * How often an instance queries other instances, and how many. Without a leader, it searches for one. A member with a
+ * leader only watches for other clusters, and in between rechecks suspicious or unreachable addresses. The samples are
+ * small, because each new connection costs both ends milliseconds of CPU time, which could delay an election.
+ */
+const PROBES = {
+  search: { intervalMs: 500, sampleSize: 64 },
+  failover: { intervalMs: 500, sampleSize: 8 },
+  watch: { intervalMs: 10_000, sampleSize: 8 },
+  recheck: { intervalMs: 1000, sampleSize: undefined },
+  quiet: { intervalMs: 1000, sampleSize: 0 },
+} as const;
+
+/**
+ * Delay between a member's status queries to other instances while it has a leader. Its node runs on the same thread,
+ * so a burst of TLS handshakes would delay commits.
+ */
+const QUERY_SPACING_MS = 40;
+
+export type ProbeKind = keyof typeof PROBES;
+
+/** A leader to send join and leave requests to. */
+export interface Target {
+  readonly cluster: ClusterRecord;
+  readonly leader: string;
+}
+
+/** What this instance has learned by querying (probing) the other instances. */
+interface Discovery extends Evidence {
+  readonly unreachable: readonly Unreachable[];
+  readonly commits: readonly Commit[];
+  readonly leads: Leads;
+  /** Instances with a leader that have called this one while it had none, the latest first. */
+  readonly callers: readonly { readonly client: string; readonly atMs: number }[];
+  /**
+   * The last cluster that this instance has found among its peers. It is kept because `lockd init --replaces` may have
+   * no other source for that cluster's `family`.
+   */
+  readonly lastFound?: ClusterRecord | undefined;
+  /** For how long the probes have found no cluster, excluding the time in which discovery failed. */
+  readonly noClusterMs: number;
+  /**
+   * The part of `noClusterMs` (the time without finding a cluster) in which discovery listed this instance itself,
+   * which shows that the list was not stale.
+   */
+  readonly listedMs: number;
+  /** When `lockd init` last released the instance. The search then starts anew, because a leader is likely. */
+  readonly releasedMs: number;
+  readonly startedMs: number;
+  /** When the last probe ended. */
+  readonly atMs: number;
+  /** When the last probe that called discovery ended. */
+  readonly sampledMs: number;
+  /** Client URLs of other leaders and of copies of this member, which could indicate a split brain. */
+  readonly suspects: readonly string[];
+  /** Whether the next probe must not wait for its interval. */
+  readonly isUrgent: boolean;
+}
+
+/** The state that a `Controller` keeps between the iterations of its loop. */
+export interface InstanceState {
+  /** `left` means that the instance was asked to leave, and is no longer a member. */
+  readonly phase: 'staying' | 'leaving' | 'left' | 'stopped';
+  /** The cluster that the instance has joined last. The instance keeps using it even while it is not a member. */
+  readonly joined: ClusterRecord | undefined;
+  /** The current leader, according to the running node, or otherwise to the last probe or the last leader's answer. */
+  readonly target: Target | undefined;
+  /** The leader's last answer to a join or leave request. `sinceMs` is when the leader first reported that status. */
+  readonly contact: (MembershipAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
+  /** Whether a leader has reached this instance's peer port. */
+  readonly isReached: boolean;
+  /** When this instance last had a leader. */
+  readonly ledMs: number;
+  /** Since when a member has been disconnected, or a probed address unreachable. Undefined if none is. */
+  readonly missingSinceMs: number | undefined;
+  /** Why the last request to the leader failed. */
+  readonly askFailure: string | undefined;
+  /** Why the last change of the data directory failed. */
+  readonly storeFailure: { readonly reason: string; readonly atMs: number } | undefined;
+  readonly discovery: Discovery;
+}
+
+/** The instance's data directory and node at one moment. */
+export interface LocalView {
+  readonly nowMs: number;
+  readonly record: MemberRecord | undefined;
+  readonly isRunning: boolean;
+  readonly isVoter: boolean;
+  /** Whether the node is in contact with a leader. */
+  readonly hasLeader: boolean;
+  /** Client URL of the leader, if the node knows it. */
+  readonly leaderUrl: string | undefined;
+  /** The other members in the node's configuration. */
+  readonly peers: readonly { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[];
+  readonly isDiskFull: boolean;
+  /** Whether `lockd init` has reserved the instance. */
+  readonly isReserved: boolean;
+}
+
+export interface LeaderRequest {
+  readonly op: 'join' | 'leave';
+  readonly target: Target;
+}
+
+/** What the controller does in one iteration of its loop: it sends a request to the leader, or waits for `delayMs`. */
+export type Action = { readonly probe: ProbeKind | undefined } & (
+  | { readonly request: LeaderRequest }
+  | { readonly delayMs: number }
+);
+
+/** A change of the data directory. */
+export type DirectoryChange =
+  | { readonly type: 'join'; readonly cluster: ClusterRecord; readonly members: MembershipAnswer['members'] }
+  /** Give up the member directory, which the cluster no longer needs, and keep only the cluster's identity. */
+  | { readonly type: 'vacate'; readonly cluster: ClusterRecord };
+
+export function initialState(nowMs: number): InstanceState {
+  const never = Number.NEGATIVE_INFINITY;
+  const result = { type: 'unknown', reason: 'this instance is starting' } as const;
+  return {
+    phase: 'staying',
+    joined: undefined,
+    target: undefined,
+    contact: undefined,
+    isReached: false,
+    ledMs: nowMs,
+    missingSinceMs: undefined,
+    askFailure: undefined,
+    storeFailure: undefined,
+    discovery: {
+      result,
+      reports: [],
+      secondLeader: undefined,
+      unreachable: [],
+      commits: [],
+      leads: NO_LEADS,
+      callers: [],
+      releasedMs: never,
+      startedMs: never,
+      noClusterMs: 0,
+      listedMs: 0,
+      atMs: never,
+      sampledMs: never,
+      suspects: [],
+      isUrgent: false,
+    },
+  };
+}
+
+/** The cluster that the instance belongs to. */
+export function clusterOf({ joined }: InstanceState, { record }: LocalView): ClusterRecord | undefined {
+  const own = record?.cluster;
+  return own === undefined || (joined !== undefined && isLater(joined, own)) ? joined : own;
+}
+
+/** Returns the leader's last answer, unless it is too old or a later request has failed. */
+export function freshContact(state: InstanceState, view: LocalView): InstanceState['contact'] {
+  const { contact, askFailure } = state;
+  if (contact === undefined || askFailure !== undefined || contact.cluster.id !== clusterOf(state, view)?.id)
+    return undefined;
+  return view.nowMs - contact.atMs < TIMING.contactMs ? contact : undefined;
+}
+
+/**
+ * Returns the instance's membership status from the leader's last answer to a join or leave request. The status
+ * `caught-up` does not expire while the node has a leader, because such a member sends no more join requests.
+ */
+export function joinStatusOf(state: InstanceState, view: LocalView): JoinStatus | undefined {
+  if (state.contact?.seat !== 'caught-up') return freshContact(state, view)?.seat;
+  return view.hasLeader ? 'caught-up' : undefined;
+}
+
+/** Whether the leader is about to add the instance as a member, or has just done so. */
+export function expectsNode(state: InstanceState, view: LocalView): boolean {
+  const status = joinStatusOf(state, view);
+  return state.phase === 'staying' && (status === 'waiting' || status === 'member');
+}
+
+/** Returns the state after a request to leave, or after that request was withdrawn. */
+export function withLeaving(state: InstanceState, view: LocalView, isLeaving: boolean): InstanceState {
+  if (state.phase === 'stopped' || isLeaving === (state.phase !== 'staying')) return state;
+  if (!isLeaving) return { ...state, phase: 'staying' };
+  const mayBeMember = view.record !== undefined || joinStatusOf(state, view) !== undefined;
+  return { ...state, phase: mayBeMember ? 'leaving' : 'left' };
+}
+
+/** Returns the instance's state, updated from its node's status. No change of the data directory may be in progress. */
+export function observe(state: InstanceState, view: LocalView): InstanceState {
+  const { nowMs, record, isRunning, hasLeader, leaderUrl: leader, peers } = view;
+  const { phase, contact, discovery } = state;
+  const isAnyMissing = discovery.unreachable.length > 0 || peers.some((peer) => !peer.isConnected);
+  const hasLeft = !isRunning && joinStatusOf(state, view) !== 'waiting';
+  return {
+    ...state,
+    phase: phase === 'staying' || phase === 'stopped' ? phase : hasLeft ? 'left' : 'leaving',
+    ledMs: hasLeader ? nowMs : state.ledMs,
+    missingSinceMs: isAnyMissing ? (state.missingSinceMs ?? nowMs) : undefined,
+    // A node without a leader no longer counts as caught up: it may have been removed, or have fallen behind.
+    contact: !hasLeader && contact?.seat === 'caught-up' ? { ...contact, seat: 'member' } : contact,
+    target: record === undefined || leader === undefined ? state.target : { cluster: record.cluster, leader },
+  };
+}
+
+export function nextAction(state: InstanceState, view: LocalView): Action {
+  const { phase, target, storeFailure } = state;
+  const probe = dueProbe(state, view);
+  if (view.isReserved) return { probe, delayMs: TIMING.checkMs };
+  if (target === undefined) return { probe, delayMs: phase === 'leaving' ? TIMING.minRepeatMs : TIMING.checkMs };
+  if (phase === 'staying' && joinStatusOf(state, view) === 'caught-up') return { probe, delayMs: TIMING.checkMs };
+  const hasFailed = storeFailure !== undefined && view.nowMs - storeFailure.atMs < TIMING.storeRetryMs;
+  const canRun = view.isRunning || !(hasFailed || view.isDiskFull);
+  // An instance that cannot or should not be a member sends leave requests instead of join requests. The answers tell
+  // it the current leader's address.
+  return { probe, request: { op: phase === 'staying' && canRun ? 'join' : 'leave', target } };
+}
+
+function dueProbe(state: InstanceState, { nowMs, isRunning, isVoter }: LocalView): ProbeKind | undefined {
+  const { target, askFailure, contact, ledMs, missingSinceMs = nowMs, discovery } = state;
+  const ifDue = (kind: ProbeKind, sinceMs = discovery.atMs): ProbeKind | undefined =>
+    discovery.isUrgent || nowMs - sinceMs >= PROBES[kind].intervalMs ? kind : undefined;
+  if (target === undefined || askFailure !== undefined) {
+    const searchedMs = nowMs - Math.max(ledMs, discovery.releasedMs);
+    // A silent address must not stretch the interval at which the voters are asked.
+    if (!isVoter && backsOff(discovery.leads.discovered.length, searchedMs)) return ifDue('quiet', discovery.startedMs);
+    return ifDue(contact !== undefined && nowMs - ledMs < TIMING.contactMs ? 'failover' : 'search');
+  }
+  if (isRunning && nowMs - discovery.sampledMs >= PROBES.watch.intervalMs) return 'watch';
+  const needsRecheck = discovery.suspects.length > 0 || nowMs - missingSinceMs >= TIMING.missingMs;
+  return discovery.isUrgent || (isRunning && needsRecheck) ? ifDue('recheck') : undefined;
+}
+
+/** Returns the instances that a probe should query. `own` is this instance's status report. */
+export function probePlan(kind: ProbeKind, state: InstanceState, view: LocalView, own: Report): ProbePlan {
+  const { discovery } = state;
+  const { sampleSize } = PROBES[kind];
+  const members = own.members.flatMap(({ client }) => client ?? []);
+  const hasSearchFailed = discovery.leads.probes > 0 && discovery.result.type !== 'leader';
+  const hints = [...discovery.suspects, ...(hasSearchFailed ? callersOf(state, view) : [])];
+  if (kind === 'quiet')
+    return {
+      ...quietPlan(discovery.leads, hints),
+      skipped: [own.client],
+      isEnough: ({ cluster, leader }) => leader !== null && cluster?.id === (own.cluster ?? cluster)?.id,
+    };
+  const readsCommits = view.record !== undefined && !view.isRunning;
+  if (!view.hasLeader) return { known: [...members, ...hints], skipped: [own.client], sampleSize, readsCommits };
+  // Skip only connected members. Another cluster may be running at the address of a disconnected member.
+  const connected = view.peers.flatMap(({ client, isConnected }) => (isConnected && client !== null ? client : []));
+  const lost = own.cluster?.origin?.missingVoters.map(({ client }) => client) ?? [];
+  const silent = discovery.unreachable.map(({ client }) => client).filter((client) => !lost.includes(client));
+  const more = kind === 'recheck' ? silent.slice(0, PROBES.watch.sampleSize) : lost;
+  const known = [...members, ...discovery.suspects, ...more];
+  return { known, skipped: [own.client, ...connected], sampleSize, spacingMs: QUERY_SPACING_MS };
+}
+
+/**
+ * Returns the controller's state after the instance has lost a split brain and given up its data directory. The
+ * instance must then find the leader of the surviving side.
+ */
+export function afterFork(state: InstanceState, cluster: ClusterRecord): InstanceState {
+  return withUrgentProbe({ ...state, joined: cluster, target: undefined, contact: undefined });
+}
+
+/** Returns a state in which the controller's next iteration probes the other instances without delay. */
+export function withUrgentProbe(state: InstanceState): InstanceState {
+  return withDiscovery(state, { isUrgent: true });
+}
+
+export function withProbeStarted(state: InstanceState, nowMs: number): InstanceState {
+  return withDiscovery(state, { isUrgent: false, startedMs: nowMs });
+}
+
+/** Returns the state after `lockd init` has released the instance. */
+export function afterInit(state: InstanceState, nowMs: number): InstanceState {
+  return withDiscovery(state, { isUrgent: true, releasedMs: nowMs });
+}
+
+/**
+ * Returns the state after another instance has called this one, which has a fixed list of peers and no leader. The list
+ * may lack every member of the cluster. With other kinds of `peers`, a call proves nothing, because addresses are reused.
+ */
+export function withCaller(state: InstanceState, { client, leader }: Report, atMs: number): InstanceState {
+  const others = state.discovery.callers.filter((caller) => caller.client !== client);
+  return withDiscovery(state, {
+    callers: leader === null ? others : [{ client, atMs }, ...others].slice(0, MAX_CALLERS),
+  });
+}
+
+/** Returns the client URLs of the instances with a leader that have called since this instance last had one. */
+export function callersOf({ discovery, ledMs }: InstanceState, { nowMs }: LocalView): string[] {
+  const sinceMs = Math.max(ledMs, nowMs - TIMING.callerMs);
+  return discovery.callers.flatMap(({ client, atMs }) => (atMs >= sinceMs ? client : []));
+}
+
+function withDiscovery(state: InstanceState, change: Partial<Discovery>): InstanceState {
+  return { ...state, discovery: { ...state.discovery, ...change } };
+}
+
+/** The outcome of a join or leave request. `delayMs` is the time until the controller's next iteration. */
+export interface AnswerOutcome {
+  readonly state: InstanceState;
+  readonly change?: DirectoryChange | undefined;
+  readonly delayMs: number;
+}
+
+export function afterAnswer(
+  state: InstanceState,
+  view: LocalView,
+  request: LeaderRequest,
+  answer: AdminAnswer,
+): AnswerOutcome {
+  const { phase, discovery, contact, storeFailure } = state;
+  const { op, target } = request;
+  const isReplaced = 'cluster' in discovery.result && isLater(discovery.result.cluster, target.cluster);
+  if (isReplaced || phase === 'stopped' || view.isReserved) return { state, delayMs: TIMING.minRepeatMs };
+  if (!isMembershipAnswer(answer)) return afterRefusal(state, target, answer);
+
+  const { nowMs: atMs } = view;
+  const { seat } = answer;
+  const sinceMs = contact?.seat === seat && joinStatusOf(state, view) !== undefined ? contact.sinceMs : atMs;
+  const isClient = seat === 'full' || seat === 'unsupported-level' || (op === 'leave' && phase !== 'leaving');
+  const maxMs = phase === 'leaving' ? TIMING.maxRepeatLeavingMs : TIMING.maxRepeatMs;
+  const repeatMs = Math.min(maxMs, Math.max(TIMING.minRepeatMs, (atMs - sinceMs) / 4));
+  return {
+    state: {
+      ...state,
+      contact: { ...answer, ...target, atMs, sinceMs },
+      target,
+      joined: target.cluster,
+      isReached: state.isReached || answer.isReached === true,
+      ledMs: atMs,
+      askFailure: undefined,
+      storeFailure: seat === 'caught-up' ? undefined : storeFailure,
+    },
+    change: directoryChange(state, view, request, answer),
+    delayMs: isClient && phase !== 'leaving' ? TIMING.clientRepeatMs : repeatMs,
+  };
+}
+
+function afterRefusal(state: InstanceState, target: Target, { leader, message }: AdminAnswer): AnswerOutcome {
+  if (typeof leader === 'string' && leader !== target.leader)
+    return { state: { ...state, target: { ...target, leader } }, delayMs: TIMING.minRepeatMs };
+  return {
+    state: {
+      ...state,
+      // Forget the leader that refused, but keep another leader that a probe has found meanwhile.
+      target: state.target?.leader === target.leader ? undefined : state.target,
+      askFailure: ` at ${addressOf(target.leader)}: ${String(message)}`,
+    },
+    delayMs: TIMING.maxRepeatLeavingMs,
+  };
+}
+
+function directoryChange(
+  { phase }: InstanceState,
+  { record, isRunning }: LocalView,
+  { op, target: { cluster } }: LeaderRequest,
+  { seat, members }: MembershipAnswer,
+): DirectoryChange | undefined {
+  // An instance whose node has failed asks to join under a new name. Keep its old directory while the old name is a
+  // member, because that node may recover, and the quorum may depend on its vote.
+  const isListed = members.some(({ name }) => name === record?.name);
+  if ((seat === 'full' && !isListed) || (seat === 'removed' && isRunning)) return { type: 'vacate', cluster };
+  const isAdmitted = seat === 'member' && op === 'join' && !isRunning && phase === 'staying';
+  return isAdmitted ? { type: 'join', cluster, members } : undefined;
+}
+
+/** Returns the state after a probe. `own` is this instance's report at the end of the probe. */
+export function afterProbe(
+  kind: ProbeKind,
+  state: InstanceState,
+  view: LocalView,
+  own: Report,
+  probe: ProbeResults,
+): InstanceState {
+  const { discovery: previous } = state;
+  const { nowMs: atMs } = view;
+  const reports = probe.reports.filter(({ id }) => id !== own.id);
+  const leads = leadsAfter(previous.leads, own, probe);
+  const unreachable = kind === 'quiet' ? leads.failures : probe.unreachable;
+  const found = conclude(clusterOf(state, view), { ...probe, unreachable, reports: [own, ...reports] });
+  // A sample may have missed the few instances that know the cluster.
+  const missed = probe.isPartial ? [previous, ...reports].find((each) => each.lastFound)?.lastFound : undefined;
+  const result: DiscoveryResult =
+    found.type === 'no-cluster' && missed !== undefined
+      ? { type: 'leaderless', cluster: missed, forMs: atMs - state.ledMs, rivals: [] }
+      : found;
+  // While discovery fails, pause the timer that measures how long no cluster has been found. If each failure reset the
+  // timer, a first deploy might never report `uninitialized`.
+  const isPaused = result.type === 'unknown' && probe.discoveryProblem !== undefined;
+  const isCounted = !isPaused && previous.result.type === 'no-cluster' && Number.isFinite(previous.atMs);
+  const passedMs = isCounted ? atMs - previous.atMs : 0;
+  const continues = result.type === 'no-cluster' || isPaused;
+  // Discovery may list this instance under another host name. Its own report is then among the responses.
+  const isListed = probe.discovered.includes(own.client) || reports.length < probe.reports.length;
+  return {
+    ...state,
+    target: result.type === 'leader' ? result : undefined,
+    discovery: {
+      ...previous,
+      result,
+      reports,
+      commits: probe.commits,
+      leads,
+      secondLeader: secondLeaderAmong(own, reports, previous.secondLeader, atMs - previous.atMs),
+      unreachable,
+      lastFound: 'cluster' in result ? result.cluster : previous.lastFound,
+      noClusterMs: continues ? previous.noClusterMs + passedMs : 0,
+      listedMs: continues ? previous.listedMs + (isListed ? passedMs : 0) : 0,
+      atMs,
+      sampledMs: kind === 'recheck' ? previous.sampledMs : atMs,
+      suspects: suspectsAmong(own, reports).slice(0, PROBES.watch.sampleSize),
+    },
+  };
+}

@@ -1,0 +1,146 @@
+import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
+import type { Unreachable } from '../../discovery/control-connection.ts';
+import {
+  type DiscoveryResult,
+  describeCaller,
+  describeSharedAddress,
+  describeSplit,
+  describeUnreachable,
+} from '../../discovery/discovery-result.ts';
+import type { Report } from '../../discovery/protocol.ts';
+import type { InstanceState } from './controller-policy.ts';
+import type { Outage } from './member.ts';
+
+/**
+ * An instance reports `uninitialized` only after this time, because instances that start together need it to find each
+ * other.
+ */
+const UNINITIALIZED_AFTER_MS = 3000;
+/**
+ * If discovery does not list the instance itself, the instance waits this long before it reports `uninitialized`. Such
+ * a list may come from a stale cache, and may omit a running cluster too.
+ */
+const UNLISTED_AFTER_MS = 60_000;
+/**
+ * An instance reports `no-quorum` only after this time, because a cluster without a leader may just be restarting.
+ * Until then it is not ready, which keeps a rolling deploy from deleting the voters' disks.
+ */
+const NO_QUORUM_AFTER_MS = 30_000;
+
+export const HAS_LEFT = 'this instance has left the cluster: it gets locks as a client, and cannot become a voter';
+
+export interface Situation {
+  readonly phase: InstanceState['phase'];
+  /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
+  readonly joinStatus: JoinStatus | undefined;
+  readonly result: DiscoveryResult;
+  /**
+   * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
+   */
+  readonly noClusterMs: number;
+  /**
+   * The part of `noClusterMs` (the time without finding a cluster) in which the list from discovery was known to be
+   * current.
+   */
+  readonly listedMs: number;
+  /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
+  readonly leaderlessMs: number;
+  readonly unreachable: readonly Unreachable[];
+  readonly calledBy?: string | undefined;
+  /** Why the last request to the leader failed. */
+  readonly askFailure: string | undefined;
+  /** Why the last change of the data directory failed. */
+  readonly storeFailure: string | undefined;
+  /** An error message if the disk has too little free space to run a node. */
+  readonly diskShortage: string | undefined;
+  /** Why the leader could not connect to this instance's peer port. */
+  readonly portProblem: string | undefined;
+  readonly peerAddress: string;
+  readonly outage: Outage | undefined;
+  /** What the running node reports as its problem. */
+  readonly nodeProblem: string | undefined;
+  /** Undefined if the instance has no data directory. */
+  readonly dataDir: string | undefined;
+  /** `lockd init` with the flags that select these instances. */
+  readonly initCommand: string;
+}
+
+/** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
+export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'> {
+  const { phase, joinStatus, result, storeFailure, diskShortage, portProblem, nodeProblem, askFailure } = situation;
+  const pending = (reason: string): Pick<Report, 'state' | 'reason'> => ({ state: 'pending', reason });
+  if (phase === 'leaving' || phase === 'stopped') return pending('this instance is shutting down');
+  if (joinStatus !== undefined && phase === 'left') return { state: 'ready', reason: null };
+  if (joinStatus !== undefined && diskShortage !== undefined)
+    return pending(
+      `the disk is too full for a node: ${diskShortage}. Free some space, or put \`dataDir\` on a larger volume`,
+    );
+  if (joinStatus === 'caught-up' || joinStatus === 'full') return { state: 'ready', reason: null };
+  if (joinStatus !== undefined && portProblem !== undefined)
+    return pending(
+      `this instance is joining the cluster, but the leader cannot reach its peer port at ${situation.peerAddress} (${portProblem}). Open that port between all instances`,
+    );
+  if (joinStatus === 'unsupported-level')
+    return pending('the cluster is at a level that this version of lockd does not support. Deploy a later version');
+  if (joinStatus !== undefined && storeFailure !== undefined)
+    return pending(`the data directory cannot be used: ${storeFailure}`);
+  if (joinStatus !== undefined) {
+    const detail = nodeProblem === undefined ? '' : ` (${nodeProblem})`;
+    return pending(
+      `this instance is joining the cluster${detail}. If this lasts, check that its peer port is reachable`,
+    );
+  }
+  switch (result.type) {
+    case 'unknown':
+      return pending(result.reason);
+    case 'no-cluster':
+      return situation.calledBy === undefined
+        ? diagnoseNoCluster(situation)
+        : pending(describeCaller(situation.calledBy));
+    case 'leader':
+      return pending(`the leader of cluster ${result.cluster.id} does not respond${askFailure ?? ' yet'}`);
+    case 'leaderless': {
+      const isLost = Math.min(result.forMs, situation.leaderlessMs) >= NO_QUORUM_AFTER_MS;
+      return { state: isLost ? 'no-quorum' : 'pending', reason: describeQuorumLoss(result, situation) };
+    }
+  }
+}
+
+function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): Pick<Report, 'state' | 'reason'> {
+  const reason = `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`;
+  if (listedMs >= UNINITIALIZED_AFTER_MS || noClusterMs >= UNLISTED_AFTER_MS) return { state: 'uninitialized', reason };
+  if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason };
+  return {
+    state: 'pending',
+    reason: `no cluster was found, but discovery does not list this instance, so its answer may be out of date. After ${UNLISTED_AFTER_MS / 1000} s, this instance reports that no cluster exists. Check that \`peers\` includes instances that are not ready`,
+  };
+}
+
+function describeQuorumLoss(
+  { cluster, rivals }: Extract<DiscoveryResult, { readonly type: 'leaderless' }>,
+  { unreachable, outage, dataDir, initCommand }: Situation,
+): string {
+  if (rivals.length > 0) {
+    const remedy = dataDir === undefined ? 'restart this instance' : `stop this instance and delete ${dataDir}`;
+    return `this instance belongs to cluster ${cluster.id}, which has no leader. To join cluster ${rivals.join(' or ')} instead, ${remedy}`;
+  }
+  if (outage?.cause === 'restored')
+    return `cluster ${cluster.id} has no leader, because its only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise, to recover from the newer log, run: ${initCommand} --replaces ${cluster.id}`;
+  const causes = [
+    `cluster ${cluster.id} has no leader`,
+    ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),
+    ...(outage === undefined ? [] : [`this instance's node is ${outage.role}: ${outage.reason}`]),
+  ];
+  return `${causes.join('; ')}. It resumes when a quorum of its voters returns with their data. If they are lost for good, run: ${initCommand} --replaces ${cluster.id}`;
+}
+
+/** Returns a split-brain warning if both the instance's cluster and another cluster have a leader. */
+export function splitWarnings(result: DiscoveryResult): string[] {
+  const isSplit = result.type === 'leader' && result.rivals.length > 0;
+  return isSplit ? [describeSplit([result.cluster.id, ...result.rivals])] : [];
+}
+
+/** Returns a warning if another instance advertises the address of `own`. */
+export function addressWarnings(own: Report, reports: readonly Report[]): string[] {
+  return reports.some(({ client }) => client === own.client) ? [describeSharedAddress(own.client)] : [];
+}

@@ -1,0 +1,111 @@
+import { type AdminAnswer, originalName } from '@lockd/client/protocol';
+import { pauseAfter, pauseCoverage } from '../../../backup/pause.ts';
+import { refused } from '../../../cluster/admin-operation.ts';
+import type { Connection } from '../../../gateway/connection.ts';
+import { isCount } from '../../../lock-table/commands/shape.ts';
+import { LockTable } from '../../../lock-table/lock-table.ts';
+import type { Clock } from '../../../support/clock.ts';
+import type { Logger } from '../../../support/log.ts';
+import { describeCaller } from '../../discovery/discovery-result.ts';
+import { isOrigin, type LogSummary, RESERVATION_MS, type Report } from '../../discovery/protocol.ts';
+import type { Member } from './member.ts';
+
+export interface InitHandlerDependencies {
+  readonly clock: Pick<Clock, 'after'>;
+  readonly log: Logger;
+  readonly member: Member;
+  readonly report: () => Report;
+  readonly newName: () => string;
+  /** Called when `lockd init` no longer has this instance reserved. */
+  readonly onReleased: () => void;
+}
+
+/** Limit on the lock names in the answer to `quarantine`, which keeps that answer small. */
+const MAX_NAMES_REPORTED = 20;
+
+type Arguments = Readonly<Record<string, unknown>>;
+
+/** An instance's side of `lockd init`. While one connection has reserved the instance, it joins no cluster. */
+export class InitHandler {
+  readonly #dependencies: InitHandlerDependencies;
+  #reservation: { readonly connection: Connection; readonly cancelExpiry: () => void } | undefined;
+  /**
+   * The connection of the `lockd init` whose bootstrap is running. The instance stays reserved until the bootstrap
+   * ends, even if that command is interrupted, because it reports no cluster until then.
+   */
+  #founder: Connection | undefined;
+
+  constructor(dependencies: InitHandlerDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  get isReserved(): boolean {
+    return this.#reservation !== undefined || this.#founder !== undefined;
+  }
+
+  /** Reserves the instance for one run of `lockd init`, or renews that reservation. */
+  reserve(connection: Connection): AdminAnswer {
+    const { clock, report } = this.#dependencies;
+    if ((this.#reservation?.connection ?? this.#founder ?? connection) !== connection)
+      return refused('reserved', 'another lockd init is in progress');
+    this.#reservation?.cancelExpiry();
+    this.#reservation = { connection, cancelExpiry: clock.after(RESERVATION_MS, () => connection.cut()) };
+    return { ok: true, ...report() };
+  }
+
+  /** Stops the node of a cluster that is being replaced, and answers with a summary of its log. */
+  async quarantine({ replaces, pauseMs: given }: Arguments, connection: Connection): Promise<AdminAnswer> {
+    const { member, report } = this.#dependencies;
+    if (this.#reservation?.connection !== connection) return NOT_RESERVED;
+    if (report().leader !== null) return refused('has-leader', 'the cluster has a leader');
+    const reason = `lockd init --replaces ${String(replaces)} has stopped this node`;
+    if (member.record !== undefined) await member.quarantine(member.record.cluster.id, reason);
+    const { index = 0, term = 0, table = new LockTable() } = (await member.readLog()) ?? {};
+    const pauseMs = isCount(given) ? given : pauseAfter(table);
+    const names = table.namesWithoutExpiry();
+    const summary: LogSummary = {
+      index,
+      term,
+      pauseMs,
+      ...pauseCoverage(table, pauseMs),
+      ...(names.length > 0 && {
+        withoutExpiry: names.slice(0, MAX_NAMES_REPORTED).map(originalName),
+        withoutExpiryCount: names.length,
+      }),
+    };
+    return { ok: true, ...summary };
+  }
+
+  async bootstrap({ replaces, family, above, origin }: Arguments, connection: Connection): Promise<AdminAnswer> {
+    const { log, member, report, newName } = this.#dependencies;
+    if (this.#reservation?.connection !== connection) return NOT_RESERVED;
+    const replaced = typeof replaces === 'string' && typeof family === 'string' ? { id: replaces, family } : undefined;
+    const { cluster, isRemembered = false, calledBy } = report();
+    const isFree = cluster === null || (isRemembered && replaced !== undefined);
+    if (!isFree && cluster.family !== replaced?.family)
+      return refused('initialized', `it belongs to cluster ${cluster.id}`);
+    if (replaced === undefined && calledBy !== undefined) return refused('initialized', describeCaller(calledBy));
+    this.#founder = connection;
+    await member
+      .bootstrap(newName(), replaced, isCount(above) ? above : 0, isOrigin(origin) ? origin : undefined)
+      .finally(() => {
+        this.#founder = undefined;
+      });
+    log.info('created a cluster', { clusterId: member.record?.cluster.id, replaces: replaced?.id });
+    return { ok: true, cluster: member.record?.cluster };
+  }
+
+  onClosed(connection: Connection): void {
+    if (this.#reservation?.connection !== connection) return;
+    this.#reservation.cancelExpiry();
+    this.#reservation = undefined;
+    this.#dependencies.onReleased();
+  }
+
+  /** Ends the reservation, which makes `lockd init` fail. */
+  abort(): void {
+    this.#reservation?.connection.cut();
+  }
+}
+
+const NOT_RESERVED = refused('not-reserved', 'this run of lockd init has not reserved the instance');

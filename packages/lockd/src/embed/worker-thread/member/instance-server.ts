@@ -1,0 +1,145 @@
+import { randomBytes, randomInt, randomUUID } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { secretTls, withSecureContext } from '@lockd/client/node';
+import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { lockDirectory } from '@lockd/raft/node';
+import { formatHostPort, type HostPort, PEER_PORT_OFFSET, splitHostPort } from '../../../config/addresses.ts';
+import { ListenError, type Listener } from '../../../gateway/listener.ts';
+import { FIRST_INDEX_MIN } from '../../../lock-table/commands/levels.ts';
+import { listenForClients, listenForPeers, type Served } from '../../../node/listeners.ts';
+import { tableBudgetBytes } from '../../../node/table-budget.ts';
+import { dialPeer } from '../../../peers/dial.ts';
+import { NodeStartError } from '../../../storage/node-error.ts';
+import { realClock as clock } from '../../../support/clock.ts';
+import type { FrameSocket } from '../../../support/frame-socket.ts';
+import type { Logger } from '../../../support/log.ts';
+import { dialControl } from '../../discovery/dial.ts';
+import { renewDirectoryId } from '../../discovery/directory-id.ts';
+import { LocalProcesses, type Registration } from '../../discovery/local-processes.ts';
+import { isLocal } from '../../discovery/locate.ts';
+import { addressOf, isVoter, MAX_HOST_IN_NAME, type Report, SUBPROTOCOL_CONTROL } from '../../discovery/protocol.ts';
+import type { Controller, ControllerEnvironment } from './controller.ts';
+import { MemberDirectory } from './member-directory.ts';
+
+export interface InstanceConfiguration {
+  readonly dataDir: string;
+  /** The address that the client port listens on. */
+  readonly address: HostPort;
+  /** The address at which other instances and clients reach the client port. Default: `address`. */
+  readonly advertise?: HostPort | undefined;
+  /** The machine of this instance, or `zone/machine`. */
+  readonly failureDomain?: string | undefined;
+  readonly secrets: readonly string[];
+  /** The `lockd init` command for these instances, for use in messages. */
+  readonly initCommand: string;
+  /** The client URLs of the instances, if `peers` is a fixed list. Unlike a DNS or API result, it cannot be stale. */
+  readonly fixedPeers?: readonly string[] | undefined;
+}
+
+/** An embedded instance with its data directory and its two ports. */
+export interface InstanceServer {
+  /** Accepts a client in this process. */
+  acceptLocal(socket: FrameSocket): void;
+  report(): Report;
+  /** Records whether the process that hosts the instance is leaving, and returns whether the instance is. */
+  registerHost(isLeaving: boolean): Registration;
+  /** Whether the instance is a voter, and no other process on this machine could keep it running if this one exits. */
+  isLastOfVoter(): boolean;
+  stop(): Promise<void>;
+}
+
+/**
+ * Locks the data directory, and starts the instance on its two ports. Rejects with a {@link NodeStartError}, and then
+ * leaves nothing open.
+ */
+export async function startInstanceServer(
+  { dataDir, address, advertise = address, failureDomain, secrets, initCommand, fixedPeers }: InstanceConfiguration,
+  openController: (environment: Omit<ControllerEnvironment, 'discover'>) => Promise<Controller>,
+  log: Logger,
+): Promise<InstanceServer> {
+  const listeners: Listener[] = [];
+  let unlock: (() => Promise<void>) | undefined;
+  const close = async (): Promise<void> => {
+    await Promise.all(listeners.map((listener) => listener.close()));
+    await unlock?.();
+  };
+  try {
+    await mkdir(join(dataDir, 'lock'), { recursive: true, mode: 0o700 });
+    unlock = await lockDirectory(join(dataDir, 'lock'));
+    const pem = secretTls(secrets);
+    const dialing = withSecureContext(pem);
+    const controller: Controller = await openController({
+      client: `wss://${formatHostPort(advertise)}`,
+      store: new MemberDirectory(dataDir, clock),
+      dial: (client) => dialControl(client, dialing),
+      newName,
+      initCommand,
+      processes: {
+        answer: (args, connection) => processes.answer(args, connection),
+        onClosed: (connection) => processes.onClosed(connection),
+      },
+      hasFixedPeers: fixedPeers !== undefined,
+      isOtherMachine: (client) => !isLocal(splitHostPort(addressOf(client)).host),
+      node: {
+        log,
+        clock,
+        random: (bound) => randomInt(bound),
+        dialPeer: (peer) => dialPeer(peer, dialing),
+        newClusterId: randomUUID,
+        firstIndexMin: FIRST_INDEX_MIN,
+        pid: process.pid,
+        failureDomain,
+        tableBudgetBytes: tableBudgetBytes(),
+      },
+    });
+    const isMember = controller.report().name !== null;
+    const processes = new LocalProcesses({
+      clock,
+      directoryId: renewDirectoryId(dataDir, address.host),
+      isMember,
+      controller,
+    });
+    const listening = { pem, log, clock, served: servedBy(controller) };
+    const listenPeer = { host: address.host, port: address.port + PEER_PORT_OFFSET };
+    listeners.push(await listenForPeers({ listenPeer, secret: secrets }, listening));
+    listeners.push(await listenForClients({ listenClient: address, secret: secrets }, listening, SUBPROTOCOL_CONTROL));
+    // `run` rejects only because of a bug. The unhandled rejection then ends the thread.
+    void controller.run();
+    return {
+      acceptLocal: (socket) => controller.acceptClient(socket, SUBPROTOCOL_MSGPACK),
+      report: () => controller.report(),
+      registerHost: (isLeaving) => processes.registerHost(isLeaving),
+      isLastOfVoter: () => processes.count === 1 && isVoter(controller.report()),
+      stop: () => controller.stop().then(close),
+    };
+  } catch (error) {
+    await close();
+    const { message } = error as Error;
+    if (error instanceof ListenError) throw new NodeStartError('listen', message, error);
+    throw new NodeStartError('data-directory', `${dataDir}: ${message}`, error);
+  }
+}
+
+/**
+ * Returns a unique member name. It starts with the host name, which is the pod's name in Kubernetes, so that an
+ * operator can find the instance.
+ */
+function newName(): string {
+  const host = hostname().replace(/[^A-Za-z0-9-].*/, '');
+  return `${host.slice(0, MAX_HOST_IN_NAME).replace(/^-+/, '') || 'instance'}-${randomBytes(6).toString('hex')}`;
+}
+
+function servedBy(controller: Controller): Served {
+  return {
+    acceptClient: (socket, subprotocol, arrival) => controller.acceptClient(socket, subprotocol, arrival),
+    acceptPeer: (socket) => controller.acceptPeer(socket),
+    status: () => controller.status(),
+    // The liveness check never fails, because the instance restarts or replaces a failed node by itself.
+    whyNotLive: () => undefined,
+    whyOut: () => undefined,
+    whyNotReady: () => controller.report().reason ?? undefined,
+    metrics: () => controller.metrics(),
+  };
+}
