@@ -65,9 +65,9 @@ export interface EmbeddedCluster {
    * @example
    * ```ts
    * process.once('SIGTERM', async () => {
-   *   await locks.cluster.leave();
+   *   void locks.cluster.leave();
    *   await new Promise((done) => server.close(done));
-   *   await locks.close({ drain: '10s' });
+   *   await locks.close({ drain: '5s' });
    * });
    * ```
    */

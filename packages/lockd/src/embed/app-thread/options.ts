@@ -99,7 +99,13 @@ export interface EmbedOptions extends SessionOptions {
   readonly failureDomain?: string | undefined;
   /** Receives the log of the node, while this process hosts it. @default silent */
   readonly log?: Logger | undefined;
-  /** Resolves without waiting for a session. If false, `embed` waits for one like `connect`. @default true */
+  /**
+   * Resolves without waiting for a session. If false, `embed` waits for one like `connect`. With `'kubernetes:…'`, the
+   * defaults of `connectTimeout` and `wait` do not run before the first session while the pods are creating their
+   * cluster, nor for up to a minute before they begin.
+   *
+   * @default true
+   */
   readonly background?: boolean | undefined;
 }
 
