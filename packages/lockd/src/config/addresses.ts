@@ -48,6 +48,10 @@ export function isLoopback(host: string): boolean {
   return host.toLowerCase() === 'localhost' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }
 
+export function isWildcard(host: string): boolean {
+  return /^[0.:]+$/.test(host);
+}
+
 /** Removes the trailing dot of a fully qualified host name: `db.` becomes `db`. */
 export function withoutLastDot(host: string): string {
   return host.replace(/\.$/, '');

@@ -3,7 +3,7 @@ import { isAbsolute, resolve } from 'node:path';
 import type { ConnectOptions } from '@lockd/client';
 import { readSecrets } from '@lockd/client/node';
 import { hostProblem, printableJson } from '@lockd/client/protocol';
-import { type HostPort, isLoopback } from '../../config/addresses.ts';
+import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
 import { LOG_LEVELS, type Logger, warn } from '../../support/log.ts';
@@ -198,10 +198,6 @@ function parseSecret(given: unknown): readonly string[] {
   const read = readSecrets(given);
   if ('problem' in read) throw new ConfigurationError(`\`secret\` ${read.problem}`);
   return read.secrets;
-}
-
-export function isWildcard(host: string): boolean {
-  return /^[0.:]+$/.test(host);
 }
 
 function parseHost(given: unknown, isAdvertised: boolean): string | undefined {

@@ -3,12 +3,11 @@ import { createSocket } from 'node:dgram';
 import { isIP, isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { addressesOf } from '@lockd/client/node';
-import { formatHostPort, type HostPort, isLoopback } from '../../config/addresses.ts';
+import { formatHostPort, type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { type Clock, within } from '../../support/clock.ts';
 import { isListening } from '../../support/listening.ts';
 import { shellWord } from '../../support/shell-word.ts';
-import { type InstanceSettings, isWildcard } from '../app-thread/options.ts';
 import type { Peers } from './peers.ts';
 import type { Discover } from './prober.ts';
 
@@ -43,6 +42,13 @@ export interface Choice {
 
 export type ClusterPeers = Exclude<Peers, { readonly type: 'this-machine' }>;
 
+/** The options of `embed` that decide where an instance listens. */
+interface Listening {
+  readonly host: string | undefined;
+  readonly port: number;
+  readonly advertise: HostPort | undefined;
+}
+
 /** The addresses of an instance's client port. */
 export interface OwnAddresses {
   readonly bound: HostPort;
@@ -56,17 +62,14 @@ export interface OwnAddresses {
 }
 
 /** Returns the addresses of an instance that listens on `host`. */
-export function ownAddresses(
-  host: string,
-  { port, advertise }: Pick<InstanceSettings, 'port' | 'advertise'>,
-): OwnAddresses {
+export function ownAddresses(host: string, { port, advertise }: Listening): OwnAddresses {
   const bound = { host, port };
   const loopback = isIPv4(host) ? '127.0.0.1' : '::1';
   return { bound, advertised: advertise ?? bound, local: isWildcard(host) ? { host: loopback, port } : bound };
 }
 
 /** Returns the address to listen on, unless it must be discovered. */
-export function configuredHost({ host, advertise }: Pick<InstanceSettings, 'host' | 'advertise'>): string | undefined {
+export function configuredHost({ host, advertise }: Listening): string | undefined {
   if (host !== undefined || advertise === undefined) return host;
   return isIP(advertise.host) === 6 ? '::' : '0.0.0.0';
 }
