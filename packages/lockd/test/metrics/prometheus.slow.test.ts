@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
 import { freePorts, lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { TestCluster } from '../../src/testing/test-cluster.ts';
 import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
 import { builtPackage } from '../support/embedded.ts';
 import { TestNodes } from '../support/nodes.ts';
@@ -61,6 +62,61 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     const alerts = readFileSync(RULES, 'utf8').match(/(?<=alert: )\w+/g) ?? [];
     const tested = readFileSync(RULE_TESTS, 'utf8').match(/(?<=alertname=")\w+/g) ?? [];
     expect(new Set(tested)).toEqual(new Set(alerts));
+  }, 240_000);
+
+  test('healthy schedules raise no alert, and a failing, a hung and a dead one raise theirs across a failover', async () => {
+    const { cluster, metrics, nodes } = await TestCluster.open();
+    const folder = mkdtempSync(join(tmpdir(), 'lockd-prometheus-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    onTestFinished(() => cluster.close());
+    await cluster.setDate('2027-03-01T02:59:30Z');
+    const client = await cluster.connect({ sessionTtl: '24h' });
+    const series = new Map<string, string[]>();
+    const scrapeFor = async (minutes: number): Promise<void> => {
+      for (let scrape = 0; scrape < 4 * minutes; scrape++) {
+        await cluster.advance('15s');
+        for (const [at, text] of metrics().entries())
+          for (const state of ['stuck', 'overdue', 'failed', 'ok']) {
+            const name = `lockd_schedules{job="lockd", instance="${nodes[at]}", state="${state}"}`;
+            const value = new RegExp(`^lockd_schedules\\{state="${state}"\\} (\\d+)`, 'm').exec(text)?.[1];
+            series.set(name, [...(series.get(name) ?? []), value ?? 'stale']);
+          }
+      }
+    };
+    const frequent = client.schedule('every-second', '* * * * * *', () => {});
+    client.schedule('nightly', '0 3 * * *', () => {});
+    client.schedule('long', '* * * * * *', { maxHold: '2h' }, () => cluster.sleep('390s'));
+    await scrapeFor(7);
+
+    client.schedule('failing', '* * * * *', { onError: () => {} }, () => Promise.reject(new Error('no database')));
+    client.schedule('hung', '* * * * * *', () => new Promise(() => {}));
+    await frequent.stop();
+    await cluster.advance('15s');
+    await cluster.setDate('2027-03-01T04:07:30Z');
+    await scrapeFor(3);
+    await cluster.killLeader();
+    await scrapeFor(3);
+    const listed = (await client.listSchedules()).map(({ name, state }) => `${name} ${state}`);
+    expect(listed).toEqual(['hung stuck', 'every-second overdue', 'failing failed', 'long ok', 'nightly ok']);
+    expect(metrics().join()).not.toContain('nightly');
+
+    const firing = ['Stuck', 'Overdue', 'Failed'].map((each) => ({
+      labels: `{alertname="LockdSchedule${each}"}`,
+      value: 1,
+    }));
+    const checks = [
+      { expr: 'count_over_time(ALERTS[1h])', eval_time: '6m45s', exp_samples: [] },
+      { expr: 'max(lockd_schedules{state="ok"})', eval_time: '6m45s', exp_samples: [{ labels: '{}', value: 3 }] },
+      { expr: 'ALERTS{alertstate="firing"}', eval_time: '11m45s', exp_samples: [] },
+      { expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: '12m45s', exp_samples: firing },
+    ];
+    const input = [...series].map(([name, values]) => ({ series: name, values: values.join(' ') }));
+    const tests = [{ interval: '15s', input_series: input, promql_expr_test: checks }];
+    writeFileSync(
+      join(folder, 'test.yaml'),
+      JSON.stringify({ rule_files: [RULES], evaluation_interval: '15s', tests }),
+    );
+    expect(promtool('test', 'rules', join(folder, 'test.yaml'))).toBe('ok');
   }, 240_000);
 
   test('every dashboard query and alert expression returns data from real nodes or an embedded instance', async () => {
