@@ -48,7 +48,7 @@ export const LEASES_BUGS: readonly PlantedBug[] = [
         replace: 'session.attachment',
       },
     ],
-    shownBy: { world: 'service', seed: 13 },
+    shownBy: { world: 'service', seed: 15 },
   },
   {
     name: 'renewal-not-held-back',
