@@ -148,7 +148,7 @@ export interface PastHold extends HoldInfo {
   readonly cause: HoldCause;
   /**
    * For `lease-expired`: set for a key of the Redis adapter that no heartbeat kept alive, such as a cooldown. A search
-   * for lost locks omits it. Absent before 0.5.0.
+   * for lost locks omits it. Never set for a lock of Redlock. Absent before 0.5.0.
    */
   readonly isKeyExpiry?: true;
   /**

@@ -29,7 +29,7 @@ import {
   spanLine,
 } from './history-lines.ts';
 import { NameCover } from './name-cover.ts';
-import { isKeyExpiry } from './redis-traffic.ts';
+import { hasPlainValue, isKeyExpiry } from './redis-traffic.ts';
 
 /**
  * The rate limit for history records. It applies to each share (see `shareOf`) and kind of record, so that frequent
@@ -208,7 +208,8 @@ export class History {
     const kind = isLost || heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
     const isExpiry = cause === 'lease-expired' && isKeyExpiry(part, cause);
     const budget = this.#budgetOf(shareOf(valueIn(part.session.identity, 'credential'), isExpiry));
-    if (!spend(budget, kind, times.nowMs)) {
+    // A key with a random value may be the lock of a crashed holder, so plain cooldowns must not use up its budget.
+    if (!spend(budget, isExpiry && hasPlainValue(part) ? 'long' : kind, times.nowMs)) {
       this.#drop(part.name, until);
       if (!isExpiry) this.#lockDroppedAt = Math.max(until, this.#span?.since ?? 0);
       return true;

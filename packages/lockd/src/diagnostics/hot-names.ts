@@ -44,6 +44,11 @@ const RECENT_NAMES = 16_384;
 /** Polls bypass the log, so a node sends its peers the counts of this many names and prefixes, at most this often. */
 const SHARED_POLLS = 32;
 const SHARE_INTERVAL_MS = 1000;
+/**
+ * A caller that polls waits outside the queue, so the order by wait time counts each poll as this long. By default,
+ * Redlock reads twice every 200 ms.
+ */
+const POLL_WAIT_MS = 100;
 
 interface Sums {
   waitMs: number;
@@ -55,8 +60,12 @@ interface Sums {
 const SUMS = ['waitMs', 'grants', 'busy', 'polls'] as const;
 const NO_SUMS: Readonly<Sums> = { waitMs: 0, grants: 0, busy: 0, polls: 0 };
 
-const ORDERS: Readonly<Record<TopOrder, (a: TopRow, b: TopRow) => number>> = {
-  wait: (a, b) => b.waitMs - a.waitMs || b.waiting - a.waiting || b.busy - a.busy || b.grants - a.grants,
+type SummedRow = TopRow & Pick<Sums, 'polls'>;
+
+const delayOf = ({ waitMs, polls }: SummedRow): number => waitMs + polls * POLL_WAIT_MS;
+
+const ORDERS: Readonly<Record<TopOrder, (a: SummedRow, b: SummedRow) => number>> = {
+  wait: (a, b) => delayOf(b) - delayOf(a) || b.waiting - a.waiting || b.busy - a.busy || b.grants - a.grants,
   grants: (a, b) => b.grants - a.grants || b.waitMs - a.waitMs || b.busy - a.busy,
 };
 
@@ -295,8 +304,8 @@ export class HotNames {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     this.advance(nowMs);
     const windowMs = nowMs - this.#startedMs - Math.max(0, this.#current.number - INTERVALS + 1) * INTERVAL_MS;
-    const [names, prefixes] = [new Map<string, TopRow>(), new Map<string, TopRow>()];
-    const add = (rows: Map<string, TopRow>, name: string | undefined, sums: Sums, waiting = 0): void => {
+    const [names, prefixes] = [new Map<string, SummedRow>(), new Map<string, SummedRow>()];
+    const add = (rows: Map<string, SummedRow>, name: string | undefined, sums: Sums, waiting = 0): void => {
       // A prefix is visible only if all names under it are.
       if (name?.startsWith(prefix) !== true || isVisible?.(name) === false) return;
       const row = rows.get(name);
@@ -306,8 +315,7 @@ export class HotNames {
         grants: (row?.grants ?? 0) + sums.grants,
         busy: (row?.busy ?? 0) + sums.busy + sums.polls,
         waiting: (row?.waiting ?? 0) + waiting,
-        // Concurrent attempts share one read, and Redlock reads twice for each attempt.
-        ...((sums.polls > 0 || row?.estimates !== undefined) && { estimates: ['busy'] }),
+        polls: (row?.polls ?? 0) + sums.polls,
       });
     };
     for (const interval of this.#intervals) {
@@ -354,17 +362,18 @@ export class HotNames {
       averaged.prefixes.add(ownPrefix);
     }
     const areQueuesSkipped = shortCount > 0 || visited > MAX_QUEUES;
-    const first = (rows: Map<string, TopRow>, tally: 'names' | 'prefixes'): TopRow[] =>
+    const first = (rows: Map<string, SummedRow>, tally: 'names' | 'prefixes'): TopRow[] =>
       [...rows.values()]
         .sort(ORDERS[order])
         .slice(0, limit)
-        .map((row) => {
+        .map(({ polls, ...row }) => {
           const isCounted = this.#intervals.every((interval) => interval.isExact(tally, row.name));
           const estimates: TopFigure[] = [];
           if (!isCounted || areQueuesSkipped || averaged[tally].has(row.name)) estimates.push('waitMs');
           if (areQueuesSkipped) estimates.push('waiting');
           if (!isCounted) estimates.push('grants', 'busy');
-          else estimates.push(...(row.estimates ?? []));
+          // Concurrent attempts share one read, and Redlock reads twice for each attempt.
+          else if (polls > 0) estimates.push('busy');
           return estimates.length === 0 ? row : { ...row, estimates };
         });
     const withHolder = <Row extends StandbyRow>(row: Row): Row => {

@@ -47,7 +47,7 @@ export class LockTimings {
     this.#lost = new Map(LOSS_CAUSES.map((cause) => [cause, ended(cause)]));
     this.#keyExpiries = metrics.counter(
       'lockd_redis_key_expiries_total',
-      'Keys of the Redis adapter that expired without a heartbeat, such as cooldowns. lockd_holds_ended_total includes them in the cause lease-expired.',
+      'Keys of the Redis adapter that expired without a heartbeat, such as cooldowns, except the locks of Redlock. lockd_holds_ended_total includes them in the cause lease-expired.',
     );
     metrics.gauge(
       'lockd_oldest_waiter_seconds',

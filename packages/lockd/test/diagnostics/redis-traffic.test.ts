@@ -8,10 +8,10 @@ function node(limits?: ConstructorParameters<typeof HistoryFiles>[1]) {
   const adapter = fixture.open();
   return {
     ...fixture,
-    expireKey: (name: string, extensions = 0): void => {
-      adapter.send(OP.redisAcquire, [name], 'v', 1000);
+    expireKey: (name: string, extensions = 0, value = 'v'): void => {
+      adapter.send(OP.redisAcquire, [name], value, 1000);
       const lock = fixture.table.index;
-      for (let count = 0; count < extensions; count++) adapter.send(OP.redisExtend, [name], 'v', 0, 1000);
+      for (let count = 0; count < extensions; count++) adapter.send(OP.redisExtend, [name], value, 0, 1000);
       fixture.apply([OP.endGrant, lock, 0, 1, extensions]);
     },
     crash: (...names: string[]): void => {
@@ -29,7 +29,7 @@ function node(limits?: ConstructorParameters<typeof HistoryFiles>[1]) {
   };
 }
 
-test('an expired Redis key is a loss only if it had a heartbeat, and keeps its cause in any case', async () => {
+test('an expired Redis key with a plain value is a loss only if it had a heartbeat, and keeps its cause in any case', async () => {
   const { expireKey, search, history } = node();
   for (const [extensions, name] of ['set', 'setnx', 'heartbeat'].entries()) expireKey(name, extensions);
   expect((await search(true)).names).toEqual(['heartbeat']);
@@ -49,6 +49,26 @@ test('cooldowns beyond the rate limit neither drop losses nor cause a gap among 
   crash(...Array.from({ length: 900 }, (_, at) => `c${at}`));
   await pass(3000);
   expect((await search(true)).gaps).toHaveLength(1);
+});
+
+test('among too many cooldowns, an expired lock of Redlock is a loss, and another random value is recorded', async () => {
+  const { expireKey, search, history } = node();
+  for (let count = 0; count < 2100; count++) expireKey(`cooldown:${count}`);
+  expireKey('redlock', 0, '5f1c0e9ab7d24c6683f0a1b2c3d4e5f6');
+  expireKey('uuid', 0, '5f1c0e9a-b7d2-4c66-83f0-a1b2c3d4e5f6');
+  expect.soft((await search(true)).names).toEqual(['redlock']);
+  expect((await history('uuid'))?.holds).toMatchObject([{ isKeyExpiry: true }]);
+});
+
+test('a lock that is polled often ranks above a short wait, and one that was read once ranks below it', async () => {
+  const { open, activity, pass } = setUp();
+  for (const client of [open(), open()]) client.acquire('queued');
+  await pass(500);
+  activity.hotNames.polled('read');
+  for (let count = 0; count < 30; count++) activity.hotNames.polled('stuck');
+  const { names } = activity.hotNames.report('', 'wait', 3);
+  expect(names.map(({ name }) => name)).toEqual(['stuck', 'queued', 'read']);
+  expect(names[0]).toEqual({ name: 'stuck', waitMs: 0, waiting: 0, grants: 0, busy: 30, estimates: ['busy'] });
 });
 
 test('cooldowns that fill the history files do not evict an older loss', async () => {

@@ -148,7 +148,10 @@ function describeHistory(found: LockHistory, selection: Selection, wallMs: numbe
     lines.push('Current holders are not shown: use lockd ls. For lost locks only, add --lost.');
   if (!isLostOnly)
     lines.push('A hold is not recorded if it lasted at most 1 s, ended normally, and made nobody wait more than 1 s.');
-  else lines.push('Redis keys that expired without a heartbeat, such as cooldowns, are listed only without --lost.');
+  else
+    lines.push(
+      "Redis keys that expired without a heartbeat are left out, except Redlock's. They may be cooldowns, or locks of a crashed holder: to see them, omit --lost.",
+    );
   for (const gap of gaps.slice(0, GAPS_SHOWN)) {
     if (gap.since > 0) lines.push(`Gap: holds that ended from ${periodText(gap)} may be missing.`);
     else if (holds.some(({ until }) => until < gap.until))
