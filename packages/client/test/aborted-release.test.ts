@@ -44,6 +44,24 @@ describe.each(['before', 'just after'])('if the signal aborts %s the call', (whe
     expect([result.error, lock.held]).toMatchObject([{ code: 'LOCKD_INVALID' }, true]);
   });
 
+  test('withLock waits for that release, but only for releaseTimeout', async () => {
+    const { world, cluster, client } = await connected({ releaseTimeout: 500 });
+    const run = (isDeaf: boolean) =>
+      outcome(
+        client.withLock('a', (lock) => {
+          cluster.isDeaf = isDeaf;
+          aborted((options) => lock.release(options));
+        }),
+      );
+    const answered = run(false);
+    await world.advance(100);
+    const unanswered = run(true);
+    await world.advance(400);
+    expect([answered.state, unanswered.state]).toEqual(['fulfilled', 'pending']);
+    await world.advance(200);
+    expect(unanswered.state).toBe('fulfilled');
+  });
+
   test('keyed.release() rejects with the reason and frees the lock, even if the client closes at once', async () => {
     const { world, cluster, client } = await open();
     const { key } = await soon(world, client.keyed.acquire('a', { lease: '1m' }));

@@ -342,8 +342,23 @@ export class HeldLock implements AsyncDisposable {
    * not found under it.
    */
   static dispose(lock: HeldLock, isInBackground = false): Promise<LockLost | undefined> {
-    lock.#disposal ??= lock.#hold.releaseQuietly(isInBackground);
+    const aborted = isInBackground ? undefined : lock.#abortedRelease;
+    lock.#disposal ??= aborted === undefined ? lock.#hold.releaseQuietly(isInBackground) : lock.#disposeAfter(aborted);
     return lock.#disposal;
+  }
+
+  /** Waits for an aborted release for at most `releaseTimeout`, so that the lock is free when its block has ended. */
+  async #disposeAfter(aborted: Promise<void>): Promise<LockLost | undefined> {
+    const { timers, releaseTimeoutMs } = this.#hold.host;
+    const loss = await this.#hold.releaseQuietly(false);
+    return await new Promise((resolve) => {
+      const finish = (): void => {
+        timers.waits.remove(alarm);
+        resolve(loss);
+      };
+      const alarm = timers.alarmIn(releaseTimeoutMs, timers.now(), finish);
+      aborted.then(finish, finish);
+    });
   }
 
   /** @internal */
