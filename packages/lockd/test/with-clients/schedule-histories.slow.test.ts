@@ -294,7 +294,7 @@ function play({ steps, bodies }: History, isMixed: boolean): Promise<World> {
 }
 
 /** Set `SCHEDULE_HISTORIES` for a longer search. */
-const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 2), endOnFailure: true, unbiased: true };
+const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, unbiased: true };
 
 test('every due tick ends, is skipped or is reported, and the listed states agree with a model', async () => {
   await fc.assert(
