@@ -1,14 +1,14 @@
 import { AsyncResource } from 'node:async_hooks';
 import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CloseOptions, connect, type Duration, type LockClient, type ScheduledJob } from '@lockd/client';
+import { type CloseOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { MAY_MOVE } from '@lockd/client/node';
-import { printable } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger, warn } from '../support/log.ts';
 import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './app-thread/cluster-api.ts';
+import { warnOfDuplicateSchedules } from './app-thread/duplicate-schedules.ts';
 import { refuseOrchestrator } from './app-thread/one-machine/local-checks.ts';
 import { directoryOfPort } from './app-thread/one-machine/port-record.ts';
 import { ThisMachine } from './app-thread/one-machine/this-machine.ts';
@@ -114,47 +114,6 @@ async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<
     const message = `cannot write to ${dataDir} (${(error as Error).message}): ${remedy}`;
     throw new NodeStartError('data-directory', message, error);
   }
-}
-
-/** The schedules of an instance's clients, by prefixed name. */
-interface KnownSchedules {
-  readonly byName: Map<string, { readonly job: ScheduledJob; readonly hasWarned: boolean }>;
-  pruneSize: number;
-}
-
-/** A registered symbol, because hot reloading may evaluate this module again. */
-const SCHEDULES = Symbol.for('lockd.schedules');
-
-/** Makes `client.schedule` warn if another client of the instance runs the same name, as after a hot reload. */
-function warnOfDuplicateSchedules(
-  client: LockClient,
-  prefix: string,
-  instance: Instance & { [SCHEDULES]?: KnownSchedules },
-): void {
-  instance[SCHEDULES] ??= { byName: new Map(), pruneSize: 1 };
-  const known = instance[SCHEDULES];
-  const { byName } = known;
-  const schedule = client.schedule.bind(client);
-  client.schedule = (...args: unknown[]): ScheduledJob => {
-    const job = Reflect.apply(schedule, client, args) as ScheduledJob;
-    const name = prefix + job.name;
-    const earlier = byName.get(name);
-    // An earlier schedule of the same client has just been replaced, so it has no next tick.
-    const isDuplicate = earlier?.job.next !== undefined;
-    if (isDuplicate && !earlier.hasWarned)
-      process.emitWarning(
-        printable(
-          `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
-        ),
-        { type: 'LockdWarning', code: 'LOCKD_SCHEDULE_DUPLICATE' },
-      );
-    byName.set(name, { job, hasWarned: isDuplicate || earlier?.hasWarned === true });
-    if (byName.size > known.pruneSize) {
-      for (const [each, entry] of byName) if (entry.job.next === undefined) byName.delete(each);
-      known.pruneSize = 2 * byName.size;
-    }
-    return job;
-  };
 }
 
 /**
