@@ -55,14 +55,16 @@ export const BOOT_SCENARIOS: Readonly<Record<string, Scenario>> = {
       await fleet.scaleTo(chance.between(1, 2));
       const [voter] = fleet.voters as [Pod];
       await fleet.expectGrants([voter]);
+      const isLearnerListed = fleet.pods.length === 1 || chance.oneIn(2);
       const restore = voter.volume.backUp(chance.oneIn(2));
       await fleet.scaleTo(2);
       for (const _ of [1, 2]) await fleet.expectGrants(fleet.pods);
-      await withList(fleet, fleet.pods, async () => {
+      await withList(fleet, isLearnerListed ? fleet.pods : [voter], async () => {
         voter.kill();
         restore();
         const restored = fleet.start({ host: voter.host, volume: voter.volume });
         await fleet.until('the advice', 20_000, () => /restored.*init --replaces/.test(restored.reason ?? ''));
+        fleet.context.dns.list = undefined;
         await fleet.pass(chance.between(3000, 8000));
         const run = fleet.operator.beginInit({ replaces, force: true, pauseMs: SHORT_PAUSE_MS }, restored);
         await fleet.operator.finish();

@@ -211,13 +211,11 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
         workers.every(({ name }) => api.isWatchedBy(name)),
       );
       for (const worker of workers) worker.forceDelete(SLOW_RECOVERY_MS);
-      await deployment.pass(3000);
       // Another process, which never learns of the deletion, takes the directory over.
-      for (const pod of doomed.filter(() => chance.oneIn(2))) {
-        const old = pod.applications;
-        pod.addProcess();
-        for (const application of old) pod.endProcess(application, 'is killed');
-      }
+      const replaced = doomed.filter(() => chance.oneIn(2));
+      for (const pod of replaced) pod.addProcess();
+      await deployment.pass(chance.pick([1000, 3000]));
+      for (const { thread } of replaced) thread?.owner.close();
       await deployment.until('a grant in a new pod', SLOW_RECOVERY_MS, () =>
         deployment.pods.some((pod) => !doomed.includes(pod) && pod.grants > 0 && pod.state === 'ready'),
       );

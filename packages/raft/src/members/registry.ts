@@ -314,3 +314,10 @@ function parseObject(body: Uint8Array): Record<string, unknown> | undefined {
     return undefined;
   }
 }
+
+/** Returns the addresses that these entries record, by member. A node knows them only once it has applied the entries. */
+export function addressesIn(runs: readonly EntryRun[]): ReadonlyMap<string, MemberAddress> {
+  const registry = new Registry();
+  for (const run of runs) registry.apply(run);
+  return registry.addresses();
+}

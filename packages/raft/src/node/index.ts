@@ -12,6 +12,7 @@ export { type Verdict, verifyDirectory } from '../log/verify.ts';
 export type { CopyFinding, PendingCopyCheck } from '../members/copy-detector.ts';
 export { bootstrapHash } from '../members/founding.ts';
 export {
+  addressesIn,
   decodeTermStart,
   encodeTermStart,
   type MemberAddress,

@@ -174,7 +174,7 @@ export function isSteady(state: ProcessState): boolean {
 export function problemOf({ failure, report, choice, host }: ProcessState): string | undefined {
   const reason = failure ?? report?.reason ?? undefined;
   if (reason === undefined || choice?.isGuess !== true || choice.doubt === undefined || !report?.cluster) return reason;
-  return `no other machine has reached this instance at ${host}, which is a guess (${choice.doubt}). It moves by itself when the network is complete. Meanwhile, ${reason}`;
+  return `no other machine has reached this instance at ${host}, so it keeps checking that address (${choice.doubt}); ${reason}`;
 }
 
 export function startupTimes(state: ProcessState, nowMs: number): StartupTimes {

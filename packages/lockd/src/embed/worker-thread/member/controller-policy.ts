@@ -321,6 +321,17 @@ export function withProbeStarted(state: InstanceState, nowMs: number): InstanceS
   return withDiscovery(state, { isUrgent: false, startedMs: nowMs });
 }
 
+/**
+ * Returns a state whose next probe asks these learners too. Returns undefined if the last probe has asked them, and
+ * had an answer from discovery.
+ */
+export function withWitnesses(state: InstanceState, learners: readonly string[]): InstanceState | undefined {
+  const { leads, reports, unreachable } = state.discovery;
+  const asked = [...leads.answered, ...[...reports, ...unreachable].map(({ client }) => client)];
+  const isComplete = leads.discovered.length > 0 && learners.every((client) => asked.includes(client));
+  return isComplete ? undefined : withDiscovery(state, { suspects: learners });
+}
+
 /** Returns the state after `lockd init` has released the instance. */
 export function afterInit(state: InstanceState, nowMs: number): InstanceState {
   return withDiscovery(state, { isUrgent: true, releasedMs: nowMs });
@@ -431,7 +442,8 @@ export function afterProbe(
   const unreachable = kind === 'quiet' ? leads.failures : probe.unreachable;
   const found = conclude(clusterOf(state, view), { ...probe, unreachable, reports: [own, ...reports] });
   // A sample may have missed the few instances that know the cluster.
-  const missed = probe.isPartial ? [previous, ...reports].find((each) => each.lastFound)?.lastFound : undefined;
+  const earlier = 'cluster' in previous.result ? previous.result.cluster : previous.lastFound;
+  const missed = probe.isPartial ? (earlier ?? reports.find((each) => each.lastFound)?.lastFound) : undefined;
   const result: DiscoveryResult =
     found.type === 'no-cluster' && missed !== undefined
       ? { type: 'leaderless', cluster: missed, forMs: atMs - state.ledMs, rivals: [] }
@@ -455,7 +467,7 @@ export function afterProbe(
       leads,
       secondLeader: secondLeaderAmong(own, reports, previous.secondLeader, atMs - previous.atMs),
       unreachable,
-      lastFound: 'cluster' in result ? result.cluster : previous.lastFound,
+      lastFound: 'cluster' in found ? found.cluster : previous.lastFound,
       noClusterMs: continues ? previous.noClusterMs + passedMs : 0,
       listedMs: continues ? previous.listedMs + (isListed ? passedMs : 0) : 0,
       atMs,

@@ -52,12 +52,13 @@ import {
   withLeaving,
   withProbeStarted,
   withUrgentProbe,
+  withWitnesses,
 } from './controller-policy.ts';
 import { addressWarnings, diagnose, HAS_LEFT, splitWarnings } from './diagnosis.ts';
 import { EarlyPeers } from './early-peers.ts';
 import { InitHandler } from './init-handler.ts';
 import { declareInstanceMetrics } from './instance-metrics.ts';
-import { Member, type MemberEnvironment, type MemberRecord } from './member.ts';
+import { Member, type MemberEnvironment, type MemberRecord, type OnlyVoter } from './member.ts';
 import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn, verdictOnOnlyVoter } from './split-brain.ts';
 
 /** Extends an instance with what an orchestrator's API knows. */
@@ -122,6 +123,7 @@ export class Controller {
   /** The last argument of `setLeaving`. */
   #isAskedToLeave = false;
   #isAddressProven = false;
+  #retirement: Verdict | undefined;
 
   private constructor(
     environment: ControllerEnvironment,
@@ -142,7 +144,7 @@ export class Controller {
     this.#pause = new Pause(clock);
     const node = { ...environment.node, status: () => this.status() };
     this.#member = new Member(
-      { ...environment, node, beforeStart: (index) => this.#beforeStart(index) },
+      { ...environment, node, beforeStart: (onlyVoter) => this.#beforeStart(onlyVoter) },
       record,
       remembered,
     );
@@ -245,8 +247,9 @@ export class Controller {
    * `handoverMs` to hand its vote over. Never rejects.
    */
   async retire(reason: string, handoverMs: number): Promise<void> {
+    this.#retirement = { cause: 'deleted', reason };
     if (this.#view().peers.length > 0) await this.#untilLeft(handoverMs);
-    if (this.#state.phase !== 'stopped') await this.#yield({ cause: 'deleted', reason });
+    if (this.#state.phase !== 'stopped') await this.#yield(this.#retirement);
   }
 
   async #untilLeft(timeoutMs: number): Promise<void> {
@@ -268,6 +271,7 @@ export class Controller {
     this.#prober.stop();
     this.#earlyPeers.release((socket) => socket.terminate());
     this.#init.abort();
+    if (this.#retirement !== undefined) await this.#yield(this.#retirement);
     await this.#member.stop('the instance is stopping');
     this.#controlServer.stop();
   }
@@ -525,9 +529,10 @@ export class Controller {
 
   /**
    * Resolves to the reason why the node must not start, if there is one. If another instance starts at the same time on
-   * a copy of this member's directory, the two compare their logs, and the winner waits for the other to stop.
+   * a copy of this member's directory, the two compare their logs, and the winner waits for the other to stop. An
+   * only voter uses the same time to ask the learners that the first probe has missed.
    */
-  async #beforeStart(onlyVotersIndex: number | undefined): Promise<Verdict | undefined> {
+  async #beforeStart(onlyVoter: OnlyVoter | undefined): Promise<Verdict | undefined> {
     const clock = this.#clock;
     const untilMs = clock.nowMs() + TIMING.startupProbeMs;
     for (;;) {
@@ -536,9 +541,12 @@ export class Controller {
       const hasTwin = discovery.reports.some((other) => isTwin(own, other));
       if (verdict?.cause === 'fork' && own.cluster !== null) this.#state = afterFork(this.#state, own.cluster);
       if (verdict !== undefined) return verdict;
-      if (!hasTwin || phase === 'stopped' || clock.nowMs() >= untilMs)
-        return onlyVotersIndex === undefined ? undefined : verdictOnOnlyVoter(onlyVotersIndex, own, discovery);
-      void this.#probe('recheck');
+      const restored = onlyVoter && verdictOnOnlyVoter(onlyVoter.lastIndex, own, discovery);
+      const learners = onlyVoter?.learners.filter((client) => client !== own.client);
+      const asking = hasTwin || restored !== undefined ? undefined : learners && withWitnesses(this.#state, learners);
+      if ((!hasTwin && asking === undefined) || phase === 'stopped' || clock.nowMs() >= untilMs) return restored;
+      this.#state = asking ?? this.#state;
+      void this.#probe(onlyVoter === undefined ? 'recheck' : 'search');
       await sleep(clock, TIMING.maxRepeatLeavingMs);
     }
   }

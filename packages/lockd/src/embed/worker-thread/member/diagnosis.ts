@@ -125,7 +125,7 @@ function describeQuorumLoss(
     return `this instance belongs to cluster ${cluster.id}, which has no leader. To join cluster ${rivals.join(' or ')} instead, ${remedy}`;
   }
   if (outage?.cause === 'restored')
-    return `cluster ${cluster.id} has no leader, because its only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise, to recover from the newer log, run: ${initCommand} --replaces ${cluster.id}`;
+    return `cluster ${cluster.id} has no leader, because its only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise recover from the newer log: add that member to --peers if it is missing, and run: ${initCommand} --replaces ${cluster.id}`;
   const causes = [
     `cluster ${cluster.id} has no leader`,
     ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),

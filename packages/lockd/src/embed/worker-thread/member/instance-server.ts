@@ -81,7 +81,7 @@ export async function startInstanceServer(
         onClosed: (connection) => processes.onClosed(connection),
       },
       hasFixedPeers: fixedPeers !== undefined,
-      isOtherMachine: (client) => !isLocal(splitHostPort(addressOf(client)).host),
+      isOtherMachine,
       node: {
         log,
         clock,
@@ -129,6 +129,15 @@ export async function startInstanceServer(
 function newName(): string {
   const host = hostname().replace(/[^A-Za-z0-9-].*/, '');
   return `${host.slice(0, MAX_HOST_IN_NAME).replace(/^-+/, '') || 'instance'}-${randomBytes(6).toString('hex')}`;
+}
+
+function isOtherMachine(client: string): boolean {
+  try {
+    return !isLocal(splitHostPort(addressOf(client)).host);
+  } catch {
+    // A sandbox may forbid listing the interfaces. The address is then configured, and needs no proof.
+    return true;
+  }
 }
 
 function servedBy(controller: Controller): Served {

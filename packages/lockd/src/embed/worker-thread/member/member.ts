@@ -7,7 +7,7 @@ import {
   nodeId,
   votersOf,
 } from '@lockd/raft';
-import { DRIVER_DEFAULTS, type LogStorage, type Recovered } from '@lockd/raft/node';
+import { addressesIn, DRIVER_DEFAULTS, type LogStorage, type Recovered } from '@lockd/raft/node';
 import { firstIndex } from '../../../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../../../backup/new-cluster.ts';
 import type { RecoverySource } from '../../../backup/recovery-source.ts';
@@ -75,10 +75,17 @@ export interface MemberEnvironment {
   readonly clusterLevel?: number | undefined;
   /**
    * Called after the node has opened its log, before it votes or grants locks. Resolves to a verdict if the node must
-   * not start. `onlyVotersIndex` is the last index of the log, if that log makes this member the only voter.
+   * not start.
    */
-  readonly beforeStart?: ((onlyVotersIndex: number | undefined) => Promise<Verdict | undefined>) | undefined;
+  readonly beforeStart?: ((onlyVoter: OnlyVoter | undefined) => Promise<Verdict | undefined>) | undefined;
   readonly node: Omit<ServiceEnvironment, 'storage' | 'onFatal'>;
+}
+
+/** What the log contains, if it makes its member the only voter. */
+export interface OnlyVoter {
+  readonly lastIndex: number;
+  /** The recorded client URLs of the learners. */
+  readonly learners: readonly string[];
 }
 
 /** Why a member's node is not running. */
@@ -102,8 +109,7 @@ export class Member {
   #unstarted: NodeService | undefined;
   #freeBytes = Number.POSITIVE_INFINITY;
   #nextMeasurementMs = 0;
-  /** What the last recovery of the log has shown. */
-  #recovery: { readonly isCopy: boolean; readonly onlyVotersIndex?: number | undefined } = { isCopy: false };
+  #isCopy = false;
   #outage: Outage | undefined;
   /** The latest addresses from discovery, for a node that starts later. */
   #addresses: ReadonlyMap<string, string> = new Map();
@@ -173,7 +179,7 @@ export class Member {
     const { lastIndex: index, configuration } = service.driver.status();
     const { hasLeader } = this;
     const isSoleVoter = standing?.voters === 1 && configuration.voters.includes(nodeId(service.name));
-    return { index, isCopy: this.#recovery.isCopy, isSoleVoter, hasLeader, isServing: hasLeader && service.isServing };
+    return { index, isCopy: this.#isCopy, isSoleVoter, hasLeader, isServing: hasLeader && service.isServing };
   }
 
   /** The term of the open node. */
@@ -336,8 +342,11 @@ export class Member {
     const { client, node, beforeStart } = this.#environment;
     if (this.#record === undefined || this.#isStopped) return;
     try {
-      this.#unstarted = await this.#open(this.#record);
-      const verdict = await beforeStart?.(this.#recovery.onlyVotersIndex);
+      let log: LogMembers | undefined;
+      this.#unstarted = await this.#open(this.#record, (recovered) => {
+        log = membersIn(recovered);
+      });
+      const verdict = await beforeStart?.(log && onlyVoterOf(this.#unstarted, log));
       this.#service = this.#unstarted;
       this.#unstarted = undefined;
       if (verdict?.cause === 'fork') return await this.#abandon(this.#record, verdict.reason);
@@ -358,7 +367,7 @@ export class Member {
    * Opens the log, and records on disk if recovery detects a copied directory (`isInDoubt`). That must happen before
    * the node starts, because a sole voter clears the flag at once.
    */
-  #openLog(name: string): LogStorage {
+  #openLog(onRecovered?: (log: Recovered) => void): LogStorage {
     const { store } = this.#environment;
     const storage = store.openLog();
     const recover = storage.recover.bind(storage);
@@ -367,26 +376,21 @@ export class Member {
       const isInDoubt = 'isInDoubt' in recovered && recovered.isInDoubt === true;
       // A full disk must not keep the node from starting.
       if (isInDoubt) await store.markCopy?.().catch(() => undefined);
-      this.#recovery = {
-        isCopy: isInDoubt || (await store.isCopy?.()) === true,
-        onlyVotersIndex:
-          'runs' in recovered && votersOf(lastConfigurationIn(recovered) ?? NO_MEMBERS).join() === name
-            ? (recovered.runs.at(-1)?.lastIndex ?? recovered.snapshot?.index)
-            : undefined,
-      };
+      this.#isCopy = isInDoubt || (await store.isCopy?.()) === true;
+      if ('runs' in recovered) onRecovered?.(recovered);
       return recovered;
     };
     return storage;
   }
 
-  #open({ name }: MemberRecord): Promise<NodeService> {
+  #open({ name }: MemberRecord, onRecovered?: (log: Recovered) => void): Promise<NodeService> {
     const { store, clusterLevel, node } = this.#environment;
     return NodeService.open(
       { name, dataDir: store.path, initialCluster: new Map(), clusterLevel, snapshotMinBytes: SNAPSHOT_MIN_BYTES },
       {
         ...node,
         tuning: { keepLogBytes: KEEP_LOG_BYTES, ...node.tuning },
-        storage: this.#openLog(name),
+        storage: this.#openLog(onRecovered),
         historyStore: store.openHistory?.(),
         isEmbedded: true,
         hasSeats: true,
@@ -424,7 +428,29 @@ export class Member {
   }
 }
 
-/** A node that has not started knows only the configuration of its snapshot, which may be much older. */
+/** The members at the end of a log. A node that has not started knows only those of its snapshot. */
+interface LogMembers {
+  readonly lastIndex: number;
+  readonly configuration: Configuration;
+  readonly addresses: ReturnType<typeof addressesIn>;
+}
+
+function membersIn(log: Recovered): LogMembers {
+  const lastIndex = log.runs.at(-1)?.lastIndex ?? log.snapshot?.index ?? 0;
+  return { lastIndex, configuration: lastConfigurationIn(log) ?? NO_MEMBERS, addresses: addressesIn(log.runs) };
+}
+
+function onlyVoterOf(
+  { name, driver }: NodeService,
+  { lastIndex, configuration, addresses }: LogMembers,
+): OnlyVoter | undefined {
+  if (votersOf(configuration).join() !== name) return undefined;
+  const learners = configuration.learners.flatMap(
+    (each) => (addresses.get(each) ?? driver.addressOf(each))?.client ?? [],
+  );
+  return { lastIndex, learners };
+}
+
 function lastConfigurationIn({ runs, snapshot }: Recovered): Configuration | undefined {
   for (const run of runs.toReversed())
     for (let index = run.lastIndex; index >= run.firstIndex; index = logIndex(index - 1))

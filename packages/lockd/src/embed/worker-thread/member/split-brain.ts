@@ -77,7 +77,8 @@ export function verdictOnOnlyVoter(
     ({ name, clusterId, commitIndex }) => clusterId === own.cluster?.id && name !== own.name && commitIndex > lastIndex,
   );
   if (ahead === undefined) return undefined;
-  const reason = `the data directory was restored or copied from an older state: its log ends at entry ${lastIndex}, but the member ${ahead.name} has committed entry ${ahead.commitIndex}`;
+  const client = reports.find(({ name }) => name === ahead.name)?.client ?? ahead.name;
+  const reason = `the data directory was restored or copied from an older state: its log ends at entry ${lastIndex}, but the member at ${addressOf(client)} has committed entry ${ahead.commitIndex}`;
   return { cause: 'restored', reason };
 }
 

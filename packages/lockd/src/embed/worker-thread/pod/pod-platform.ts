@@ -318,10 +318,22 @@ class PodPlatform implements Platform {
     const finding = report?.pod?.uid === uid && report.isLeaving !== true ? report.pod.finding : undefined;
     if (finding !== undefined && finding.type !== 'failed') return finding;
     if (this.#list.failure !== undefined) throw this.#list.failure;
+    // Version 0.4 reports no finding, but each of its pods checks the others, and gives the result as its reason.
+    if (
+      report?.pod?.uid === uid &&
+      finding === undefined &&
+      report.isAddressProven === undefined &&
+      report.reason !== null
+    )
+      return {
+        type: report.pod.isInitializing ? 'initializing' : 'waiting',
+        reason: `${name} reports: ${report.reason}`,
+      };
     // At the start of an outage, the older pod has not finished its first check.
     if (this.#finding !== undefined) this.#informant++;
     // The younger pods can rely on this one, which goes on to check the pods if no older pod does.
-    return this.#finding ?? this.#found('waiting', `waiting for ${name} to check the pods`);
+    const kept = this.#finding?.type === 'initializing' ? undefined : this.#finding;
+    return kept ?? this.#found('waiting', `waiting for ${name} to check the pods`);
   }
 
   get #rank(): number | undefined {
