@@ -34,7 +34,7 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
       find: 'member.isHealthy && !isLeaving(member)',
       replace: '!isLeaving(member)',
     },
-    5,
+    10,
   ),
   bug('leaver-is-eligible', 'a leaving voter keeps its vote', 'rolling deploy with surge', {
     module: POLICY,
@@ -71,15 +71,9 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
     find: 'remember(this.#discovered, members);',
     replace: '',
   }),
-  bug(
-    'successor-ignored',
-    'survivors stay with a cluster that was replaced',
-    'quorum lost, init --replaces',
-    {
-      module: 'lockd/dist/embed/discovery/discovery-result',
-      find: 'cluster = successors.find(isLed) ?? successors[0] ?? own;',
-      replace: '',
-    },
-    2,
-  ),
+  bug('successor-ignored', 'survivors stay with a cluster that was replaced', 'quorum lost, init --replaces', {
+    module: 'lockd/dist/embed/discovery/discovery-result',
+    find: 'cluster = successors.find(isLed) ?? successors[0] ?? own;',
+    replace: '',
+  }),
 ];

@@ -21,7 +21,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
         replace: 'false',
       },
     ],
-    2,
+    7,
   ),
   bug(
     'address-is-identity',
@@ -35,7 +35,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
       },
       { module: `${MEMBER}/split-brain`, find: 'return isReplaced ||', replace: 'return ' },
     ],
-    24,
+    45,
   ),
   bug(
     'empty-copy-stays',
@@ -48,7 +48,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     'an instance that has left advises a plain lockd init',
     RANDOM,
     [{ module: `${MEMBER}/member`, find: 'await store.writeCluster?.(cluster);', replace: ';' }],
-    19,
+    27,
   ),
   bug('guess-is-final', 'an instance keeps the address that it chose before the network was up', 'boot before DNS', [
     {
@@ -83,7 +83,7 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
     'an instance whose peer port is blocked lets a rollout continue',
     'rollout with blocked peer ports',
     [{ module: `${MEMBER}/controller`, find: 'check?.isReached === false', replace: 'false' }],
-    3,
+    2,
   ),
   bug(
     'stale-answer-trusted',
