@@ -141,7 +141,7 @@ async function deployDuringJob(cwd: string): Promise<number | string | null> {
   await until('the end of listening', async () => (await old.post('/')) === undefined, WAIT_MS);
   order.response.end();
   expect(await ordered).toEqual({ token: expect.any(Number) });
-  // Wait long enough for at least one scheduled run to become due during the shutdown.
+  // Wait long enough for at least one tick to become due during the shutdown.
   await sleep(TICK_MS + 1000);
   expect(old.isRunning).toBe(true);
   job.response.end();

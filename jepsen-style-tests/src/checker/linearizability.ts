@@ -10,7 +10,7 @@ import { type Failure, MAX_FAILURES_KEPT, type Verdict } from './verdict.ts';
  * response, and a lock table that follows the rules below would give the same responses. Each key is checked
  * separately, because linearizability is a local property.
  *
- * The state of a key is the set of owners (lock requests) that hold it. The rules:
+ * The state of a key is the set of owners that hold it. The rules:
  *
  * - `acquire ok` adds the owner. The key must be free, or held by shared owners only (for a shared lock), or have fewer
  *   than `limit` permits in use. An owner is one request, so it is granted a key only once.
@@ -373,8 +373,8 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
   const unanswered: Operation[] = [];
   const converted = new Set<number>();
   /**
-   * For each owner (lock request), the time of the last response that names it. If the owner's own acquire got no
-   * response, the search can forget that acquire after this time.
+   * For each owner, the time of the last response that names it. If the owner's own acquire got no response, the search
+   * can forget that acquire after this time.
    */
   const observedUntilNs = new Map<number, number>();
   let anonymousUntilNs = -Infinity;

@@ -2,8 +2,8 @@ import type { HistoryLine } from '../history/history-line.ts';
 
 /**
  * Shrinks a failing history to a small part that still fails. The search is greedy: it first finds the shortest period
- * before the failure, then removes every owner (lock request) that the failure does not need. All lines that name an
- * owner are removed together, so the remaining lines keep their meaning.
+ * before the failure, then removes every owner that the failure does not need. All lines that name an owner are removed
+ * together, so the remaining lines keep their meaning.
  */
 export function shrinkWindow(
   lines: readonly HistoryLine[],

@@ -1,5 +1,5 @@
 // A preload script (`node --import`). It replaces each `hasWork` condition in a lockd node's main loop with `true`, so
-// that every component runs in every iteration.
+// that every component runs in every turn.
 import { register } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 

@@ -171,8 +171,8 @@ export class SimNode extends Member {
         newClusterId: () => `cluster-${nodeChance.below(1_000_000_000)}`,
         minFreeBytes: 1_000,
         snapshotMinBytes: profile.snapshotMinBytes,
-        // Simulated time does not pass within one iteration of the node's main loop, so a time limit cannot split up a
-        // snapshot. Write one chunk per iteration, so that the state changes while the snapshot is being taken.
+        // Simulated time does not pass within one turn, so a time limit cannot split up a snapshot. Write one chunk per
+        // turn, so that the state changes while the snapshot is being taken.
         snapshotSliceBytes: 1,
         snapshotRatio: profile.snapshotRatio,
         keepLogBytes: 0,

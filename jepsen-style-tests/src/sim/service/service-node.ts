@@ -148,8 +148,8 @@ export class ServiceNode extends Member {
           // The lockd version with feature level 1 can only begin its log at index 1.
           firstIndex: this.#level < 2 ? undefined : this.#context.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
-          // Simulated time does not pass within one iteration of the node's main loop, so a time limit cannot split up
-          // a snapshot. Write one chunk per iteration, so that the state changes while the snapshot is being taken.
+          // Simulated time does not pass within one turn, so a time limit cannot split up a snapshot. Write one chunk
+          // per turn, so that the state changes while the snapshot is being taken.
           snapshotSliceBytes: 1,
           snapshotRatio: 1,
           keepLogBytes: 0,

@@ -261,7 +261,7 @@ export class Acquiring {
   }
 }
 
-/** Returns the request IDs (handles) of the held locks, without duplicates. */
+/** Returns the handles of the held locks, without duplicates. */
 function handlesOf(holds: readonly Hold[]): readonly number[] {
   return [...new Set(holds.map(({ handle }) => handle))];
 }

@@ -16,8 +16,8 @@ export interface ScheduleOptions {
    */
   readonly timeZone?: string | undefined;
   /**
-   * How late the most recent scheduled run (tick) may still start if no application instance could run it on time, up
-   * to 366 days. A delay of up to 5 seconds counts as on time. A tick that has started is resumed however late it is.
+   * How late the most recent tick may still start if no application instance could run it on time, up to 366 days. A
+   * delay of up to 5 seconds counts as on time. A tick that has started is resumed however late it is.
    *
    * @defaultValue `'1h'`
    */
@@ -31,10 +31,9 @@ export interface ScheduleOptions {
    */
   readonly maxHold?: Duration | undefined;
   /**
-   * Called on one application instance when a scheduled run (a tick) fails, or with LOCKD_WAIT_TIMEOUT when a tick is
-   * missed because it is later than `catchUp` allows. Also called on each instance that cannot request the schedule's
-   * lock, for example because it lacks access rights; that instance keeps trying. An unreachable cluster is not
-   * reported.
+   * Called on one application instance when a tick fails, or with LOCKD_WAIT_TIMEOUT when a tick is missed because it
+   * is later than `catchUp` allows. Also called on each instance that cannot request the schedule's lock, for example
+   * because it lacks access rights; that instance keeps trying. An unreachable cluster is not reported.
    *
    * @defaultValue emits a process warning
    */
@@ -49,9 +48,7 @@ export type Tick = HeldLock & { readonly scheduledAt: Date };
 /** The result of `schedule`. */
 export interface ScheduledJob {
   readonly name: string;
-  /**
-   * The time of the next scheduled run. Undefined once the schedule is stopped or replaced, or the client is closed.
-   */
+  /** The time of the next tick. Undefined once the schedule is stopped or replaced, or the client is closed. */
   readonly next: Date | undefined;
   /**
    * Stops the schedule on this client; other instances keep running it. Resolves when a tick that runs here has ended,

@@ -473,7 +473,7 @@ export class CallPipeline {
 
   /**
    * Fails the calls that need a higher cluster level. Called when the level first becomes known, and when it may have
-   * dropped because the client switched to a recovered (successor) cluster.
+   * dropped because the client switched to a successor cluster.
    */
   failUnsupported(): void {
     this.#failWhere(({ policy }) => this.levelError(policy.feature));

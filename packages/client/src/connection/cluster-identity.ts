@@ -51,7 +51,7 @@ export class ClusterIdentity {
 
   /**
    * The error message if the cluster's log was rolled back, or undefined. The client then rejects that cluster ID for
-   * good, because a rolled-back log soon grows past the lost index. It accepts only a recovered (successor) cluster.
+   * good, because a rolled-back log soon grows past the lost index. It accepts only a successor cluster.
    */
   get rollback(): string | undefined {
     if (this.#lostIndex === undefined) return undefined;

@@ -80,8 +80,7 @@ const MAX_DIALS = 3;
 const MAX_HOPS = 4;
 
 /**
- * Maintains the active connection (the link): to the leader if it is reachable, otherwise to a follower that forwards
- * requests.
+ * Maintains the active link: to the leader if it is reachable, otherwise to a follower that forwards requests.
  *
  * The connector never depends on a single node. If a dial is slow, it also dials another node. If the link's node is
  * silent or has no leader, it probes other nodes on separate connections. A probe that reaches the leader becomes the

@@ -577,7 +577,7 @@ export class ClientCore implements RequestHost {
     this.#opening?.resolve();
     this.#opening = undefined;
     this.#cancelConnectWarning?.();
-    // The session may be the first one in a recovered (successor) cluster, whose level may be lower.
+    // The session may be the first one in a successor cluster, whose level may be lower.
     if (this.isReady) this.#failUnsupported();
     this.clusterIdCheck?.sessionOpened(now);
     this.#checkReady();

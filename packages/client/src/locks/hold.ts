@@ -477,7 +477,7 @@ export class Hold implements Deadline {
     this.#abort('client-closed');
   }
 
-  /** Called when a scheduled run reaches its `maxHold`. Aborts the signal, but the lock stays held. */
+  /** Called when a tick reaches its `maxHold`. Aborts the signal, but the lock stays held. */
   overrun(): void {
     this.#isOverrun = true;
     this.#abort('max-hold');

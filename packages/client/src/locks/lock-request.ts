@@ -235,8 +235,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   /**
-   * Returns the original acquire of the lock that the request with this ID (handle) holds, or undefined if that lock
-   * has ended.
+   * Returns the original acquire of the lock that the request with this handle holds, or undefined if that lock has
+   * ended.
    */
   #rootOf(handle: number): Hold | undefined {
     const holder = this.session.requests.get(handle);

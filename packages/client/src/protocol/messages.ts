@@ -186,16 +186,15 @@ export interface AcquireOptions {
    */
   readonly metadata?: Readonly<Record<string, string>>;
   /**
-   * For a re-entrant acquire: handles (request IDs) of this session. If one of them holds the name, the request shares
-   * that lock. The server does not enforce the `leaseMs` or `maxHoldMs` of a re-entrant acquire: the client releases
-   * it.
+   * For a re-entrant acquire: handles of this session. If one of them holds the name, the request shares that lock. The
+   * server does not enforce the `leaseMs` or `maxHoldMs` of a re-entrant acquire: the client releases it.
    *
    * From cluster level 2, the longer `minHoldMs` and `lockDelayMs` of the acquires apply, and other shared requests are
    * granted once only shared re-entrant acquires are left.
    */
   readonly reenter?: readonly number[];
   /**
-   * The handles (request IDs) of the locks that the caller holds. A request that would wait for one of them fails with
+   * The handles of the locks that the caller holds. A request that would wait for one of them fails with
    * LOCKD_SELF_DEADLOCK. The server also uses them to detect deadlocks between callers.
    */
   readonly holding?: readonly number[];
@@ -589,8 +588,8 @@ export interface HolderInfo {
    */
   readonly isKeyed?: boolean;
   /**
-   * For a keyed lock (one that belongs to a secret key and a lease), the milliseconds until it expires. The value may
-   * be a few seconds too high. Absent if the lock has no expiry. Errors never include this field.
+   * For a keyed lock, the milliseconds until it expires. The value may be a few seconds too high. Absent if the lock
+   * has no expiry. Errors never include this field.
    */
   readonly restMs?: number;
 }
@@ -688,10 +687,7 @@ export interface ReservationInfo {
   readonly token: number;
   /** Milliseconds until the reservation ends. The value may be a few seconds too low. */
   readonly restMs: number;
-  /**
-   * Whether this reservation replaces a keyed lock (one that belongs to a secret key and a lease) that was held before
-   * a disaster recovery.
-   */
+  /** Whether this reservation replaces a keyed lock that was held before a disaster recovery. */
   readonly isRecovered?: boolean;
   /**
    * Whether the reservation lasts until `unreserve` removes it. This happens after a disaster recovery, if the name
@@ -747,7 +743,7 @@ export interface SemaphoreInfo {
    * Which party set the semaphore limit that currently applies. Absent if that is a holder other than the first 1,000.
    */
   readonly limitFrom?: 'holder' | 'waiter' | 'reservation' | 'setLimit';
-  /** The session and the request ID (handle) of the holder or waiter that sets the limit. */
+  /** The session and the handle of the holder or waiter that sets the limit. */
   readonly session?: number;
   readonly handle?: number;
 }
@@ -879,7 +875,7 @@ export interface NodeStatus {
   readonly version?: string | undefined;
   /** The current cluster level: the feature and data format version that all members have agreed on. */
   readonly level?: number | undefined;
-  /** The highest cluster level (feature and data format version) that this node supports. */
+  /** The highest cluster level that this node supports. */
   readonly latestLevel?: number | undefined;
   /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
   readonly isReady?: boolean | undefined;

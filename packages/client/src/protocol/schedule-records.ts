@@ -17,7 +17,7 @@
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import type { NameInfo } from './messages.ts';
 
-/** One attempt to run a schedule's job for one scheduled time (tick). Times are milliseconds since the Unix epoch. */
+/** One attempt to run a schedule's job for one tick. Times are milliseconds since the Unix epoch. */
 export interface TickRun {
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
@@ -34,7 +34,7 @@ export type TickRecord =
   | { readonly type: 'finished' | 'failed' | 'crashed' }
   | { readonly type: 'skipped' | 'missed'; readonly next?: number | undefined };
 
-/** The recorded state of one scheduled time (tick) of a schedule. Times are milliseconds since the Unix epoch. */
+/** The recorded state of one tick of a schedule. Times are milliseconds since the Unix epoch. */
 export interface TickInfo {
   readonly scheduledAt: number;
   /**
@@ -57,8 +57,8 @@ const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|fai
 const RUN = /^(?: attempt=(\d+))?(?: next=(\S+))?(?: pid=(\d+))?(?: host=(.*))?/s;
 
 /**
- * The most records that one scheduled run writes: its start, a failure or interruption, its end, and a later run that
- * it caused to be skipped.
+ * The most records that one tick writes: its start, a failure or interruption, its end, and a later run that it caused
+ * to be skipped.
  */
 export const RECORDS_PER_RUN = 4;
 
@@ -86,8 +86,8 @@ export function tickKey(scheduledAt: number, record: TickRecord): string {
 }
 
 /**
- * Parses a lock's job records into the states of its scheduled runs, latest first. Keys that are not in a schedule's
- * format are ignored.
+ * Parses a lock's job records into the states of its ticks, latest first. Keys that are not in a schedule's format are
+ * ignored.
  */
 export function ticksOf(info: Pick<NameInfo, 'completions' | 'completionCount'>): TickInfo[] {
   const { completions = [], completionCount = 0 } = info;

@@ -109,9 +109,7 @@ export class LeaseRenewer {
     return this.#unansweredSince !== undefined && elapsedMs(this.#unansweredSince, now) >= this.#intervalMs / 3;
   }
 
-  /**
-   * Records that a renewal is being sent, and returns its sequence number (stamp), which the acknowledgement repeats.
-   */
+  /** Records that a renewal is being sent, and returns its stamp, which the acknowledgement repeats. */
   renew(now: Instant): number {
     const stamp = ++this.#stamp;
     this.#lastSentAt = now;
@@ -121,10 +119,7 @@ export class LeaseRenewer {
     return stamp;
   }
 
-  /**
-   * Handles the acknowledgement of the renewal with this sequence number (stamp). An older or unknown one changes
-   * nothing.
-   */
+  /** Handles the acknowledgement of the renewal with this stamp. An older or unknown one changes nothing. */
   acknowledged(stamp: number, hasGrace: boolean): void {
     const sentAt = this.#sent.get(stamp);
     if (sentAt === undefined) return;

@@ -11,9 +11,7 @@ const MAX_TEXT_LENGTH = 100;
 /** A cache of the cron pattern that was used last. Only one is kept, because a parsed pattern takes 86 kB. */
 let parsed: { readonly source: string; readonly cron: Cron } | undefined;
 
-/**
- * Computes the scheduled times (ticks) of a cron pattern in a time zone. Times are milliseconds since the Unix epoch.
- */
+/** Computes the ticks of a cron pattern in a time zone. Times are milliseconds since the Unix epoch. */
 export class CronTimes {
   readonly #pattern: string;
   readonly #timeZone: string;

@@ -65,7 +65,7 @@ export class Autopilot {
     return nowMs >= this.#nextCheckMs;
   }
 
-  /** Proposes the next membership change, if one is due. Called after each iteration of the node's main loop. */
+  /** Proposes the next membership change, if one is due. Called after each turn. */
   tick(): void {
     const { clock, driver } = this.#dependencies;
     const nowMs = clock.nowMs();

@@ -1,9 +1,7 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { ASK_LEADER, type Cluster, type Operation, refused, type Step } from './admin-operation.ts';
 
-/**
- * The operation of `lockd finish-upgrade`: raises the cluster (feature) level to the highest that all members support.
- */
+/** The operation of `lockd finish-upgrade`: raises the cluster level to the highest that all members support. */
 export class FinishUpgrade implements Operation {
   readonly #cluster: Cluster;
   #target: number | undefined;

@@ -7,8 +7,8 @@ import type { Logger } from '../support/log.ts';
 import type { Proposer } from '../support/proposer.ts';
 
 /**
- * The cluster (feature) level rises automatically this long after the last member was upgraded. Until then, the cluster
- * can be rolled back to the earlier version.
+ * The cluster level rises automatically this long after the last member was upgraded. Until then, the cluster can be
+ * rolled back to the earlier version.
  */
 const DELAY_MS = 24 * 3600 * 1000;
 const CHECK_INTERVAL_MS = 1000;
@@ -46,9 +46,9 @@ export interface UpgradeBlocker {
 }
 
 /**
- * Raises the cluster (feature) level, on the leader. In a new cluster this happens at once. In an upgraded cluster it
- * happens a day after the last member was upgraded, or when an operator asks for it. Every member must be connected and
- * support the new level.
+ * Raises the cluster level, on the leader. In a new cluster this happens at once. In an upgraded cluster it happens a
+ * day after the last member was upgraded, or when an operator asks for it. Every member must be connected and support
+ * the new level.
  */
 export class LevelKeeper {
   readonly #dependencies: LevelKeeperDependencies;
@@ -68,7 +68,7 @@ export class LevelKeeper {
     return Math.max(table.level, driver.formatInUse());
   }
 
-  /** The current cluster (feature) level. */
+  /** The current cluster level. */
   get current(): number {
     return this.#dependencies.table.level;
   }
@@ -97,8 +97,8 @@ export class LevelKeeper {
   }
 
   /**
-   * Raises the cluster level if that is due. Called after each iteration of the node's main loop, but checks only about
-   * once a second, unless client commands are waiting for the new level.
+   * Raises the cluster level if that is due. Called after each turn, but checks only about once a second, unless client
+   * commands are waiting for the new level.
    */
   tick(): void {
     const { clock, own } = this.#dependencies;

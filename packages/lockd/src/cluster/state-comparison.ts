@@ -15,7 +15,7 @@ const INTERVAL_MS = 3600 * 1000;
  */
 const SLICE_RECORDS = 300;
 const PAUSE_MS = 5;
-/** The cluster (feature) level that introduced the log command `compareState`. */
+/** The cluster level that introduced the log command `compareState`. */
 const LEVEL = 2;
 
 export interface StateComparisonDependencies {
@@ -77,7 +77,7 @@ export class StateComparison {
     return isReadyLeader ? nowMs >= (this.#nextMs ?? nowMs) : this.#nextMs !== undefined;
   }
 
-  /** Begins or continues a comparison if one is due. Called after each iteration of the node's main loop. */
+  /** Begins or continues a comparison if one is due. Called after each turn. */
   tick(): void {
     this.#propose();
     if (this.#isTimed || this.#dependencies.table.sum === undefined) return;

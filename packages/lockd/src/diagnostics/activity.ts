@@ -72,7 +72,7 @@ export class Activity implements LockObserver {
     if (status.role === 'leader' && status.isReady) this.times.isLive = true;
   }
 
-  /** Call this at the end of each iteration of the node's main loop. */
+  /** Call this at the end of each turn. */
   tick(reads: Reads, isDiskFull: boolean, nowMs: number): void {
     this.#checkForPause(nowMs);
     if (!this.times.isLive && !this.#isProbing && this.#status?.leader !== undefined) this.#probe(reads, nowMs);

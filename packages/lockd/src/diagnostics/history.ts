@@ -284,8 +284,8 @@ export class History {
   }
 
   /**
-   * Writes pending lines when they are due. Call this at the end of each main loop iteration. A node that has caught up
-   * has seen every event older than `lagMs`.
+   * Writes pending lines when they are due. Call this at the end of each turn. A node that has caught up has seen every
+   * event older than `lagMs`.
    */
   tick(nowMs: number, lagMs: number, isDiskFull: boolean): void {
     const { clock, times, store } = this.#dependencies;

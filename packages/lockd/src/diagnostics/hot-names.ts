@@ -34,10 +34,7 @@ const QUEUES_PER_LENGTH = 500;
  * prefix, and is multiplied by this number to represent the skipped queues.
  */
 const SHORT_QUEUE_WEIGHT = 61;
-/**
- * Maximum number of standbys (waiters without a timeout) that a report skips at each end of a queue, to find the age of
- * the other waiters.
- */
+/** Maximum number of standbys that a report skips at each end of a queue, to find the age of the other waiters. */
 const STANDBYS_PASSED = 16;
 /** Number of name hashes that `RecentNames` keeps. Must be a power of two. */
 const RECENT_NAMES = 16_384;
@@ -206,8 +203,8 @@ function nameCountOf({ extra }: LockRequest): number {
 }
 
 /**
- * Returns the first waiter from one end of a queue, skipping standbys (waiters without a timeout). Returns undefined if
- * there is none within `STANDBYS_PASSED` places.
+ * Returns the first waiter from one end of a queue, skipping standbys. Returns undefined if there is none within
+ * `STANDBYS_PASSED` places.
  */
 function endOf(queue: WaitQueue, end: 'head' | 'tail'): LockRequest | undefined {
   let waiter = queue[end];

@@ -11,10 +11,7 @@ export interface ConnectionEvents {
    * back with `defer`.
    */
   onFrame(connection: Connection, messages: RawMessage[], from?: number): void;
-  /**
-   * Called when the connection has messages to send. The gateway must call `flush` at the end of the main loop
-   * iteration.
-   */
+  /** Called when the connection has messages to send. The gateway must call `flush` at the end of the turn. */
   onOutgoing(connection: Connection): void;
   /** The connection has ended. No other call follows. */
   onClosed(connection: Connection): void;

@@ -106,7 +106,7 @@ export interface GatewayDependencies {
 
 /**
  * Manages the client connections of a node. Passes their requests to the dispatcher, and sends each client its
- * responses in one frame per main loop iteration.
+ * responses in one frame per turn.
  */
 export class Gateway {
   /** Tracks the sessions that are attached to this node. The lock table reports session events to it. */
@@ -134,10 +134,7 @@ export class Gateway {
   readonly #requests: Counter;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
-  /**
-   * Closed connections whose sessions are not detached yet, and the number of sessions detached in this main loop
-   * iteration.
-   */
+  /** Closed connections whose sessions are not detached yet, and the number of sessions detached in this turn. */
   readonly #closed = new Set<Connection>();
   #detachedInTurn = 0;
   #isStopping = false;
@@ -386,10 +383,7 @@ export class Gateway {
     this.#reads.onReadsConfirmed(round);
   }
 
-  /**
-   * The first step of a main loop iteration: passes the clients' new requests to this node's Raft, or forwards them to
-   * the leader.
-   */
+  /** The first step of a turn: passes the clients' new requests to this node's Raft, or forwards them to the leader. */
   propose(): void {
     if (this.keyed.hasWork) this.keyed.send();
     if (this.route.hasWork) this.route.flush();
@@ -397,10 +391,7 @@ export class Gateway {
     if (this.#reads.hasWork) this.#reads.send();
   }
 
-  /**
-   * Called in each main loop iteration after committed entries are applied. Sends each client its responses in one
-   * frame.
-   */
+  /** Called in each turn after committed entries are applied. Sends each client its responses in one frame. */
   answer(): void {
     this.route.onTurnEnd();
     this.memory.onApplied();
@@ -621,8 +612,8 @@ export class Gateway {
   }
 
   /**
-   * Detaches the sessions of closed connections, a bounded number per main loop iteration, because a network failure
-   * closes all connections at once. The delay is safe: it equals detecting the close later.
+   * Detaches the sessions of closed connections, a bounded number per turn, because a network failure closes all
+   * connections at once. The delay is safe: it equals detecting the close later.
    */
   #detachSome(): void {
     for (const connection of this.#closed) {

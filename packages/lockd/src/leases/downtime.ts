@@ -90,8 +90,7 @@ export class Downtime {
   #isRecorded = false;
   #isFailureLogged = false;
   /**
-   * Index of the last entry that this class has proposed. Raft's `lastIndex` includes it only after the current main
-   * loop iteration.
+   * Index of the last entry that this class has proposed. Raft's `lastIndex` includes it only after the current turn.
    */
   #proposedIndex = 0;
   /** Whether to check if a snapshot is needed, once the log is applied up to `#proposedIndex`. */

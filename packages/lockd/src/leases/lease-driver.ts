@@ -63,7 +63,7 @@ export class LeaseDriver {
     this.arm();
   }
 
-  /** Sets the timer for the next deadline. Call this at the end of each main loop iteration. */
+  /** Sets the timer for the next deadline. Call this at the end of each turn. */
   arm(): void {
     const { leases, clock, turns } = this.#dependencies;
     const nextMs = leases.nextDeadlineMs();
@@ -90,7 +90,7 @@ export class LeaseDriver {
 
   /**
    * Proposes the expiries that were due when the timer fired. Later deadlines are left alone, because their renewals
-   * may still be unread in a socket. Call this at the start of each main loop iteration.
+   * may still be unread in a socket. Call this at the start of each turn.
    */
   proposeExpiries(): void {
     const firedAtMs = this.#firedAtMs;

@@ -52,8 +52,8 @@ interface HeapSummary {
  *
  * Deadlines are started, renewals acknowledged and expiries proposed only between `becameReady` and `lostLeadership`.
  * Before each call of `due`, the node must have read everything that arrived before `nowMs`, because renewals that
- * waited in its sockets still count. The node must propose what `due` returns in the same main loop iteration, to its
- * own Raft, and never forward or keep it.
+ * waited in its sockets still count. The node must propose what `due` returns in the same turn, to its own Raft, and
+ * never forward or keep it.
  */
 export class LeaseManager {
   readonly heldBackRenewals: Counter;
@@ -386,8 +386,7 @@ export class LeaseManager {
   }
 
   /**
-   * Returns the commands for the deadlines that are due. The caller must propose them to its own Raft in the same main
-   * loop iteration.
+   * Returns the commands for the deadlines that are due. The caller must propose them to its own Raft in the same turn.
    */
   due(nowMs: number): Proposal[] {
     const table = this.#table;

@@ -170,7 +170,7 @@ function latchWaitersOf(state: TableState, name: string, wallMs: number, work: R
   return { latchWaiters, latchWaiterCount: waiters.size };
 }
 
-/** Returns the failure record of a scheduled run, followed by the earlier records of that run, which name the hosts. */
+/** Returns the failure record of a tick, followed by the earlier records of that run, which name the hosts. */
 function recordsUpTo(failure: Completion): Completion[] {
   const tick = failure.key.slice(0, failure.key.lastIndexOf(' ') + 1);
   const records: Completion[] = [];

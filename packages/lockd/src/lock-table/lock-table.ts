@@ -528,8 +528,7 @@ export class LockTable {
   }
 
   /**
-   * Returns a name's latest job completion records, failed scheduled runs and latch. Returns an empty object if there
-   * are none.
+   * Returns a name's latest job completion records, failed ticks and latch. Returns an empty object if there are none.
    */
   inspectJobs(name: string, wallMs: number, work: ReadWork = { steps: 0 }): JobsInfo {
     return inspectJobs(this.#state, name, wallMs, work);

@@ -77,14 +77,14 @@ export class RaftTimings implements DriverObserver {
     this.#committed = lastIndex;
   }
 
-  /** Returns the start time of a main loop iteration, for `endTurn`. Returns 0 unless this node is the leader. */
+  /** Returns the start time of a turn, for `endTurn`. Returns 0 unless this node is the leader. */
   beginTurn(): number {
     return this.#isLeader ? preciseMs(this.#clock) : 0;
   }
 
   /**
-   * Records commit latencies. Call it after each iteration of the driver's main loop, and before `onStatus`. `beganMs`
-   * is the start of the iteration, so the latencies exclude the time to apply entries.
+   * Records commit latencies. Call it after each turn, and before `onStatus`. `beganMs` is the start of the turn, so
+   * the latencies exclude the time to apply entries.
    */
   endTurn(driver: { status(): RaftStatus }, beganMs: number): void {
     if (!this.#isLeader) return;

@@ -39,7 +39,7 @@ export class DeadlockDetector {
     return this.#search !== undefined || (nowMs >= this.#nextMs && this.#dependencies.table.mayDeadlock);
   }
 
-  /** Begins a search if one is due, and runs one slice of it. Call this at the end of each main loop iteration. */
+  /** Begins a search if one is due, and runs one slice of it. Call this at the end of each turn. */
   tick(): void {
     const { clock, driver, log, turns } = this.#dependencies;
     this.#search ??= this.#beginSearch();

@@ -86,8 +86,8 @@ export interface ServiceEnvironment {
   /** Process id to report in the status. */
   readonly pid: number;
   /**
-   * Returns the wall-clock time at which the node first ran a version that supports its current cluster (feature)
-   * level. Default: now.
+   * Returns the wall-clock time at which the node first ran a version that supports its current cluster level. Default:
+   * now.
    */
   readonly upgradedSince?: (start: number) => Promise<number>;
   /**

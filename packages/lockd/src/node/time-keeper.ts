@@ -35,7 +35,7 @@ export class TimeKeeper {
     return this.#dependencies.table.lacksTimeNote !== (this.#overdueMs !== undefined);
   }
 
-  /** Proposes a timestamp if one is due. Call this at the end of each main loop iteration. */
+  /** Proposes a timestamp if one is due. Call this at the end of each turn. */
   tick(): void {
     const { clock, table, driver } = this.#dependencies;
     this.#overdueMs = table.lacksTimeNote ? (this.#overdueMs ?? clock.nowMs() + INTERVAL_MS) : undefined;

@@ -35,13 +35,13 @@ export function turn(node: NodeParts): void {
   if (status !== undefined) followLeader(node, status);
   if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled);
 
-  // Send to clients: renewals and reads that a heartbeat round has confirmed, and this iteration's responses.
+  // Send to clients: renewals and reads that a heartbeat round has confirmed, and this turn's responses.
   downtime?.beforeAnswers();
   if (confirmed !== undefined) gateway.onReadsConfirmed(confirmed);
   gateway.answer();
 
-  // Run the leader's periodic tasks, which propose entries for the next iteration. First disconnect peers whose version
-  // is too old to read those entries.
+  // Run the leader's periodic tasks, which propose entries for the next turn. First disconnect peers whose version is
+  // too old to read those entries.
   const { levels, autopilot, comparison, timeKeeper, deadlocks } = node;
   transport.requireLevel(levels.requiredLevel);
   const nowMs = node.environment.clock.nowMs();

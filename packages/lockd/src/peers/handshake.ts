@@ -232,7 +232,7 @@ export function otherClusterOf(own: PeerIdentity, { clusterId }: PeerIdentity): 
  */
 export function refusalOf(
   own: Pick<PeerHello, 'name' | 'bootstrapHash' | 'identity'> & {
-    /** The current cluster level (feature version). A peer that does not support it is refused. */
+    /** The current cluster level. A peer that does not support it is refused. */
     readonly requiredLevel: number;
   },
   theirs: PeerHello,

@@ -17,7 +17,7 @@ export interface ConnectionContext {
 }
 
 /**
- * Maintains the connection (link) to one peer, and reconnects until `stop` is called.
+ * Maintains the link to one peer, and reconnects until `stop` is called.
  *
  * If a link closes unexpectedly, both sides dial at once: the side responsible for dialing opens a new link, and the
  * other side only probes whether the peer is running. If there is no answer in time, the peer is probably down, and

@@ -38,8 +38,8 @@ export interface SeenCopy {
 const RIVAL_POLL_MS = 50;
 
 /**
- * Manages the connections (links) to all peers, including handshakes and refusals. Each pair of nodes has one
- * connection, which the node whose name sorts first dials.
+ * Manages the links to all peers, including handshakes and refusals. Each pair of nodes has one connection, which the
+ * node whose name sorts first dials.
  */
 export class PeerLinks {
   readonly #options: PeerTransportOptions;

@@ -53,9 +53,8 @@ interface Outbox {
 /**
  * Sends and receives messages over the peer connections, which `PeerLinks` opens.
  *
- * Queued messages are sent as one frame per peer, at `flush` or at the end of the main loop's iteration. Votes,
- * heartbeats and responses overtake bulk messages (entries and snapshots), which stay queued until the socket has room
- * (PEER_LIMITS).
+ * Queued messages are sent as one frame per peer, at `flush` or at the end of the turn. Votes, heartbeats and responses
+ * overtake bulk messages (entries and snapshots), which stay queued until the socket has room (PEER_LIMITS).
  */
 export class PeerTransport implements Transport, AppSender {
   readonly #framesSent: Counter;
@@ -69,7 +68,7 @@ export class PeerTransport implements Transport, AppSender {
   readonly #roundTrips = new Map<NodeId, Histogram>();
   #dependencies: TransportDependencies | undefined;
   #dirty: Outbox[] = [];
-  /** The cluster level (feature version) that the connected peers were last checked to support. */
+  /** The cluster level that the connected peers were last checked to support. */
   #level = FIRST_LEVEL;
 
   constructor(options: PeerTransportOptions) {
@@ -169,9 +168,7 @@ export class PeerTransport implements Transport, AppSender {
     return this.#links.helloOf(peer)?.software;
   }
 
-  /**
-   * Disconnects all peers that do not support the cluster level, if it has changed. Call it in every loop iteration.
-   */
+  /** Disconnects all peers that do not support the cluster level, if it has changed. Call it in every turn. */
   requireLevel(level: number): void {
     if (level === this.#level) return;
     this.#level = level;
@@ -241,10 +238,7 @@ export class PeerTransport implements Transport, AppSender {
     return this.#queueBulk(to, encodeApp(payload), byteLength);
   }
 
-  /**
-   * Sends the queued messages, as one frame per peer. Called at the end of each main loop iteration, and before each
-   * log write.
-   */
+  /** Sends the queued messages, as one frame per peer. Called at the end of each turn, and before each log write. */
   flush(): void {
     if (this.#dirty.length === 0) return;
     const dirty = this.#dirty;

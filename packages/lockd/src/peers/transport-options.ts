@@ -63,7 +63,7 @@ export interface TransportDependencies {
   readonly isDiskFull?: () => boolean;
   /** Returns this node's encoded `HealthReport`. It is called a few times a second for each peer, and sent if it has changed. */
   readonly health?: () => string;
-  /** Returns the current cluster level (feature version). A peer that does not support it is refused. */
+  /** Returns the current cluster level. A peer that does not support it is refused. */
   readonly requiredLevel: () => number;
   /** Returns the facts that decide which of two conflicting clusters stops. Sent to every peer. */
   readonly standing?: () => Standing | undefined;

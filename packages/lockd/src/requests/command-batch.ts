@@ -10,7 +10,7 @@ export interface CommandOwner {
   notProposed(tag: number, reason: 'no-leader' | 'invalid'): void;
 }
 
-/** Commands of one main loop iteration, encoded for `propose` or for forwarding to the leader. */
+/** Commands of one turn, encoded for `propose` or for forwarding to the leader. */
 export interface TakenBatch {
   readonly bytes: Uint8Array;
   readonly ends: Uint32Array;

@@ -91,7 +91,7 @@ export class CommandRoute {
     return this.#isLeader ? this.#dependencies.self : this.#leader;
   }
 
-  /** Queues a command until `flush`, which runs at the start of the next main loop iteration. */
+  /** Queues a command until `flush`, which runs at the start of the next turn. */
   add(command: Command, owner: CommandOwner | undefined, tag: number): void {
     this.#batch.add(command, owner, tag);
     // Flush at the size limit: Raft would refuse a larger batch, and it would exceed the peer frame limit.
@@ -144,7 +144,7 @@ export class CommandRoute {
     this.#dependencies.turns.wake();
   }
 
-  /** Retries the buffered commands at the end of a main loop iteration, when Raft may accept proposals again. */
+  /** Retries the buffered commands at the end of a turn, when Raft may accept proposals again. */
   onTurnEnd(): void {
     if (this.#waiting.length > 0) this.#drain();
   }

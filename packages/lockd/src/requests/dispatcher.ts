@@ -184,7 +184,7 @@ export class Dispatcher {
     return false;
   }
 
-  /** Recomputes whether new acquires are refused. Call this in each main loop iteration, after entries are applied. */
+  /** Recomputes whether new acquires are refused. Call this in each turn, after entries are applied. */
   updateOverload(): void {
     const { driver, route, self, quotas, records } = this.#dependencies;
     quotas.onApplied();

@@ -123,8 +123,8 @@ export class KeyedRequests {
   /** Waiting acquires, by the ID of their keyed lock. Repeated requests with the same key are in the same set. */
   readonly #byLock = new Map<number, Set<Pending>>();
   /**
-   * Requests to propose again in the next main loop iteration. They are deferred because the lock table and
-   * `CommandRoute` must not be called from their own callbacks.
+   * Requests to propose again in the next turn. They are deferred because the lock table and `CommandRoute` must not be
+   * called from their own callbacks.
    */
   readonly #due = new Set<Pending>();
   /** Connections whose client has sent a FIN (see `inputEnded`). */
@@ -279,7 +279,7 @@ export class KeyedRequests {
     return this.#due.size > 0;
   }
 
-  /** Proposes the requests that are due for a retry. Called at the start of each main loop iteration. */
+  /** Proposes the requests that are due for a retry. Called at the start of each turn. */
   send(): void {
     const { clock, route } = this.#dependencies;
     // Without a leader the command would be buffered, and its remaining wait time would be outdated when applied.

@@ -17,9 +17,9 @@ export const GATEWAY_LIMITS = {
   maxClientTokens: 100,
   /** Maximum bytes in the write buffer of a client's socket. Beyond this the connection is closed. */
   maxBufferedBytes: 16_777_216,
-  /** Maximum time spent on the messages of one frame per main loop iteration. The rest wait for the next iteration. */
+  /** Maximum time spent on the messages of one frame per turn. The rest wait for the next turn. */
   maxFrameMs: 10,
-  /** Maximum number of sessions of closed connections that are detached per main loop iteration. */
+  /** Maximum number of sessions of closed connections that are detached per turn. */
   maxDetachesPerTurn: 2000,
   /** Maximum number of messages in one outgoing frame. */
   maxMessagesPerFrame: 8192,
@@ -53,8 +53,8 @@ export const GATEWAY_LIMITS = {
    */
   maxPipelinedRequests: 32,
   /**
-   * Work budget for reads per main loop iteration, measured in response rows. Entries that a read only scans count too,
-   * and one slice of a `list` uses the whole budget.
+   * Work budget for reads per turn, measured in response rows. Entries that a read only scans count too, and one slice
+   * of a `list` uses the whole budget.
    */
   maxRowsPerTurn: 1000,
   /**

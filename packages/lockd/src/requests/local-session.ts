@@ -30,10 +30,7 @@ export class LocalSession implements CommandOwner {
   readonly attachId: number;
   /** Whether the attach is applied. */
   isAttached = false;
-  /**
-   * The epochs (attachment numbers) of this connection's earlier attach requests that are still unanswered, and so may
-   * still be applied.
-   */
+  /** The epochs of this connection's earlier attach requests that are still unanswered, and so may still be applied. */
   earlier: readonly number[] = [];
   /** Whether the client was asked to reattach. If so, its operations are ignored until it has done so. */
   isStale = false;

@@ -184,7 +184,7 @@ export class Queries {
 
   /**
    * Answers confirmed reads, up to a work budget so that large responses do not delay heartbeats. Returns whether reads
-   * remain. Called at the end of each main loop iteration.
+   * remain. Called at the end of each turn.
    */
   answerSome(): boolean {
     let rows = 0;
@@ -266,8 +266,8 @@ export class Queries {
   }
 
   /**
-   * Answers a `list`. Each slice uses the whole read budget of a main loop iteration, because a `list` scans every
-   * name, however few it returns.
+   * Answers a `list`. Each slice uses the whole read budget of a turn, because a `list` scans every name, however few
+   * it returns.
    */
   *#list(responder: Responder, message: RequestOf<'list'>, schedules: ScheduleQuery | undefined): Answering {
     const { table, clock } = this.#dependencies;

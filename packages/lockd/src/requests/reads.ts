@@ -168,10 +168,7 @@ export class Reads {
     return this.#fresh.length > 0;
   }
 
-  /**
-   * Requests a read index for the reads that have arrived since the last call. Called at the start of each main loop
-   * iteration.
-   */
+  /** Requests a read index for the reads that have arrived since the last call. Called at the start of each turn. */
   send(): void {
     const reads = this.#fresh;
     if (!this.#isDue || reads.length === 0) return;

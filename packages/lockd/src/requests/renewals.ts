@@ -31,8 +31,8 @@ export interface RenewalDependencies {
 /**
  * Routes session renewals to the leader, and their acknowledgements back. The leader's lease manager moves the deadline
  * when a renewal arrives. It acknowledges the renewal when a later round of heartbeats has confirmed that it still
- * leads. Renewals are not in the log, and one round serves all renewals of a main loop iteration. A lost
- * acknowledgement does no harm: the client counts from the last acknowledged renewal.
+ * leads. Renewals are not in the log, and one round serves all renewals of a turn. A lost acknowledgement does no harm:
+ * the client counts from the last acknowledged renewal.
  */
 export class Renewals {
   readonly #dependencies: RenewalDependencies;
@@ -40,7 +40,7 @@ export class Renewals {
   #isReady = false;
   #leader: NodeId | undefined;
   #term = 0;
-  /** Renewals to forward to the leader in this main loop iteration: session, stamp, session, stamp, … */
+  /** Renewals to forward to the leader in this turn: session, stamp, session, stamp, … */
   #forward: number[] = [];
   /**
    * Renewals that followers forwarded after this node was elected, but before it was ready. They are buffered because a
@@ -165,10 +165,7 @@ export class Renewals {
     return this.#isDue;
   }
 
-  /**
-   * Called at the start of each main loop iteration. Asks for a round of heartbeats, or forwards renewals to the
-   * leader.
-   */
+  /** Called at the start of each turn. Asks for a round of heartbeats, or forwards renewals to the leader. */
   send(): void {
     if (!this.#isDue) return;
     this.#isDue = false;

@@ -126,7 +126,7 @@ export class Watches implements ChangeListener {
 
   /**
    * Answers the watches whose lock has changed, up to a work budget so that many watchers do not delay heartbeats.
-   * Returns whether more remain. Called at the end of each main loop iteration.
+   * Returns whether more remain. Called at the end of each turn.
    */
   answerSome(): boolean {
     if (this.#count === 0) return false;

@@ -41,8 +41,7 @@ export class LockStateMachine implements StateMachine {
     for (let index: number = firstIndex; index <= lastIndex; index++) {
       const end = ends[index - firstIndex] as number;
       const kind = bytes[start] as number;
-      // An entry's second byte is the cluster (feature) level that a command requires, or that a format entry switches
-      // to.
+      // An entry's second byte is the cluster level that a command requires, or that a format entry switches to.
       const level = kind === ENTRY_KIND.command || kind === ENTRY_KIND.format ? (bytes[start + 1] ?? 0) : 0;
       if (kind > ENTRY_KIND.format || level > LATEST_LEVEL) {
         this.#unreadable = new LaterLevel(level, `entry ${index} of the log`).message;

@@ -29,7 +29,7 @@ export const RECOVERED = 'the recovery of a keyed lock from a lost cluster';
  */
 export const BREAK_MARK = { command: 'lockd release' } as const;
 
-/** Whether the reservation is the waiting period (break) that follows a forced release. */
+/** Whether the reservation is the break that follows a forced release. */
 export function isBreak({ metadata }: ReservationInfo): boolean {
   return metadata?.['command'] === BREAK_MARK.command;
 }
@@ -38,10 +38,7 @@ export function reservedText({ restMs, isPermanent }: ReservationInfo): string {
   return isPermanent === true ? 'reserved without expiry' : `reserved for ${durationText(restMs)}`;
 }
 
-/**
- * Describes the waiting period (break) after a forced release, in which the lock is not granted. Returns undefined if
- * there is none.
- */
+/** Describes the break after a forced release, in which the lock is not granted. Returns undefined if there is none. */
 export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
   const found = reservations.find(isBreak);
   if (found === undefined) return undefined;
@@ -327,8 +324,8 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   // protect against a former holder that does not know yet that it has lost the lock.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
-    // Warn for every kind of reservation, because below cluster (feature) level 3, the waiting period after a forced
-    // release cannot be told from an ordinary `minHold`.
+    // Warn for every kind of reservation, because below cluster level 3, the waiting period after a forced release
+    // cannot be told from an ordinary `minHold`.
     return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 || info.latchWaiterCount !== undefined ? `Nobody holds ${name}.` : `${name} is free.`;

@@ -21,7 +21,7 @@ export function placeOf({ host, pid }: ScheduleRun | TickReport['runs'][number])
   return typeof pid === 'number' ? `${place} (pid ${pid})` : place;
 }
 
-/** Returns the latest scheduled runs, followed by older failed ones. */
+/** Returns the latest ticks, followed by older failed ones. */
 export function ticksToList({ ticks, failures }: ScheduleReport): TickReport[] {
   return [...ticks, ...failures.filter(({ scheduledAt }) => ticks.every((tick) => tick.scheduledAt !== scheduledAt))];
 }
@@ -33,7 +33,7 @@ export function placesOf({ runs }: TickReport): string {
   return `${last}, after ${earlier.length === 1 ? 'an attempt' : 'attempts'} on ${earlier.toReversed().join(' and ')}`;
 }
 
-/** Returns sentences that say whether and where the latest scheduled run took place, and whether any run has failed. */
+/** Returns sentences that say whether and where the latest tick took place, and whether any run has failed. */
 export function explainSchedule(
   name: string,
   report: ScheduleReport,

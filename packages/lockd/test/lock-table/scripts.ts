@@ -317,8 +317,7 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   },
   {
     weight: 3,
-    // A scheduled run with `skipIfRunning` arrives before or after a job completes, and the completion record is then
-    // reset.
+    // A tick with `skipIfRunning` arrives before or after a job completes, and the completion record is then reset.
     arbitrary: fc
       .tuple(actor, actor, fc.boolean())
       .map(([by, other, isCompleted]): Step[] => [

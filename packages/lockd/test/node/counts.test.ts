@@ -71,10 +71,7 @@ describe('frames and writes per operation, with the clock stopped', () => {
     return connected;
   }
 
-  /**
-   * Returns what `action` adds to the counters of the leader and each follower, and to the number of main loop
-   * iterations.
-   */
+  /** Returns what `action` adds to the counters of the leader and each follower, and to the number of turns. */
   async function counted(
     action: () => Promise<void>,
   ): Promise<{ leader: Counts; followers: Counts[]; endsOfTurns: number }> {
@@ -122,8 +119,8 @@ describe('frames and writes per operation, with the clock stopped', () => {
       expect(follower.log_writes).toBeLessThanOrEqual(operations + 1);
       expect(follower.frames_sent).toBe(0);
     }
-    // The leader needs one main loop iteration for the request and one for the commit. A follower needs one for the
-    // append, and one after its write only if the next append has arrived meanwhile.
+    // The leader needs one turn for the request and one for the commit. A follower needs one for the append, and one
+    // after its write only if the next append has arrived meanwhile.
     expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(5);
   }, 240_000);
 
@@ -174,8 +171,8 @@ describe('frames and writes per operation, with the clock stopped', () => {
 
     const operations = rounds * clients.length * perClient;
     expect(counts.leader.frames_received).toBe(rounds * clients.length);
-    // The responses of one main loop iteration share a frame. Allow two frames per client and test round, because the
-    // leader may read a round's requests in more than one iteration.
+    // The responses of one turn share a frame. Allow two frames per client and test round, because the leader may read
+    // a round's requests in more than one turn.
     expect(counts.leader.frames_sent).toBeLessThanOrEqual(2 * rounds * clients.length);
     // The leader may append one extra entry with a timestamp.
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);

@@ -217,13 +217,11 @@ export class FixtureNode {
     return this.#held === undefined ? this.clock.waitMs : Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * Runs one iteration of the node's main loop: proposes pending commands, applies the whole log, and sends responses.
-   */
+  /** Runs one turn: proposes pending commands, applies the whole log, and sends responses. */
   turn(): void {
     this.clock.endTurn();
-    // This fixture delivers peer messages synchronously, and one that arrives during a main loop iteration schedules no
-    // further iteration. Propose the commands from such messages here.
+    // This fixture delivers peer messages synchronously, and one that arrives during a turn schedules no further turn.
+    // Propose the commands from such messages here.
     this.gateway.propose();
     this.#sink.onApply(0, 0);
     this.#fixture.applyTo(this.table, this.#sink);
@@ -359,7 +357,7 @@ export class GatewayFixture {
     }
   }
 
-  /** Runs enough main loop iterations on every node for all messages to be processed. */
+  /** Runs enough turns on every node for all messages to be processed. */
   turn(): void {
     for (let round = 0; round < 4; round++) for (const node of this.nodes.values()) node.do(() => node.turn());
   }

@@ -18,7 +18,7 @@ const MAGIC = 0x426c;
 const FORMAT = 1;
 const HEADER_BYTES = 44;
 
-/** Returns the bytes that a block (database record) of this many entries needs in addition to their payload. */
+/** Returns the bytes that a block of this many entries needs in addition to their payload. */
 export function blockOverheadBytes(entries: number): number {
   return HEADER_BYTES + 4 * entries + DIGEST_BYTES;
 }
@@ -113,8 +113,8 @@ export function decodeBlock(record: Uint8Array, expectedFirst: number): Block | 
 }
 
 /**
- * Splits entries into blocks (database records). Each block has one term, and at most `maxBytes` unless a single entry
- * is larger. Returns the entries of each block.
+ * Splits entries into blocks. Each block has one term, and at most `maxBytes` unless a single entry is larger. Returns
+ * the entries of each block.
  */
 export function cutIntoBlocks(runs: readonly EntryRun[], maxBytes: number): EntryRun[][] {
   const blocks: EntryRun[][] = [];

@@ -197,8 +197,8 @@ export interface RecoveredBlocks {
 }
 
 /**
- * Reads the log's blocks (database records) in key order, and verifies each block's checksum and its link to the
- * previous block. Keeps only the entries, because a log may have very many small blocks.
+ * Reads the log's blocks in key order, and verifies each block's checksum and its link to the previous block. Keeps
+ * only the entries, because a log may have very many small blocks.
  */
 export class BlockReader {
   readonly #snapshotIndex: LogIndex;

@@ -57,7 +57,7 @@ export class Members {
   readonly #proposed = new Map<NodeId, Term>();
   /**
    * The last configuration whose members all have a registered data directory. Cached, because a leader checks this in
-   * every iteration of its main loop.
+   * every turn.
    */
   #registered: Configuration | undefined;
   #own: Recovered | undefined;

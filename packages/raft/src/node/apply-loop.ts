@@ -4,7 +4,7 @@ import type { RaftNode } from '../core/raft-node.ts';
 import type { Clock } from './clock.ts';
 import type { StateMachine } from './state-machine.ts';
 
-/** Applies committed entries to the state machine, for a bounded time in each iteration of the node's main loop. */
+/** Applies committed entries to the state machine, for a bounded time in each turn. */
 export class ApplyLoop {
   readonly #clock: Clock;
   readonly #stateMachine: StateMachine;

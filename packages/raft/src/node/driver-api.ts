@@ -13,8 +13,8 @@ export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'r
 export const STALL_REPORT_MS = 2000;
 
 /**
- * Callbacks that the driver makes in each turn (an iteration of its main loop), after it has processed the turn's
- * inputs. They must not throw, or call back into `step`.
+ * Callbacks that the driver makes in each turn, after it has processed the turn's inputs. They must not throw, or call
+ * back into `step`.
  */
 export interface DriverEvents {
   /**
@@ -31,13 +31,12 @@ export interface DriverEvents {
   /** The member registry changed, so `instanceOf` and `addressOf` may return different results. */
   onRegistryChanged?(): void;
   /**
-   * Called at the start of every iteration of the driver's main loop. Commands proposed in this callback are stored and
-   * sent in the same iteration. `onTurnEnd` always follows, so outgoing messages can be flushed there.
+   * Called at the start of every turn. Commands proposed in this callback are stored and sent in the same turn.
+   * `onTurnEnd` always follows, so outgoing messages can be flushed there.
    */
   onTurnBegin?(): void;
   /**
-   * Called at the end of every iteration of the driver's main loop: flush frames to clients here. Also called once if
-   * the storage fails between iterations.
+   * Called at the end of every turn: flush frames to clients here. Also called once if the storage fails between turns.
    */
   onTurnEnd(): void;
 }
@@ -93,7 +92,7 @@ export interface RaftDriver {
   progressOf(node: NodeId): MemberProgress | undefined;
   /** Whether the active configuration can no longer be rolled back. Only then may removed members be shut down. */
   isConfigurationConfirmed(): boolean;
-  /** Schedules an iteration of the driver's main loop. Call it after changing state that `onTurnEnd` must process. */
+  /** Schedules a turn. Call it after changing state that `onTurnEnd` must process. */
   wake(): void;
   /** Age of the log write in flight, in milliseconds. 0 if there is none. */
   readonly pendingWriteMs: number;

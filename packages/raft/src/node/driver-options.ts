@@ -175,8 +175,8 @@ export interface OpenDriver extends RaftDriver {
 /** A driver that schedules no work by itself: its owner runs the main loop by calling `turn`. */
 export interface ManualDriver extends OpenDriver {
   /**
-   * Runs one iteration of the main loop: processes new messages and proposals, then sends, writes and applies. Call it
-   * at the end of each event loop iteration in which `wake` was called. Returns the resulting state changes.
+   * Runs one turn: processes new messages and proposals, then sends, writes and applies. Call it at the end of each
+   * event loop iteration in which `wake` was called. Returns the resulting state changes.
    */
   turn(): TurnReport;
 }

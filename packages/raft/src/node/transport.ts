@@ -93,8 +93,8 @@ export type PeerPayload =
 
 /**
  * Carries messages between nodes. It may lose, duplicate, delay and reorder them. Messages to one peer are batched into
- * one frame per iteration of the node's main loop. Sending never blocks: if its queue is full, a transport drops the
- * message and calls `onUnreachable`.
+ * one frame per turn. Sending never blocks: if its queue is full, a transport drops the message and calls
+ * `onUnreachable`.
  */
 export interface Transport {
   send(message: Message): void;
@@ -105,7 +105,7 @@ export interface Transport {
   sendSnapshot(to: NodeId, transfer: SnapshotTransfer): void;
   sendProbe(to: NodeId, probe: JoinProbe): void;
   /**
-   * Called once the node's main loop has sent an iteration's messages, before it applies entries. No such call follows
+   * Called once the node's main loop has sent a turn's messages, before it applies entries. No such call follows
    * messages that are sent outside the loop, so a transport must flush those by itself.
    */
   flush?(): void;

@@ -29,7 +29,7 @@ export interface TurnLoopOptions {
   readonly intake: SnapshotIntake;
   readonly installation: SnapshotInstallation;
   readonly stallMonitor: StallMonitor;
-  /** Called in each loop iteration while no Raft node is running. A node that it starts runs in the same iteration. */
+  /** Called in each turn while no Raft node is running. A node that it starts runs in the same turn. */
   readonly onIdleTurn: () => void;
   readonly storageFailed: (error: Error) => void;
   readonly failFatally: (error: unknown) => void;
@@ -108,7 +108,7 @@ export class TurnLoop {
     return this.#node;
   }
 
-  /** The Raft status at the end of the last loop iteration. An idle follower's status if no node is running. */
+  /** The Raft status at the end of the last turn. An idle follower's status if no node is running. */
   get reported(): RaftStatus {
     return this.#reported;
   }
@@ -245,8 +245,8 @@ export class TurnLoop {
   }
 
   /**
-   * Runs one iteration of the main loop, and skips each component whose `hasWork` is false. Running such a component
-   * must have no effect, which a simulator test checks.
+   * Runs one turn, and skips each component whose `hasWork` is false. Running such a component must have no effect,
+   * which a simulator test checks.
    */
   #runNode(node: RaftNode, nowMs: number): void {
     const inputs = this.#inputs;
@@ -276,9 +276,9 @@ export class TurnLoop {
   }
 
   /**
-   * Returns true if the node has just won an election, which ends this loop iteration early. A new leader sends one
-   * append and then waits for the response. Delaying that append by one iteration lets it include the commands that
-   * were waiting for a leader.
+   * Returns true if the node has just won an election, which ends this turn early. A new leader sends one append and
+   * then waits for the response. Delaying that append by one turn lets it include the commands that were waiting for a
+   * leader.
    */
   #isNewlyElected(node: RaftNode): boolean {
     if (this.#reported.role !== 'candidate') return false;

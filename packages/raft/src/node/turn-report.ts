@@ -44,7 +44,7 @@ export class TurnReporter {
     this.#isInTurn = true;
   }
 
-  /** Returns and clears the collected changes. Called at the end of each iteration of the main loop. */
+  /** Returns and clears the collected changes. Called at the end of each turn. */
   take(): TurnReport {
     const report = this.#report;
     this.#report = NOTHING;

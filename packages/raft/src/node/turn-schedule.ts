@@ -1,10 +1,10 @@
 import type { Clock } from './clock.ts';
 
-/** Schedules turns (iterations of a node's main loop): at most one per event loop iteration, and only on request. */
+/** Schedules turns: at most one per event loop iteration, and only on request. */
 export class TurnSchedule {
   readonly #clock: Pick<Clock, 'endOfTurn'>;
   #take: (() => void) | undefined;
-  /** Whether a loop iteration is scheduled, or is running but has not called `begun` yet. */
+  /** Whether a turn is scheduled, or is running but has not called `begun` yet. */
   #isDue = false;
   #isRunning = false;
 
@@ -12,28 +12,28 @@ export class TurnSchedule {
     this.#clock = clock;
   }
 
-  /** Sets `take` as the body of the main loop, and schedules its first iteration. */
+  /** Sets `take` as the body of the main loop, and schedules its first turn. */
   start(take: () => void): void {
     this.#take = take;
     this.#schedule();
   }
 
-  /** Stops the main loop. An iteration that is already scheduled does not run. */
+  /** Stops the main loop. A turn that is already scheduled does not run. */
   stop(): void {
     this.#take = undefined;
   }
 
-  /** Schedules an iteration of the main loop, unless one is already due. */
+  /** Schedules a turn, unless one is already due. */
   wake(): void {
     if (!this.#isDue) this.#schedule();
   }
 
-  /** Schedules an iteration to flush outgoing messages. A running iteration flushes at its end, so it suffices. */
+  /** Schedules a turn to flush outgoing messages. A running turn flushes at its end, so it suffices. */
   wakeToSend(): void {
     if (!this.#isDue && !this.#isRunning) this.#schedule();
   }
 
-  /** Called by the running loop iteration before it steps Raft. A later `wake` schedules another iteration. */
+  /** Called by the running turn before it steps Raft. A later `wake` schedules another turn. */
   begun(): void {
     this.#isDue = false;
   }

@@ -41,16 +41,15 @@ interface SnapshotMakerOptions {
   /** Size in bytes of the newest snapshot on the disk. 0 if there is none. */
   readonly lastSnapshotBytes: number;
   readonly nowMs: () => number;
-  /** Schedules an iteration of the node's main loop, which calls `slice`. */
+  /** Schedules a turn, which calls `slice`. */
   readonly wake: () => void;
   readonly onCreated: (metadata: SnapshotMetadata, compactTo: LogPoint) => void;
   readonly onError: (error: unknown) => void;
 }
 
 /**
- * Decides when a snapshot is due, and writes it in slices: one per iteration of the main loop, each after the previous
- * write has completed. A snapshot is due when the log since the last one exceeds both `minBytes` and `ratio` times that
- * snapshot's size.
+ * Decides when a snapshot is due, and writes it in slices: one per turn, each after the previous write has completed. A
+ * snapshot is due when the log since the last one exceeds both `minBytes` and `ratio` times that snapshot's size.
  */
 export class SnapshotMaker {
   readonly #options: SnapshotMakerOptions;

@@ -68,9 +68,7 @@ export class SnapshotReceiver {
     return this.#receiving === undefined && !this.#isOffered && this.#tooLarge === undefined;
   }
 
-  /**
-   * Allows another snapshot to be received. Call it in every loop iteration in which the node is not installing one.
-   */
+  /** Allows another snapshot to be received. Call it in every turn in which the node is not installing one. */
   resume(): void {
     if (!this.#isOffered) return;
     this.#isOffered = false;

@@ -18,8 +18,8 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../src/testing/simulated-disk.ts';
 
 /**
- * More blocks (database records) than a function call accepts as arguments. Real logs get that many, because a client
- * that awaits each response creates one block per operation.
+ * More blocks than a function call accepts as arguments. Real logs get that many, because a client that awaits each
+ * response creates one block per operation.
  */
 const BLOCKS = 150_000;
 const WRITES = 3;

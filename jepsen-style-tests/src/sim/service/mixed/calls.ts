@@ -55,9 +55,7 @@ const LATCH = {
 
 const DEFAULT_RELEASE_TIMEOUT_MS = 5000;
 
-/**
- * A counter that gives each keyed lock (a lock without a session) a unique key. The key's value does not affect a run.
- */
+/** A counter that gives each keyed lock a unique key. The key's value does not affect a run. */
 let keyCount = 0;
 
 /** Runs `body` under a lock that the program has to release itself. */
@@ -288,8 +286,8 @@ const LOCKS = {
       }),
   }),
   /**
-   * Acquires a keyed lock (a lock without a session) and, after half of its lease, may extend it or acquire it again
-   * with the same key. `calls` has the options for `extend()` and `release()`.
+   * Acquires a keyed lock and, after half of its lease, may extend it or acquire it again with the same key. `calls`
+   * has the options for `extend()` and `release()`.
    */
   keyed: call({
     weight: 3,

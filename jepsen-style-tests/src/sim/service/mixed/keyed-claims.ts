@@ -1,8 +1,8 @@
 import { Violation } from '../../world/violation.ts';
 
 /**
- * A period in which a client relies on a keyed lock (a lock without a session, as in the HTTP API). The period lasts
- * until `untilNs` even if the client crashes, because the client may have passed the lock's key to another process.
+ * A period in which a client relies on a keyed lock. The period lasts until `untilNs` even if the client crashes,
+ * because the client may have passed the lock's key to another process.
  */
 interface Claim {
   readonly who: string;
@@ -10,10 +10,7 @@ interface Claim {
   untilNs: number;
 }
 
-/**
- * Checks that the holders of a keyed lock (a lock without a session, as in the HTTP API) never overlap, across all
- * clients of a simulation.
- */
+/** Checks that the holders of a keyed lock never overlap, across all clients of a simulation. */
 export class KeyedClaims {
   readonly #claims = new Map<string, Claim>();
 

@@ -20,8 +20,8 @@ const EXTEND =
 type Program = (lane: MixedLane, name: string) => Promise<void>;
 
 /**
- * Acquires a keyed lock (a lock without a session), sometimes with a concurrent duplicate request. Extends it by random
- * lengths, and then releases it or lets it expire.
+ * Acquires a keyed lock, sometimes with a concurrent duplicate request. Extends it by random lengths, and then releases
+ * it or lets it expire.
  */
 const keyed: Program = async ({ around }, name) => {
   const { client, random, time, stop, keyedClaims } = around;

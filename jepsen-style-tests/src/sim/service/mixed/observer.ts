@@ -269,14 +269,14 @@ export class Observer implements Witness {
     const name = request.names[0] as string;
     const last = this.#ticks.get(name);
     this.#ticks.set(name, { run });
-    // Do not check the order of scheduled runs after a fault or a steal. A run that has lost its lock may start late,
-    // or finish without the cluster recording it.
+    // Do not check the order of ticks after a fault or a steal. A run that has lost its lock may start late, or finish
+    // without the cluster recording it.
     if (last === undefined || this.#repeatable.has(name) || this.isDisturbed || this.#isStolenSince(name, 0)) return;
     const what = `${describe(request)} runs the tick ${run.key} after ${last.run.key}`;
     if (run.key < last.run.key || (run.key === last.run.key && last.next === 'later tick'))
       throw new Violation('a recorded job never reruns', what);
-    // A scheduled run that was interrupted must be repeated before the next one. The exception is when two clients have
-    // closed, because the scheduler gives up a run after two interruptions.
+    // A tick that was interrupted must be repeated before the next one. The exception is when two clients have closed,
+    // because the scheduler gives up a run after two interruptions.
     if (run.key > last.run.key && last.next === 'same tick' && this.#drainEndsMs.size < 2)
       throw new Violation('an unfinished job is never recorded', what);
   }

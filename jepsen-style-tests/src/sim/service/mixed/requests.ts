@@ -60,9 +60,7 @@ export interface Prepared<Options> {
   readonly body: (lock: HeldLock | WebLock | KeyedView) => Promise<void>;
 }
 
-/**
- * A keyed lock (a lock without a session) as seen by a generated program, which must track the lease's validity itself.
- */
+/** A keyed lock as seen by a generated program, which must track the lease's validity itself. */
 export interface KeyedView extends Pick<HeldLock, 'token' | 'signal'> {
   readonly slots: readonly number[];
   isValid(): boolean;

@@ -38,7 +38,7 @@ export interface Request {
 /** A granted lock, under which a generated program runs nested steps. */
 export interface Grant {
   readonly request: Request;
-  /** The SDK's lock object. Undefined for a Web Lock, and for a keyed lock (a lock without a session). */
+  /** The SDK's lock object. Undefined for a Web Lock, and for a keyed lock. */
   readonly lock: HeldLock | undefined;
   /**
    * The lock's token and signal, for any kind of lock. Checks must not read `signal`, because reading it changes how

@@ -29,7 +29,7 @@ export interface StatusRow {
   readonly waiting: number | null;
   /** The node's lockd version. `version`, `level` and `latestLevel` are null if the node runs 0.1. */
   readonly version: string | null;
-  /** The current cluster (feature) level. `latestLevel` is the highest level that this node supports. */
+  /** The current cluster level. `latestLevel` is the highest level that this node supports. */
   readonly level: number | null;
   readonly latestLevel: number | null;
   /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */

@@ -114,7 +114,7 @@ export interface Report {
   readonly client: string;
   /** Path of the instance's member data directory. */
   readonly directory: string;
-  /** The highest cluster (feature) level that the instance supports. */
+  /** The highest cluster level that the instance supports. */
   readonly level: number;
   readonly state: (typeof STATES)[number];
   /** Why the state is not `ready`, and the remedy. */

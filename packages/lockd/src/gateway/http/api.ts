@@ -111,7 +111,7 @@ export class HttpApi {
     }
   }
 
-  /** Writes the responses that are ready. Called at the end of each main loop iteration. */
+  /** Writes the responses that are ready. Called at the end of each turn. */
   flush(): void {
     const answered = this.#answered;
     if (answered.length === 0) return;

@@ -35,7 +35,7 @@ const UNAVAILABLE = 503;
 
 /** The callbacks through which an `Exchange` reports to `HttpApi`. */
 export interface ExchangeEvents {
-  /** Called when the answer is ready. `HttpApi` must call `flush` at the end of the main loop iteration. */
+  /** Called when the answer is ready. `HttpApi` must call `flush` at the end of the turn. */
   onAnswer(exchange: Exchange): void;
   /**
    * Called last, when the exchange has ended. `isAnswered` is false if the node may still be processing the request.

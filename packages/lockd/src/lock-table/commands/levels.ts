@@ -8,7 +8,7 @@
  * its data directory before it writes any data that lower levels cannot read.
  */
 export const FIRST_LEVEL = 1;
-/** The highest cluster level (feature and data format version) that this version of lockd supports. */
+/** The highest cluster level that this version of lockd supports. */
 export const LATEST_LEVEL = 3;
 
 /** Thrown for data that only a later version of lockd can read. The data is not corrupt, and must not be modified. */

@@ -23,8 +23,8 @@ const MAX_STEPS = 10_000_000;
 const MAX_WAITS = 1000;
 
 /**
- * A deadlock as a flat list with the session ID and the request number (handle) of each waiting request. The request to
- * abort or grant comes first.
+ * A deadlock as a flat list with the session ID and the handle of each waiting request. The request to abort or grant
+ * comes first.
  */
 export type Deadlock = readonly number[];
 

@@ -107,8 +107,8 @@ function permitBytes(mode: number, count: number): number {
 }
 
 /**
- * Returns the maximum number of completion records that a job with this key writes. A scheduled run also records its
- * start and its outcome.
+ * Returns the maximum number of completion records that a job with this key writes. A tick also records its start and
+ * its outcome.
  */
 export function recordsOfJob(onceKey: string): number {
   return onceKey === '' ? 0 : tickRecordType(onceKey) === 'finished' ? RECORDS_PER_RUN : 1;

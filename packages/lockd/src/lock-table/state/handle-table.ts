@@ -3,9 +3,8 @@ const SMALLEST = 4;
 const SPREAD = 0x9e3779b1;
 
 /**
- * A session's lock requests by their number (handle), in a hash table with linear probing. A Map needs up to three
- * times the memory. V8 also reallocates a Map whenever its last entry is deleted, and most sessions hold one lock at a
- * time.
+ * A session's lock requests by their handle, in a hash table with linear probing. A Map needs up to three times the
+ * memory. V8 also reallocates a Map whenever its last entry is deleted, and most sessions hold one lock at a time.
  */
 export class HandleTable<Entry extends { readonly handle: number }> {
   /** The length is a power of two. At least a quarter is free, so every search ends soon. */

@@ -23,8 +23,8 @@ export interface Usage {
 }
 
 /**
- * A session's lock requests by their number (handle). Few requests share one hash table, and many are split into pages:
- * growing a table of 130,000 would block an acquire or a snapshot restore for milliseconds.
+ * A session's lock requests by their handle. Few requests share one hash table, and many are split into pages: growing
+ * a table of 130,000 would block an acquire or a snapshot restore for milliseconds.
  */
 export class RequestMap {
   /** The single hash table. Undefined once the requests are split into pages, which is never undone. */

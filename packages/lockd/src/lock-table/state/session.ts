@@ -37,7 +37,7 @@ export class Session {
   /** Highest seq of this session in the log. */
   highestSeq = 0;
   readonly answers: AnswerWindow;
-  /** The session's granted and waiting lock requests, by request number (handle). */
+  /** The session's granted and waiting lock requests, by handle. */
   readonly requests: RequestMap;
   waitingCount = 0;
   /**

@@ -91,8 +91,7 @@ interface Discovery extends Evidence {
   /** For how long the probes have found no cluster, excluding the time in which discovery failed. */
   readonly noClusterMs: number;
   /**
-   * The part of `noClusterMs` (the time without finding a cluster) in which discovery listed this instance itself,
-   * which shows that the list was not stale.
+   * The part of `noClusterMs` in which discovery listed this instance itself, which shows that the list was not stale.
    */
   readonly listedMs: number;
   /** When `lockd init` last released the instance. The search then starts anew, because a leader is likely. */

@@ -38,10 +38,7 @@ export interface Situation {
    * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
    */
   readonly noClusterMs: number;
-  /**
-   * The part of `noClusterMs` (the time without finding a cluster) in which the list from discovery was known to be
-   * current.
-   */
+  /** The part of `noClusterMs` in which the list from discovery was known to be current. */
   readonly listedMs: number;
   /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
   readonly leaderlessMs: number;
