@@ -6,7 +6,7 @@
 //
 // The application must:
 // - call process.send('ready') after `await locks.cluster.settled()`;
-// - on SIGINT, await locks.cluster.leave(), stop accepting work, await locks.close(), and exit.
+// - run the handler of docs/guides/graceful-shutdown.md on SIGINT.
 module.exports = {
   apps: [
     {
@@ -17,8 +17,8 @@ module.exports = {
       // `pm2 reload` stops an old process when its replacement can get locks, or after `listen_timeout`.
       wait_ready: true,
       listen_timeout: 30_000,
-      // PM2 sends SIGKILL this long after SIGINT. It must cover the `handover` of leave(), and the `drain` of close() plus
-      // `releaseTimeout`, because a killed process keeps its locks until its session expires. The default is 1.6 s.
+      // PM2 sends SIGKILL this long after SIGINT. It must cover that handler, because a killed process keeps its locks
+      // until its session expires. The default is 1.6 s.
       kill_timeout: 30_000,
     },
   ],

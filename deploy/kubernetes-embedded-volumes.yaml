@@ -51,8 +51,7 @@ spec:
         lockd-cluster: shop
     spec:
       automountServiceAccountToken: false
-      # Covers the preStop hook, leave() with its `handover` (10 s), the shutdown of the HTTP server, and close() with
-      # its `drain` plus `releaseTimeout` (5 s).
+      # Covers the preStop hook, and the handler of docs/guides/graceful-shutdown.md with room for a longer `drain`.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true

@@ -54,7 +54,8 @@ kind: Deployment
 metadata:
   name: shop
 spec:
-  # Three survive one crash. With a fourth, the cluster replaces the crashed voter without waiting for a new pod.
+  # Run at least three, on three machines. Fewer have one voter, and the loss of its machine needs an operator.
+  # With a fourth, the cluster replaces the crashed voter without waiting for a new pod.
   replicas: 3
   # With Recreate, every deploy would end the cluster, and start an empty one.
   strategy:
@@ -74,8 +75,7 @@ spec:
     spec:
       serviceAccountName: shop
       automountServiceAccountToken: true
-      # Covers the preStop hook, leave() with its `handover` (10 s), the shutdown of the HTTP server, and close() with
-      # its `drain` plus `releaseTimeout` (5 s).
+      # Covers the preStop hook, and the handler of docs/guides/graceful-shutdown.md with room for a longer `drain`.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -99,6 +99,7 @@ spec:
           labelSelector:
             matchLabels: { app: shop }
           matchLabelKeys: [pod-template-hash]
+      # No init container or postStart hook may need a lock: after a full stop, no cluster exists until the application runs.
       containers:
         - name: shop
           image: shop:1.0.0
@@ -122,6 +123,8 @@ spec:
             - { name: lockd-peer, containerPort: 7201 }
           # Both are routes of the application. /readyz succeeds once `cluster.settled()` has resolved.
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
+          # Allows 3 minutes for a migration under a lock before listen(), which may have to wait for a new cluster.
+          startupProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 2, failureThreshold: 90 }
           # Liveness must not depend on lockd: a restart does not bring a quorum back.
           livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
           # Load balancers need a moment to stop sending requests.

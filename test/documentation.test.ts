@@ -47,6 +47,8 @@ test('the manual and the files in deploy/ mention only metrics that exist', () =
   const declared = found(sources.join('\n'), /(?:counter|gauge|histogram)\(\s*'(lockd_\w+)'/gi);
   const files = [
     'docs/operate.md',
+    'docs/reference/embedded.md',
+    'docs/reference/node.md',
     'docs/troubleshooting.md',
     'deploy/prometheus-alerts.yaml',
     'deploy/grafana-dashboard.json',

@@ -28,4 +28,4 @@ client.schedule(job, '*/2 * * * * *', async (tick) => {
   print({ event: 'finished', night, token: tick.token });
 });
 
-process.once('SIGTERM', () => void client.close({ drain: '20s' }));
+process.once('SIGTERM', () => void client.close({ drain: '3s' }));

@@ -12,6 +12,7 @@ const locks = await embed({
   port: LOCKS_PORT,
   failureDomain: LOCKD_FAILURE_DOMAIN,
   sessionTtl: '5s', // the lock of a crashed instance is free after this time, by default 15 s
+  releaseTimeout: '2s', // keeps the shutdown within Docker's 10 s
 });
 
 /** Resolves to the ticket's number, or to null if the tickets are sold out. An order can be repeated. */
@@ -49,13 +50,13 @@ const server = createServer((request, response) => {
 }).listen(PORT, HOST);
 
 async function shutDown() {
-  await locks.cluster.leave(); // leave first, so the cluster survives if the next steps hang
-  await new Promise((resolve) => server.close(resolve)); // accepted orders still need the lock
-  await locks.close({ drain: '10s' });
+  void locks.cluster.leave(); // the handover runs while the server drains
+  await Promise.race([new Promise((done) => server.close(done)), pause(4000)]); // accepted orders still need the lock
+  await locks.close({ drain: '3s', handover: '8s' });
   process.exit(0);
 }
 
-// Kubernetes sends SIGTERM, and PM2 sends SIGINT.
+// Docker and Kubernetes send SIGTERM, and PM2 sends SIGINT.
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => void shutDown());
 
 // Report readiness once this instance has settled into the cluster, so that a deploy does not stop an old one too

@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
+import { connect } from '../../packages/client/src/index.ts';
 import { root } from '../../scripts/lib/root.mjs';
 import { reservePorts, Subprocess, waitFor } from '../../tools/testkit/index.js';
 
@@ -40,6 +41,10 @@ test(
   withTools(() =>
     run('docker-compose', ['-f', deploy('compose.yaml'), 'config', '--quiet'], { LOCKD_CLIENT_TOKEN: 'secret' }),
   ),
+);
+test(
+  'the replicas of compose-embedded.yaml keep their cluster and its records through a redeploy, and stop within the grace period',
+  withTools(runsUnderCompose),
 );
 test(
   'systemd accepts lockd.service and rates its exposure as low',
@@ -157,6 +162,70 @@ async function runsAsPod() {
     assert.equal(shop.child.exitCode, 0, shop.stderr);
   } finally {
     shop.child.kill('SIGKILL');
+  }
+}
+
+/** Runs the example shop as Compose would, with a process for each container and a directory for each volume. */
+async function runsUnderCompose() {
+  const file = deploy('compose-embedded.yaml');
+  const secret = 's'.repeat(32);
+  const config = run('docker-compose', ['-f', file, 'config', '--format', 'json'], { LOCKD_SECRET: secret });
+  const { services } = JSON.parse(config);
+  const names = Object.keys(services);
+  const firstPort = await reservePorts(100 + names.length);
+  const portOf = (name) => firstPort + names.indexOf(name);
+  const httpPortOf = (name) => portOf(name) + names.length;
+  const addressOf = (name) => `127.0.0.1:${portOf(name)}`;
+  const running = new Map();
+
+  function containerOf(name) {
+    const { environment, volumes = [] } = services[name];
+    const volume = volumes.find(({ target }) => target === environment.XDG_STATE_HOME)?.source;
+    const env = {
+      ...environment,
+      ...{ PATH: process.env.PATH, HOST: '127.0.0.1', PORT: httpPortOf(name), LOCKS_PORT: portOf(name) },
+      LOCKD_PEERS: environment.LOCKD_PEERS.split(',').map(addressOf).join(),
+      // Only a volume outlives its container.
+      XDG_STATE_HOME: volume === undefined ? mkdtempSync(join(work, 'container-')) : join(work, volume),
+    };
+    return { cwd: SHOP, env };
+  }
+  async function start(name) {
+    const [program, ...args] = services[name].command;
+    running.set(name, new Subprocess(program, args, containerOf(name)));
+    await retried(() => expectOk(httpPortOf(name), '/readyz'));
+  }
+  async function stop(name) {
+    const shop = running.get(name);
+    const [, seconds] = /^(\d+)s$/.exec(services[name].stop_grace_period);
+    await shop.stop(seconds * 1000);
+    assert.equal(shop.child.exitCode, 0, shop.stderr);
+  }
+  async function runsJob() {
+    const endpoints = names.map((name) => `wss://${addressOf(name)}`);
+    const client = await connect({ endpoints, secret, connectTimeout: '45s' });
+    try {
+      const voters = async () => (await client.status()).members.filter(({ role }) => role === 'voter');
+      await retried(async () => assert.equal((await voters()).length, 3));
+      return (await client.once('migration', { key: '1', keep: '1h' }, () => {})).ran;
+    } finally {
+      await client.close();
+    }
+  }
+
+  // The replicas differ in their ports here, which would hide a shared volume.
+  assert.equal(new Set(names.map((name) => containerOf(name).env.XDG_STATE_HOME)).size, 3);
+  try {
+    await Promise.all(names.map(start));
+    const [, service, init] = /docker compose exec (\S+) (.*)$/m.exec(readFileSync(file, 'utf8'));
+    execFileSync('sh', ['-c', init], { ...containerOf(service), stdio: 'pipe' });
+    assert.equal(await runsJob(), true);
+    await Promise.all(names.map(stop));
+    await Promise.all(names.map(start));
+    assert.equal(await runsJob(), false, 'after the redeploy');
+    await Promise.all(names.map(stop));
+  } finally {
+    await Promise.all([...running.values()].map((shop) => shop.stop(0)));
   }
 }
 

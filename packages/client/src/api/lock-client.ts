@@ -624,7 +624,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * process.once('SIGTERM', () => void client.close({ drain: '20s' }));
+   * process.once('SIGTERM', () => void client.close({ drain: '3s' }));
    * ```
    */
   close(options: CloseOptions | undefined): Promise<void>;

@@ -66,8 +66,9 @@ export interface EmbeddedCluster {
    * ```ts
    * process.once('SIGTERM', async () => {
    *   void locks.cluster.leave();
-   *   await new Promise((done) => server.close(done));
-   *   await locks.close({ drain: '5s' });
+   *   await Promise.race([new Promise((done) => server.close(done)), sleep(4000)]);
+   *   await locks.close({ drain: '3s', handover: '8s' });
+   *   process.exit();
    * });
    * ```
    */

@@ -1,0 +1,43 @@
+# Three replicas of an application that calls embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET }).
+# examples/web-shop/server.js is such an application. Copy this file to compose.yaml, and put in your image.
+#
+# First:      echo "LOCKD_SECRET=$(openssl rand -hex 32)" >> .env
+# Deploy:     docker compose up -d
+# Then, once: docker compose exec shop-1 node_modules/.bin/lockd init
+#
+# A deploy stops all replicas together, so only the volumes keep the cluster. `docker compose down -v` deletes it.
+name: shop
+
+x-replica: &replica
+  # If the image does not run as root, it must contain a directory /state that belongs to its user.
+  image: shop:1.0.0
+  # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
+  command: [node, server.js]
+  restart: unless-stopped
+  # The handler of docs/guides/graceful-shutdown.md takes up to 9 s. This leaves room for a longer `drain`.
+  stop_grace_period: 30s
+  environment:
+    LOCKD_PEERS: shop-1,shop-2,shop-3
+    LOCKD_SECRET: ${LOCKD_SECRET:?generate one with openssl rand -hex 32}
+    # The default `dataDir` is below this directory.
+    XDG_STATE_HOME: /state
+
+# Each replica is a service, because `deploy.replicas` would give all of them the same volume.
+services:
+  shop-1:
+    <<: *replica
+    ports: ["127.0.0.1:3001:3000"]
+    volumes: ["shop-1:/state"]
+  shop-2:
+    <<: *replica
+    ports: ["127.0.0.1:3002:3000"]
+    volumes: ["shop-2:/state"]
+  shop-3:
+    <<: *replica
+    ports: ["127.0.0.1:3003:3000"]
+    volumes: ["shop-3:/state"]
+
+volumes:
+  shop-1:
+  shop-2:
+  shop-3:
