@@ -57,10 +57,10 @@ const DESCRIPTIONS = {
   ],
   LOCKD_OVERLOADED: [
     'The node or the client applies backpressure.',
-    'Try again after a delay. Too many requests are in flight or waiting to be sent, the lock table is at its [memory limit](../operate.md#memory), or the credential has reached its [quota](../security.md#quota). An overloaded node refuses acquires first, and never refuses renewals.',
+    'Try again after a delay. Too many requests are in flight or waiting to be sent, the lock table is at its [memory limit](node.md#memory), or the credential has reached its [quota](access.md#quota). An overloaded node refuses acquires first, and never refuses renewals.',
   ],
   LOCKD_UNAUTHORIZED: [
-    'The credential is missing, is not accepted, or lacks a [right](../security.md#rights).',
+    'The credential is missing, is not accepted, or lacks a [right](access.md#rights).',
     'Check the `credentials`, `secret` or `tls` option of `connect`. A web page must come from an [allowed origin](../security.md#browsers). A call that times out because no node accepts the client any more also has this code.',
   ],
   LOCKD_OUTCOME_UNKNOWN: [

@@ -1,4 +1,4 @@
-/** Parses the access file (docs/security.md). Errors never quote a value that may be an auth token. */
+/** Parses the access file (docs/reference/access.md). Errors never quote a value that may be an auth token. */
 import { createHash } from 'node:crypto';
 import { canonicalName, endOfJson, nameProblem, printable, withoutComments } from '@lockd/client/protocol';
 import { bareToken } from '../config/config.ts';
