@@ -73,6 +73,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: shop }
+      # No init container or postStart hook may need a lock: after a full stop, no voter runs until the application does.
       containers:
         - name: shop
           image: shop:1.0.0
@@ -99,6 +100,8 @@ spec:
             - { name: lockd-peer, containerPort: 7201 }
           # Both are routes of the application. /readyz succeeds once `cluster.settled()` has resolved.
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
+          # Allows 3 minutes for a migration under a lock before listen().
+          startupProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 2, failureThreshold: 90 }
           # Liveness must not depend on lockd: a restart does not bring a quorum back.
           livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
           # Load balancers need a moment to stop sending requests.
