@@ -15,7 +15,7 @@ import type { ListQuery } from './lock-search.ts';
 /** The work between two yields, of which a grant may wait for a few. Visiting a name costs 1. */
 const SLICE_COST = 500;
 const RECORD_COST = 8;
-/** Records that are read for a row, and for a row without a recent success. Records last about 100 ticks. */
+/** Records that are read for a row, and if those are not enough. Records last about 100 ticks. */
 const RECORDS_READ = 3 * TICKS_LISTED + 6;
 const RECORDS_SEARCHED = 512;
 
@@ -84,7 +84,7 @@ export class ScheduleListing {
       }
   }
 
-  /** Reads the same records as `inspect`, so that `lockd why` agrees. Undefined if the schedule is not listed. */
+  /** Starts with the records of `inspect`, so that `lockd why` agrees. Undefined if the schedule is not listed. */
   #stateOf(name: string, work: Work): ScheduleState | undefined {
     const list = this.#table.completionList(name);
     if (list === undefined) return undefined;
@@ -95,9 +95,13 @@ export class ScheduleListing {
     const nowMs = this.#clock.wallMs();
     let cached = this.#cache.get(list);
     if (cached?.generation !== generation || cached.count !== count) {
-      const completions = this.#table.latestCompletions(name, nowMs);
-      work.cost += RECORD_COST * completions.length;
-      cached = { generation, count, progress: historyOf({ completions, completionCount: count })?.progress };
+      const progressIn = (records?: number): Progress | undefined => {
+        const completions = this.#table.latestCompletions(name, nowMs, records);
+        work.cost += RECORD_COST * completions.length;
+        return historyOf({ completions, completionCount: count })?.progress;
+      };
+      // The latest records may all be of other jobs with this name, such as a backfill with `cronJob`.
+      cached = { generation, count, progress: progressIn() ?? progressIn(RECORDS_SEARCHED) };
       this.#cache.set(list, cached);
     }
     if (cached.progress?.isForgotten !== false) return undefined;
@@ -114,10 +118,10 @@ export class ScheduleListing {
     const holder = this.#table.firstHolder(name, nowMs);
     work.cost += RECORD_COST * completions.length;
     const report = scheduleOf({ completions, completionCount, holders: holder ? [holder] : [] }, nowMs);
-    if (state === undefined || report === undefined) return undefined;
-    if (report.lastSuccess === null && records < Math.min(completionCount, RECORDS_SEARCHED))
+    if (state === undefined) return undefined;
+    if ((report?.lastSuccess ?? null) === null && records < Math.min(completionCount, RECORDS_SEARCHED))
       return this.#rowOf(name, work, RECORDS_SEARCHED);
-    return rowOf(name, { ...report, state }, nowMs);
+    return report && rowOf(name, { ...report, state }, nowMs);
   }
 }
 

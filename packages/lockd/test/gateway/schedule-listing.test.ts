@@ -142,6 +142,12 @@ test('a row has the latest run and 20 ticks, and finds the last success behind 9
   ]);
 });
 
+test('a schedule stays listed behind the records of a backfill under its name', () => {
+  const backfill = Array.from({ length: 365 }, (_, day) => `day ${day}`);
+  const { schedules } = new Schedules().record('job', [...keys.run(0, 'failed'), ...backfill]).page();
+  expect(schedules).toMatchObject([{ state: 'failed', latestRun: { scheduledAt: at(0) } }]);
+});
+
 test('a row shows a gap, a runNow(), and runs whose own records have expired', () => {
   const gap = noteKey({ type: 'gap', first: at(1), last: at(8) });
   const schedules = Object.assign(new Schedules(), { minute: 10 })
