@@ -74,7 +74,8 @@ export class Turn {
         'LOCKD_SCHEDULE_NEW_CLUSTER',
         `has no records, because the cluster was created after the tick ${iso(times.latest(this.situation.nowMs))}. An earlier cluster may have left that tick unfinished. It does not run now: check its result, and call runNow() if it is missing`,
       );
-    this.#noteExists({});
+    // A gap is the only trace of a run that crashed after its records had expired.
+    this.#noteExists(gap === undefined ? {} : { failing: gap.last });
   }
 
   /** Resolves with false if the run was interrupted. Rejects if the lock is lost. */

@@ -218,19 +218,20 @@ class World {
       if (this.#now - (last === undefined || this.#hasEnded(name, last.tick) ? next : last.tick) > MINUTE)
         return 'overdue';
     }
-    return result?.isSuccess === false ? 'failed' : 'ok';
+    const isAfterGap = this.#gaps.some((gap) => gap.name === name && gap.last > (result?.at ?? 0));
+    return isAfterGap || result?.isSuccess === false ? 'failed' : 'ok';
   }
 
   async checkListing(): Promise<void> {
     const { cluster } = this.#open;
     const listed = await cluster.advanceUntil(this.#observer.listSchedules());
     for (const name of NAMES) {
-      const [state, expected] = [listed.find((row) => row.name === name)?.state, this.#stateOf(name)];
       const info = await this.#observer.inspect(name);
+      for (const note of notesOf(info)) if (note.type === 'gap') this.#gaps.push({ name, ...note });
+      const [state, expected] = [listed.find((row) => row.name === name)?.state, this.#stateOf(name)];
       const keys = info.completions?.map(({ key }) => key).join('\n');
       if (state !== expected) this.problems.push(`${label(name, this.#now)}: ${state}, not ${expected}\n${keys}`);
       this.seen.add(expected);
-      for (const note of notesOf(info)) if (note.type === 'gap') this.#gaps.push({ name, ...note });
     }
   }
 
@@ -293,8 +294,16 @@ function play({ steps, bodies }: History, isMixed: boolean): Promise<World> {
   });
 }
 
-/** Set `SCHEDULE_HISTORIES` for a longer search. */
-const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, unbiased: true };
+/**
+ * Set `SCHEDULE_HISTORIES` to search that many histories from `FC_SEED`. The default seed is fixed, because the model
+ * only estimates when a record is committed, so a new failure may be the model's.
+ */
+const searched = process.env['SCHEDULE_HISTORIES'];
+const RUNS = {
+  ...(searched ? { numRuns: Number(searched) } : { numRuns: 1, seed: 11 }),
+  endOnFailure: true,
+  unbiased: true,
+};
 
 test('every due tick ends, is skipped or is reported, and the listed states agree with a model', async () => {
   await fc.assert(

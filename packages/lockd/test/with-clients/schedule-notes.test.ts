@@ -106,6 +106,17 @@ describe('gaps', () => {
     expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_GAP .*T04:00.* to .*T08:00/)]);
   });
 
+  test('a run that crashes after its records have expired is listed as failed until a run succeeds', async () => {
+    const { cluster, a, starts, schedule } = await setUp();
+    schedule(a, '* * * * * *', (tick) => (starts.length === 1 ? untilAborted(tick) : cluster.sleep('5s')));
+    await cluster.advance('135s');
+    await cluster.loseLock('job');
+    await cluster.advance('2s');
+    expect(await a.listSchedules()).toMatchObject([{ state: 'failed', latestRun: { outcome: 'running' } }]);
+    await cluster.advance('5s');
+    expect(await a.listSchedules()).toMatchObject([{ state: 'ok' }]);
+  });
+
   test.each([
     ['a short downtime', '*/5 * * * * *', '01T03:00:55'],
     ['a changed pattern', MINUTELY, '01T09:20'],
