@@ -115,9 +115,10 @@ function parseAll(version: Decoders, bytes: Uint8Array | string): unknown {
       const parsedBy = ({ protocol }: Decoders): unknown =>
         nameOnly(outcomeOf(() => protocol[parser](raw()[place] as Protocol.RawMessage)));
       const parsed = parsedBy(version);
-      // 0.1.0 ignores message types that were added later. The current parser may accept or reject them, but must not
-      // crash.
-      const isLater = parsedBy(released) === undefined;
+      // 0.1.0 ignores message types that were added later, and the later fields of `list`. The current parser may
+      // accept or reject them, but must not crash.
+      const [type, ...fields] = raw()[place] as Protocol.RawMessage;
+      const isLater = parsedBy(released) === undefined || (type === 'list' && fields.length > 4);
       return isLater && (typeof parsed !== 'string' || parsed === 'ProtocolError') ? undefined : parsed;
     }),
   );
