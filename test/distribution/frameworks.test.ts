@@ -69,6 +69,8 @@ class Application {
       PORT: String(this.#port),
       LOCKS_PORT: String(port),
       LOCKD_DATA_DIR: mkdtempSync(join(folder, 'data-')),
+      // A job must be able to outlast a tick during the shutdown.
+      DRAIN_MS: String(3 * TICK_MS),
       ...settings,
     };
     const [name = '', ...flags] = script.split(' ');

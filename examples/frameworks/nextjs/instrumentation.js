@@ -4,8 +4,9 @@ export async function register() {
     const { closeOnSignals } = await import('./lib/shutdown.js');
     const { scheduleJobs } = await import('./lib/jobs.js');
     const locks = await getLocks();
-    if (process.env.NODE_ENV === 'production') closeOnSignals(locks);
+    const jobs = [];
+    if (process.env.NODE_ENV === 'production') closeOnSignals(locks, jobs);
     await locks.cluster.settled();
-    scheduleJobs(locks);
+    jobs.push(...scheduleJobs(locks));
   }
 }

@@ -9,6 +9,7 @@ async function openLocks(): Promise<EmbeddedClient> {
     secret: process.env.LOCKD_SECRET,
     port: process.env.LOCKS_PORT,
     dataDir: process.env.LOCKD_DATA_DIR,
+    releaseTimeout: '2s',
   });
   await locks.cluster.settled();
   return locks;
@@ -18,11 +19,11 @@ async function openLocks(): Promise<EmbeddedClient> {
 export class LocksModule implements OnModuleDestroy, OnApplicationShutdown {
   constructor(@Inject(LOCKS) private readonly locks: EmbeddedClient) {}
 
-  async onModuleDestroy(): Promise<void> {
-    await this.locks.cluster.leave();
+  onModuleDestroy(): void {
+    void this.locks.cluster.leave();
   }
 
   async onApplicationShutdown(): Promise<void> {
-    await this.locks.close({ drain: '15s' });
+    await this.locks.close({ drain: Number(process.env.DRAIN_MS ?? 3000), handover: '8s' });
   }
 }

@@ -1,17 +1,25 @@
-import { Inject, Injectable, Logger, type OnApplicationBootstrap } from '@nestjs/common';
-import type { LockClient } from 'lockd/client';
+import { Inject, Injectable, Logger, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common';
+import type { LockClient, ScheduledJob } from 'lockd/client';
 import { LOCKS } from './locks.module.js';
 import { work } from './work.js';
 
 @Injectable()
-export class ReportsService implements OnApplicationBootstrap {
+export class ReportsService implements OnApplicationBootstrap, OnModuleDestroy {
   private readonly logger = new Logger(ReportsService.name);
+  private job?: ScheduledJob;
 
   constructor(@Inject(LOCKS) private readonly locks: LockClient) {}
 
   onApplicationBootstrap(): void {
-    this.locks.schedule('report', '*/5 * * * * *', { onError: (error) => this.logger.error(error) }, (tick) =>
-      work(`report/${tick.scheduledAt.toISOString()}`, tick),
+    this.job = this.locks.schedule(
+      'report',
+      '*/5 * * * * *',
+      { onError: (error) => this.logger.error(error) },
+      (tick) => work(`report/${tick.scheduledAt.toISOString()}`, tick),
     );
+  }
+
+  onModuleDestroy(): void {
+    void this.job?.stop();
   }
 }

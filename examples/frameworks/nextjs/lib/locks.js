@@ -7,6 +7,7 @@ export function getLocks() {
     secret: process.env.LOCKD_SECRET,
     port: process.env.LOCKS_PORT,
     dataDir: process.env.LOCKD_DATA_DIR,
+    releaseTimeout: '2s',
   });
   return globalThis.locks;
 }

@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export function closeOnSignals(locks) {
+export function closeOnSignals(locks, jobs) {
   if (!process.env.NEXT_MANUAL_SIG_HANDLE)
     console.warn('Set NEXT_MANUAL_SIG_HANDLE=true, or Next.js will exit before running jobs have finished');
 
@@ -10,10 +10,11 @@ export function closeOnSignals(locks) {
   subscribe('http.server.request.start', ({ server }) => servers.add(server));
 
   async function shutDown() {
-    await locks.cluster.leave();
+    for (const job of jobs) void job.stop();
+    void locks.cluster.leave();
     const closed = [...servers].map((server) => new Promise((done) => server.close(done)));
-    await Promise.race([Promise.all(closed), sleep(5000)]);
-    await locks.close({ drain: '15s' });
+    await Promise.race([Promise.all(closed), sleep(4000)]);
+    await locks.close({ drain: Number(process.env.DRAIN_MS ?? 3000), handover: '8s' });
     process.exit(0);
   }
 
