@@ -1,11 +1,12 @@
 // Generates the API reference pages with TypeDoc. Its Markdown theme is not used, because the pages would be three
 // times as long.
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Application, Converter, makeRecursiveVisitor, ReflectionKind, TSConfigReader } from 'typedoc';
 import { root } from '../../scripts/lib/root.mjs';
 import { entriesOf } from '../../scripts/package/contents.mjs';
 import { anchorOf, code, fenced, table } from './markdown.mjs';
+import { TOPICS, topicOf } from './topics.mjs';
 
 const { Class, Constructor, Function: FunctionKind, Interface, Method, Module, TypeAlias, Variable } = ReflectionKind;
 const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
@@ -23,15 +24,30 @@ export async function apiPages() {
   for (const declaration of shown) for (const used of typesUsedBy(declaration)) shown.add(used);
   for (const module of modules) module.children = module.children.filter((child) => shown.has(child));
   const [client, ...others] = modules;
-  const pageOf = (module) => (module === client ? 'client.md' : 'modules.md');
-  const places = new Map(modules.flatMap((module) => module.children.map((child) => [child, pageOf(module)])));
+  const pageOf = (module, child) => (module === client ? topicOf(child).page : 'modules.md');
+  const places = new Map(modules.flatMap((module) => module.children.map((child) => [child, pageOf(module, child)])));
   const page = new Page('modules.md', places);
+  const index = new Page('client.md', places);
+  const topics = TOPICS.map((topic) => ({
+    ...topic,
+    children: client.children.filter((child) => topicOf(child) === topic),
+  }));
   return {
     'client.md': [
       '# lockd/client',
       'The calls, options and types of the SDK, which is also published as `@lockd/client`. The [SDK guide](../sdk.md) explains how they fit together.',
-      ...new Page('client.md', places).module(client, '##'),
+      ...topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, index.contents(topic)]),
     ],
+    ...Object.fromEntries(
+      topics.map((topic) => [
+        topic.page,
+        [
+          `# ${topic.title}`,
+          'Part of the reference of [`lockd/client`](../client.md).',
+          ...new Page(topic.page, places).module(topic, '##'),
+        ],
+      ]),
+    ),
     'modules.md': [
       '# Other modules',
       `The entry points besides [\`lockd/client\`](client.md): ${[...others.map(({ name }) => name), 'lockd/service'].map((name) => `[${code(name)}](${anchorOf(`Module ${name}`)})`).join(', ')}.`,
@@ -133,12 +149,15 @@ class Page {
     this.#places = places;
   }
 
-  module({ children }, level) {
-    const index = GROUPS.flatMap((group) => {
+  contents({ children }) {
+    return GROUPS.flatMap((group) => {
       const links = sorted(children.filter((child) => groupOf(child) === group)).map((each) => this.#link(each));
       return links.length === 0 ? [] : `- **${group}:** ${links.join(', ')}`;
-    });
-    return [index.join('\n'), ...sorted(children).flatMap((child) => this.#declaration(child, level))];
+    }).join('\n');
+  }
+
+  module({ children }, level) {
+    return [this.contents({ children }), ...sorted(children).flatMap((child) => this.#declaration(child, level))];
   }
 
   /** Returns the docstring without its tags. */
@@ -157,7 +176,7 @@ class Page {
         return kind === 'code' ? text : text.replaceAll('<', '\\<').replaceAll(/(?<!\n)\n(?![\n|]|- ) */g, ' ');
       })
       .join('')
-      .replaceAll(/(?<![(/\w])docs\/([\w/-]+\.md)|(?<= \()docs\/([\w/-]+\.md)/g, '[$&](../$1$2)');
+      .replaceAll(/(?<![(/\w])docs\/([\w/-]+\.md)|(?<= \()docs\/([\w/-]+\.md)/g, `[$&](${this.#pathTo('..')}/$1$2)`);
   }
 
   #description(documented) {
@@ -243,6 +262,10 @@ class Page {
     const page = this.#places.get(declaration);
     if (page === undefined) return code(text);
     const heading = target.kind === Method ? `${declaration.name}.${target.name}` : declaration.name;
-    return `[${code(text)}](${page === this.#name ? '' : page}${anchorOf(heading)})`;
+    return `[${code(text)}](${page === this.#name ? '' : this.#pathTo(page)}${anchorOf(heading)})`;
+  }
+
+  #pathTo(target) {
+    return relative(join(root, dirname(this.#name)), join(root, target));
   }
 }

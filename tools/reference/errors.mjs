@@ -14,7 +14,7 @@ const DESCRIPTIONS = {
   ],
   LOCKD_LOST: [
     'The lock ended without a release.',
-    'Stop the work that the lock protected: it can collide with the next holder unless the resource [checks fencing tokens](../fencing.md). The error is a [`LockLost`](client.md#locklost), whose `reason` gives the cause. If the lock was taken by force, `forcedBy` names the client and its reason. If `acquire` rejects with this code, the grant ended before the client received it: try again.',
+    'Stop the work that the lock protected: it can collide with the next holder unless the resource [checks fencing tokens](../fencing.md). The error is a [`LockLost`](client/errors.md#locklost), whose `reason` gives the cause. If the lock was taken by force, `forcedBy` names the client and its reason. If `acquire` rejects with this code, the grant ended before the client received it: try again.',
   ],
   LOCKD_STALE_TOKEN: [
     'The [database fence](../fencing.md) has seen a larger fencing token for this lock.',
@@ -84,7 +84,7 @@ export async function errorsPage() {
   if (missing.length > 0) throw new Error(`tools/reference/errors.mjs does not describe ${missing.join(', ')}`);
   return [
     '# Error codes',
-    'Each is a `code` of a [`LockdError`](client.md#lockderror). [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](../cli.md#exit-codes).',
+    'Each is a `code` of a [`LockdError`](client/errors.md#lockderror). [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](../cli.md#exit-codes).',
     ERROR_CODES.map((name) => `[${code(name)}](${anchorOf(name)})`).join(' · '),
     ...ERROR_CODES.flatMap((name) => [`## ${name}`, ...DESCRIPTIONS[name]]),
   ];

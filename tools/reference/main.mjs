@@ -1,6 +1,6 @@
 // `npm run reference`: writes docs/reference from the source. With --check, fails if a page is stale instead.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { root } from '../../scripts/lib/root.mjs';
 import { apiPages } from './api.mjs';
@@ -25,7 +25,7 @@ for (const [name, blocks] of Object.entries(pages)) {
     process.stderr.write(`docs/reference/${name} is stale: run npm run reference\n`);
     process.exitCode = 1;
   } else {
-    mkdirSync(folder, { recursive: true });
+    mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
     process.stdout.write(`wrote docs/reference/${name}\n`);
   }

@@ -1,4 +1,4 @@
-/** Runs the code of docs/fencing.md, as it is written there, with each real library. */
+/** Runs the code of the fencing guide and reference, as it is written there, with each real library. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -21,9 +21,12 @@ interface Library {
 
 const execute = promisify(execFile);
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
-const PAGE = readFileSync(pathOf('docs/fencing.md'), 'utf8');
+const PAGE = ['docs/fencing.md', 'docs/reference/fencing.md']
+  .map((page) => readFileSync(pathOf(page), 'utf8'))
+  .join('');
 const SNIPPETS = [...PAGE.matchAll(/```js\n([^]*?)```/g)].map(([, code]) => code as string);
 const TEMPLATE = SNIPPETS.find((code) => code.includes('const template'));
+const POOL_EXAMPLE = SNIPPETS.find((code) => code.includes('pool.connect()'));
 const LINES = [...PAGE.matchAll(/^\| (.+?) \| (.+?) \| `(\(\w+, \w+\) => .+?)` \|$/gm)].map(
   ([, libraries = '', databases = '', code = '']) => ({ libraries: libraries.split(', '), databases, code }),
 );
@@ -41,7 +44,7 @@ const shortName = (library: string): string => library.replace(/ with .*/, '');
 
 function lineFor(library: string, database: string): string {
   const line = LINES.find((each) => each.libraries.includes(shortName(library)) && covers(each.databases, database));
-  if (line === undefined) throw new Error(`docs/fencing.md has no line for ${library} on ${database}`);
+  if (line === undefined) throw new Error(`docs/reference/fencing.md has no line for ${library} on ${database}`);
   return line.code;
 }
 
@@ -55,7 +58,7 @@ function evaluate(code: string, variables: Variables): unknown {
 
 beforeAll(() => execute(process.execPath, [pathOf('examples/databases/libraries/install.js')]), 900_000);
 
-test('every combination of SQL library and database that docs/fencing.md lists is tested', () => {
+test('every combination of SQL library and database that docs/reference/fencing.md lists is tested', () => {
   const documented = LINES.flatMap(({ libraries, databases }) =>
     DATABASES.filter(({ documentedAs }) => covers(databases, documentedAs)).flatMap(({ dialect }) =>
       libraries.map((library) => `${library} ${dialect}`),
@@ -178,14 +181,14 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
 
     if (dialect !== 'postgresql') return;
 
-    test('the first example of docs/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
+    test('the pg example of docs/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
       const warnings = recordWarnings();
       const pool = new pg.Pool({ host: database.place, user: 'postgres', max: 1 });
       onTestFinished(() => pool.end());
       await pool.query(`${sqlFence(dialect).createTable} CREATE TABLE seats (id int, taken boolean)`);
       const example = (token: number): unknown => {
         const client = { withLock: (name: string, body: (lock: FencedLock) => unknown) => body({ name, token }) };
-        return evaluate(`return (async () => {${SNIPPETS[0]?.replace(/^import .*/, '')}})()`, {
+        return evaluate(`return (async () => {${POOL_EXAMPLE?.replace(/^import .*/, '')}})()`, {
           client,
           pool,
           sqlFence,

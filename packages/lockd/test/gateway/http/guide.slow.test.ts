@@ -1,4 +1,4 @@
-/** Runs the examples of docs/guides/http.md with the real curl, Python and nginx. */
+/** Runs the examples of the HTTP guide and reference with the real curl, Python and nginx. */
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { HttpClient } from '../../support/http-client.ts';
 import { TestNodes } from '../../support/nodes.ts';
 
-const guide = readFileSync(new URL('../../../../../docs/guides/http.md', import.meta.url), 'utf8');
+const guide = ['guides', 'reference']
+  .map((folder) => readFileSync(new URL(`../../../../../docs/${folder}/http.md`, import.meta.url), 'utf8'))
+  .join('');
 // Debian installs nginx in /usr/sbin.
 const env = { ...process.env, no_proxy: '*', PATH: `${process.env['PATH']}:/usr/sbin` };
 const isInstalled = (program: string, flag: string): boolean => spawnSync(program, [flag], { env }).status === 0;
