@@ -362,3 +362,22 @@ describe('machine time', () => {
     },
   );
 });
+
+test('a renewal is in the serving record by the time that it is acknowledged', async () => {
+  const machine = new SimulatedMachine(1);
+  await machine.startHost();
+  let sentMs = 0;
+  /** For each acknowledgement, by how much the session's recorded time is later than the renewal. */
+  const marginsMs: number[] = [];
+  const connecting = machine.connect(machine.startProcess(), 6000, ([type], isSent) => {
+    if (isSent && type === 'renew') sentMs = machine.nowMs;
+    if (isSent || type !== 'renewed') return;
+    const { at, sessions } = decodeRecord(machine.record ?? '') as ServingRecord;
+    const heardMs = sessions[0]?.[1] ?? Number.NEGATIVE_INFINITY;
+    marginsMs.push(heardMs - at.timeMs + (at.wallMs - machine.wallOriginMs) - sentMs);
+  });
+  await machine.finish(connecting.then((locks) => locks.acquire('job')));
+  await machine.pass(8000);
+  expect(marginsMs.length).toBeGreaterThan(2);
+  expect(marginsMs.filter((marginMs) => marginMs < 0)).toEqual([]);
+});

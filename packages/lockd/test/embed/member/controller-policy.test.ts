@@ -213,3 +213,17 @@ test.each([
     });
   },
 );
+
+test('the time beside a second leader adds up over probes, and restarts after a probe without one', () => {
+  const leading = (id: string) =>
+    ({ id, client: id, leader: id, cluster, term: 2, members: [], log: { isServing: true } }) as unknown as Report;
+  const nothing = { discoveryProblem: undefined, discovered: [], unreachable: [], answered: [], commits: [] };
+  let [state, view] = instance(MEMBER);
+  const timesMs = [true, true, true, false, true].map((isFound) => {
+    view = { ...view, nowMs: view.nowMs + 1000 };
+    const reports = isFound ? [leading('other')] : [];
+    state = afterProbe('recheck', state, view, leading('own'), { ...nothing, reports, isPartial: false });
+    return state.discovery.secondLeader?.forMs;
+  });
+  expect(timesMs).toEqual([0, 1000, 2000, undefined, 0]);
+});

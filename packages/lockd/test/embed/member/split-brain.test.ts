@@ -160,3 +160,13 @@ test.each([
   const evidence = { reports: [reportOf('2', other)], commits: [{ name: 'b', clusterId: 'x', ...commit }] };
   expect(verdictOnOnlyVoter(50, reportOf('1', 'a sole'), evidence)?.cause).toBe(cause);
 });
+
+test.each([
+  [2, 3, 1000],
+  [4, 3, 0],
+  [2, 5, 0],
+])('separate leader changes do not add up to a fork (terms 2 and 3, then %i and %i)', (ownTerm, otherTerm, forMs) => {
+  const probe = (own: number, other: number, previous?: SecondLeader): SecondLeader | undefined =>
+    secondLeaderAmong(reportOf('1', `a leads t=${own}`), [reportOf('2', `b leads t=${other}`)], previous, 1000);
+  expect(probe(ownTerm, otherTerm, probe(2, 3))?.forMs).toBe(forMs);
+});
