@@ -36,7 +36,7 @@ export interface Recovery extends Pick<NewCluster, 'clusterId' | 'index' | 'foun
 }
 
 export function recoveredCluster(
-  source: Pick<RecoverySource, 'clusterId' | 'family' | 'term' | 'table'>,
+  source: Partial<RecoverySource> & Pick<RecoverySource, 'clusterId' | 'family' | 'term' | 'table'>,
   { isSuccessor, ...decided }: Recovery,
 ): Required<NewCluster> {
   const term = source.term + 1;

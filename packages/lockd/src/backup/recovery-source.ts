@@ -30,7 +30,7 @@ export class RecoverySourceError extends Error {
 }
 
 /** Reads a backup file, or the data directory of a stopped node. Rejects with a {@link RecoverySourceError}. */
-export async function readSource(path: string): Promise<RecoverySource> {
+export async function readSource(path: string): Promise<Required<RecoverySource>> {
   try {
     return (await stat(path)).isDirectory() ? await readDataDirectory(path) : await readBackup(path);
   } catch (error) {
@@ -40,13 +40,13 @@ export async function readSource(path: string): Promise<RecoverySource> {
 }
 
 /** Rejects with a {@link BackupFileError}, a `StorageError`, or an error of the file system. */
-async function readBackup(path: string): Promise<RecoverySource> {
+async function readBackup(path: string): Promise<Required<RecoverySource>> {
   const { header, snapshot } = await openBackup(path);
   const { table, machine } = unusedTable();
   return { header, ...describeLog(await replayLog(snapshot, [], machine), table) };
 }
 
-async function readDataDirectory(path: string): Promise<RecoverySource> {
+async function readDataDirectory(path: string): Promise<Required<RecoverySource>> {
   const directory = logDirectory(path);
   const source = await asOwnerOf(directory, () => readDirectory(directory));
   if (source === undefined) {
@@ -58,7 +58,7 @@ async function readDataDirectory(path: string): Promise<RecoverySource> {
 }
 
 /** Like {@link readDisk}, but takes the path of a node's Raft log directory. */
-export async function readDirectory(directory: string): Promise<RecoverySource | undefined> {
+export async function readDirectory(directory: string): Promise<Required<RecoverySource> | undefined> {
   const { table, machine } = unusedTable();
   const log = await replayStoppedNode(directory, LATEST_LEVEL, machine);
   return log === undefined ? undefined : { header: undefined, ...describeLog(log, table) };
@@ -68,7 +68,7 @@ export async function readDirectory(directory: string): Promise<RecoverySource |
  * Reads the data that a stopped node left on this disk. Resolves to undefined if there is none. Rejects with a
  * `StorageError`.
  */
-export async function readDisk(disk: Disk): Promise<RecoverySource | undefined> {
+export async function readDisk(disk: Disk): Promise<Required<RecoverySource> | undefined> {
   const { table, machine } = unusedTable();
   const log = await replayDisk(disk, LATEST_LEVEL, machine);
   return log === undefined ? undefined : { header: undefined, ...describeLog(log, table) };
@@ -80,7 +80,10 @@ function unusedTable(): { readonly table: LockTable; readonly machine: LockState
   return { table, machine: new LockStateMachine(table, SILENT_SINK, events) };
 }
 
-function describeLog({ registry, index, term }: ReplayedLog, table: LockTable): Omit<RecoverySource, 'header'> {
+function describeLog(
+  { registry, index, term }: ReplayedLog,
+  table: LockTable,
+): Omit<Required<RecoverySource>, 'header'> {
   const clientAddresses = new Map<string, string>();
   const peerAddresses = new Map<string, string>();
   for (const [name, { client, peer }] of registry.addresses()) {

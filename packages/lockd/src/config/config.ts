@@ -6,8 +6,8 @@ import { newPathProblem } from './new-path.ts';
 export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
 
-  constructor(message: string) {
-    super(printable(message));
+  constructor(message = '', options?: ErrorOptions) {
+    super(printable(message), options);
   }
 }
 
