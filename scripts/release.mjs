@@ -1,4 +1,4 @@
-// `npm run release`: checks everything, packs, and prints what would be published. It publishes nothing. --repository
+// `npm run release`: runs `.ci/run`, packs, and prints what would be published. It publishes nothing. --repository
 // URL, --bugs URL and --homepage URL set these fields of package.json. The site of a registry needs `repository` to
 // resolve the links of the README.
 import { execFileSync } from 'node:child_process';
@@ -25,7 +25,10 @@ const [version] = versions;
 if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(version))
   fail(`CHANGELOG.md does not mention ${version}`);
 
-if ((await run(process.execPath, [join('scripts', 'check.mjs')])) !== 0) fail('the checks did not pass');
+const commit = git('rev-parse', 'HEAD');
+if ((await run(join(root, '.ci', 'run'), [])) !== 0) fail('.ci/run did not pass');
+if (git('rev-parse', 'HEAD') !== commit || git('status', '--porcelain') !== '')
+  fail('the repository changed during the checks: run them again');
 
 // Import this late, because it needs dependencies that the checks have installed.
 const { packInto } = await import('./package/archive.mjs');
@@ -46,6 +49,8 @@ ${manifest.name}@${manifest.version}
   npm publish --access public ${join('dist', file)}
 `);
 }
+if (process.getuid?.() !== 0 && process.env.CI_REQUIRE_ALL !== '1')
+  process.stdout.write('\nTests that need root or a missing tool were skipped. The publishing workflow runs them.\n');
 process.stdout.write('\nNothing has been published.\n');
 
 function fail(why) {

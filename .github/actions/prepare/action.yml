@@ -1,0 +1,14 @@
+name: Prepare
+description: Gives a Debian container what .ci/run needs and does not install itself
+runs:
+  using: composite
+  steps:
+    # The seeds come from the commit, and git refuses a checkout that belongs to another user.
+    - run: chown -R root:root "$GITHUB_WORKSPACE"
+      shell: bash
+    - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 systemd
+      shell: bash
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        micromamba-binary-path: /usr/local/bin/micromamba
+        init-shell: none

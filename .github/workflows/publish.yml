@@ -1,0 +1,51 @@
+name: Publish
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+jobs:
+  release:
+    runs-on: ubuntu-latest
+    # The same container as in ci.yml, because `npm run release` runs .ci/run.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - name: Check that the tag names the version
+        run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      # Provenance requires that `repository` names the repository of this workflow.
+      - run: |
+          url="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+          npm run release -- --repository "git+$url.git" --bugs "$url/issues" --homepage "$url"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: archives
+          path: dist/*.tgz
+          if-no-files-found: error
+
+  # A separate job, so that no test or dependency runs with the right to publish.
+  publish:
+    needs: release
+    runs-on: ubuntu-latest
+    environment: npm
+    timeout-minutes: 10
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - uses: actions/download-artifact@v4
+        with:
+          name: archives
+      - run: for archive in ./*.tgz; do npm publish --provenance --access public "$archive"; done
