@@ -1,9 +1,10 @@
-// `node scripts/keep-release.mjs COMMIT`: saves two archives of a released version, for compatibility tests. One has
-// the compiled packages, which use the dependencies of this repository. The other has a data directory of that version.
+// `node scripts/keep-release.mjs COMMIT`: saves three archives of a released version, for compatibility tests: the
+// compiled packages, which use the dependencies of this repository, their declarations, and a data directory.
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { keepData } from './lib/keep-data.mjs';
+import { keepTypes } from './lib/keep-types.mjs';
 import { root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
 
@@ -25,21 +26,27 @@ const kept = join(folder, 'kept');
 const archive = `${commit.slice(0, 7)}.tar.gz`;
 const target = join(root, 'jepsen-style-tests', 'releases', archive);
 const data = join(root, 'packages/lockd/test/cluster/data', archive);
+const types = join(root, 'jepsen-style-tests', 'releases', 'types', archive);
 try {
   await must('git', ['worktree', 'add', '--detach', checkout, commit]);
   await must('npm', ['run', 'setup'], { cwd: checkout });
   await must('npm', ['run', 'pack'], { cwd: checkout });
+  const places = [];
   for (const packed of readdirSync(join(checkout, 'dist')).filter((file) => file.endsWith('.tgz'))) {
     const name = packed.replace(/-\d.*$/, '').replace(/^lockd-/, '@lockd/');
     const place = join(kept, 'node_modules', name);
     mkdirSync(place, { recursive: true });
     await must('tar', ['-xzf', join(checkout, 'dist', packed), '-C', place, '--strip-components=1']);
+    places.push(place);
+  }
+  keepTypes(kept, types);
+  for (const place of places) {
     for (const unused of UNUSED) rmSync(join(place, unused), { recursive: true, force: true });
     for (const file of readdirSync(place, { recursive: true })) if (file.endsWith('.map')) rmSync(join(place, file));
   }
   await must('tar', ['-czf', target, '-C', kept, 'node_modules']);
   await keepData(checkout, data);
-  process.stdout.write(`${target}\n${data}\n`);
+  process.stdout.write(`${target}\n${types}\n${data}\n`);
 } finally {
   await run('git', ['worktree', 'remove', '--force', checkout]);
   rmSync(folder, { recursive: true, force: true });

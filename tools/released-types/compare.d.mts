@@ -1,0 +1,4 @@
+export function findBreaks(
+  releases: readonly (readonly { name: string; before: string; after: string }[])[],
+  options?: { handles?: readonly string[]; internals?: readonly string[]; lib?: readonly string[] },
+): string[][];

@@ -1,0 +1,61 @@
+// `npm run types:check`: compares the declarations of every release with those that would be published now.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { readJson, root } from '../../scripts/lib/root.mjs';
+import { exportsOf, publicPackages } from '../../scripts/package/contents.mjs';
+import { compileDeclarations, writeDeclarations } from '../../scripts/package/declarations.mjs';
+import { findBreaks } from './compare.mjs';
+
+const KEPT = join(root, 'jepsen-style-tests/releases/types');
+
+/** Types whose objects only lockd creates, from parts that it does not export. */
+const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver'];
+
+/** The lock table's own state, which no entry point exports. */
+const INTERNALS = ['TableState', 'CompletionList', 'Usage'];
+
+/** Breaks that a later release has already published, by the version that they break. Mend a new break instead. */
+const PUBLISHED = readJson('tools/released-types/published-breaks.json');
+
+const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
+try {
+  if ((await compileDeclarations()) !== 0) throw new Error('the declarations could not be compiled');
+  for (const description of publicPackages) writeDeclarations(description, join(folder, description.sources));
+  const releases = readdirSync(KEPT).map(unpack);
+  const found = findBreaks(releases, {
+    handles: HANDLES,
+    internals: INTERNALS,
+    types: ['node'],
+    typeRoots: [join(root, 'tools/node_modules/@types')],
+  });
+  for (const [index, modules] of releases.entries()) {
+    const [{ version }] = modules;
+    const breaks = found[index].filter((line) => !PUBLISHED[version]?.includes(line));
+    process.stdout.write(`${version}: ${modules.length} entry points, ${breaks.length} new breaks\n`);
+    for (const line of breaks) process.stdout.write(`  ${line}\n`);
+    if (breaks.length > 0) process.exitCode = 1;
+  }
+} finally {
+  rmSync(folder, { recursive: true, force: true });
+}
+
+/** Unpacks a release, and pairs each of its entry points with the current one. */
+function unpack(archive) {
+  mkdirSync(join(folder, archive));
+  execFileSync('tar', ['-xzf', join(KEPT, archive), '-C', join(folder, archive)]);
+  return publicPackages.flatMap((description) => {
+    const { name } = readJson(description.folder, 'package.json');
+    const place = join(folder, archive, 'node_modules', name);
+    const { version, exports } = JSON.parse(readFileSync(join(place, 'package.json'), 'utf8'));
+    return Object.entries(exports)
+      .filter(([, to]) => typeof to === 'object')
+      .map(([path, to]) => ({
+        name: join(name, path),
+        version,
+        before: join(place, to.types ?? to.import.types),
+        after: join(folder, description.sources, exportsOf(description)[path]?.import.types ?? 'removed.d.ts'),
+      }));
+  });
+}
