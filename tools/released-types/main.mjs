@@ -11,7 +11,7 @@ import { findBreaks } from './compare.mjs';
 const KEPT = join(root, 'jepsen-style-tests/releases/types');
 
 /** Types whose objects only lockd creates, from parts that it does not export. */
-const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver'];
+const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver', 'ManualDriver'];
 
 /** The lock table's own state, which no entry point exports. */
 const INTERNALS = ['TableState', 'CompletionList', 'Usage'];
