@@ -76,7 +76,7 @@ export interface NodeConfiguration extends TokenSettings {
   readonly electionTimeoutMs?: number | undefined;
   /** Heartbeat interval in milliseconds, from 5 to a fifth of `electionTimeoutMs`. Default 100. */
   readonly heartbeatMs?: number | undefined;
-  /** Minimum growth of the Raft log between two snapshots, in bytes. Default 64 MiB. */
+  /** Minimum growth of the Raft log between two snapshots, in bytes. Default 64 MiB, or 10,000 writes. */
   readonly snapshotMinBytes?: number | undefined;
   /**
    * Highest cluster level that this node accepts. The level is the feature and data format version that all members

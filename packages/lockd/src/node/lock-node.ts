@@ -122,7 +122,7 @@ export class LockNode {
       historyStore: new HistoryFiles(configuration.dataDir),
       dialPeer: singleNode === undefined ? (address) => dialPeer(address, peerTls?.current ?? secret) : refusePeer,
       newClusterId: () => singleNode?.clusterId ?? randomUUID(),
-      tuning: { firstIndex: () => bootstrapIndex(clock, log) },
+      tuning: { ...(singleNode && SINGLE_NODE_LOG), firstIndex: () => bootstrapIndex(clock, log) },
       firstIndexMin: FIRST_INDEX_MIN,
       clientTokens,
       accessFile,
@@ -200,6 +200,11 @@ export class LockNode {
     return this.#service.isServing;
   }
 
+  /** See {@link NodeService.trimLog}. */
+  trimLog(timeoutMs: number): Promise<void> {
+    return this.#service.trimLog(timeoutMs);
+  }
+
   /**
    * Shuts down gracefully: transfers leadership, finishes in-flight requests, closes the connections and the storage.
    * Takes a bounded time. Repeated calls return the same promise.
@@ -212,6 +217,7 @@ export class LockNode {
   async #stop(reason: string): Promise<void> {
     this.#stopRenewing();
     try {
+      if (this.isServing) await this.trimLog(TRIM_AT_STOP_MS);
       await this.#service.stop(reason);
     } finally {
       await Promise.all([this.#clientListener.close(), this.#peerListener?.close()]);
@@ -252,6 +258,15 @@ export class LockNode {
     return url;
   }
 }
+
+/** Every script and every takeover reads the log of a single node, and no follower needs its tail. */
+const SINGLE_NODE_LOG = {
+  snapshotMinBytes: 4 * 1024 * 1024,
+  snapshotMinRecords: 4000,
+  keepLogBytes: 0,
+  keepLogRecords: 0,
+};
+const TRIM_AT_STOP_MS = 1000;
 
 /** Default port of a `ws://` URL. */
 const WEB_PORT = 80;

@@ -216,6 +216,21 @@ export class NodeService {
   }
 
   /**
+   * Shortens the log of an only voter for its next start, and waits at most `timeoutMs` for that. The node serves
+   * meanwhile. A node that only short scripts run would otherwise never finish a snapshot.
+   */
+  async trimLog(timeoutMs: number): Promise<void> {
+    const { driver, environment } = this.#parts;
+    const deadlineMs = environment.clock.nowMs() + timeoutMs;
+    const canTrim = (): boolean =>
+      driver.condition() === 'serving' && !driver.isDiskStalled && driver.status().configuration.voters.length === 1;
+    const isSettled = (): boolean => !canTrim() || (this.isServing && !driver.isCompacting());
+    await this.#until(isSettled, timeoutMs);
+    if (canTrim()) driver.makeEarlySnapshot();
+    await this.#until(isSettled, deadlineMs - environment.clock.nowMs());
+  }
+
+  /**
    * Shuts down gracefully: transfers leadership, finishes in-flight requests, closes the connections and the storage.
    * Takes a bounded time. Repeated calls return the same promise.
    */

@@ -1,6 +1,7 @@
 import { type EntryRun, RunJoiner } from '../core/entry-run.ts';
 import type { LogIndex, Term } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import type { LogPoint } from '../core/log.ts';
 import { type Block, cutIntoBlocks, decodeBlock, encodeBlock } from './block-codec.ts';
 import { DIGEST_BYTES, equalBytes, NO_DIGEST } from './digest.ts';
 import type { DatabaseOperation } from './disk.ts';
@@ -62,6 +63,14 @@ export class BlockList {
     if (index > this.#lastIndex) return undefined;
     const position = this.#positionOf(index);
     return position < 0 ? undefined : (this.#terms[position] as Term);
+  }
+
+  /** See `LogStorage.pointBefore`. */
+  pointBefore(index: LogIndex, blocks: number): LogPoint | undefined {
+    const firstUnfinished = index >= this.#lastIndex ? this.#firsts.length : this.#positionOf(index + 1);
+    const position = firstUnfinished - blocks - 1;
+    if (position < this.#dropped) return undefined;
+    return { index: this.#lastOf(position) as LogIndex, term: this.#terms[position] as Term };
   }
 
   /**

@@ -67,6 +67,8 @@ export interface LogDatabase {
   scan(visit: (key: string, value: Uint8Array) => void, from?: string): Promise<void>;
   /** Frees the space of deleted records between two keys. This is slow. Other calls continue meanwhile. */
   reclaim(from: string, to: string): Promise<void>;
+  /** Deletes the keys from `first` to `last`, both included, in order and without a sync. A cheaper form of `batch`. */
+  deleteRange?(first: string, last: string): Promise<void>;
   close(): Promise<void>;
 }
 

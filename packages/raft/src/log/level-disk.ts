@@ -386,9 +386,14 @@ class LevelDatabase implements LogDatabase {
     }
   }
 
+  async deleteRange(first: string, last: string): Promise<void> {
+    await attempt('writing the log', () => this.#room.write(0, () => this.#level.clear({ gte: first, lte: last })));
+  }
+
   async reclaim(from: string, to: string): Promise<void> {
     try {
       await (this.#level as unknown as Compactable).compactRange(from, to);
+      this.#room.onNewFile();
     } catch (error) {
       throw toStorageError(error, 'compacting the database');
     }
@@ -597,9 +602,11 @@ async function corruptionLinesIn(pieces: AsyncIterable<string>): Promise<string[
   const corruptionLines: string[] = [];
   let rest = '';
   for await (const piece of pieces) {
-    const lines = (rest + piece).split('\n');
-    rest = (lines.pop() as string).slice(-LINE_LENGTH_MAX);
-    corruptionLines.push(...lines.filter(isCorruptionLine));
+    const text = rest + piece;
+    const end = text.lastIndexOf('\n') + 1;
+    rest = text.slice(end).slice(-LINE_LENGTH_MAX);
+    // Every compaction adds lines, and splitting them all would slow down the start.
+    if (isCorruptionLine(text)) corruptionLines.push(...text.slice(0, end).split('\n').filter(isCorruptionLine));
   }
   return isCorruptionLine(rest) ? [...corruptionLines, rest] : corruptionLines;
 }

@@ -41,6 +41,11 @@ export class LogRoom {
     }
   }
 
+  /** Call this after a flush, with which LevelDB begins a write-ahead file that has no preallocated space. */
+  onNewFile(): void {
+    this.#leftBytes = 0;
+  }
+
   async #extend(): Promise<void> {
     this.#leftBytes = STEP_BYTES;
     // Skip preallocation on Windows, where LevelDB has a different file implementation that may not tolerate it.

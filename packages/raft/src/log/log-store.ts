@@ -3,6 +3,7 @@ import { ENTRY_KIND, type EntryRun } from '../core/entry-run.ts';
 import { FIRST_FORMAT, formatIn } from '../core/format-entry.ts';
 import { type LogIndex, type Term, ZERO_INDEX, ZERO_TERM } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
+import type { LogPoint } from '../core/log.ts';
 import type { SnapshotMetadata } from '../core/message.ts';
 import type { PersistDuty } from '../core/ready.ts';
 import { bootstrapState } from '../members/founding.ts';
@@ -49,8 +50,10 @@ export interface LogStoreOptions {
 
 const DEFAULT_MAX_BLOCK_BYTES = 1024 * 1024;
 const DEFAULT_MARKER_LAG_MS = 10;
-/** Database records that log compaction deletes in one batch. This many take about 2 ms. */
+/** Database records that log compaction deletes in one batch. This many take at most 2 ms. */
 const COMPACTION_STEP_BLOCKS = 256;
+/** Deleted records slow down recovery until they are reclaimed. This many are worth another flush of the database. */
+const RECLAIM_AGAIN_BLOCKS = 4096;
 
 /** The state that exists only while the directory is open. */
 interface OpenStore {
@@ -81,6 +84,8 @@ export class LogStore implements LogStorage {
   #lastChange: Promise<void> | undefined;
   #snapshotAttempts = 0;
   #isReclaiming = false;
+  #unreclaimedBlocks = 0;
+  #compactedTo: LogIndex = ZERO_INDEX;
 
   constructor(disk: Disk, clock: Clock, options: LogStoreOptions) {
     this.#disk = disk;
@@ -188,6 +193,10 @@ export class LogStore implements LogStorage {
     });
   }
 
+  pointBefore(index: LogIndex, records: number): LogPoint | undefined {
+    return this.#open?.list.pointBefore(index, records);
+  }
+
   async compact(index: LogIndex, _term: Term): Promise<void> {
     for (let isDone = false; !isDone; ) {
       // Delete in small batches, so that a write of new entries never waits for thousands of deletions.
@@ -195,25 +204,32 @@ export class LogStore implements LogStorage {
         const upTo = Math.min(index, snapshot?.metadata.index ?? 0) as LogIndex;
         const operations = list.dropBefore(upTo, COMPACTION_STEP_BLOCKS);
         isDone = operations.length < COMPACTION_STEP_BLOCKS;
+        const [first, last] = [operations[0], operations.at(-1)];
+        if (first === undefined || last === undefined) return;
         // No sync is needed: the oldest blocks are deleted first, so those that reappear after a crash are harmless.
-        if (operations.length > 0) await database.batch(operations, { sync: false });
+        await (database.deleteRange?.(first.key, last.key) ?? database.batch(operations, { sync: false }));
+        this.#unreclaimedBlocks += operations.length;
       });
     }
+    if (index > this.#compactedTo) this.#compactedTo = index;
     await this.#reclaim(index);
   }
 
   /**
    * Frees the disk space of deleted blocks. By itself LevelDB would keep much of it forever, because new blocks always
    * have larger keys. Does nothing while an earlier call is running, because each call occupies a thread of the pool
-   * that writes the log. The next call frees the rest.
+   * that writes the log. The next call frees the rest, unless that is a lot.
    */
   async #reclaim(upTo: LogIndex): Promise<void> {
     const database = this.#open?.database;
     if (database === undefined || this.#isReclaiming) return;
     this.#isReclaiming = true;
+    this.#unreclaimedBlocks = 0;
     // Ignore errors, because reclaiming space never changes the log. If the disk is at fault, the next write fails.
     await database.reclaim(blockKey(0), blockKey(upTo)).catch(() => undefined);
     this.#isReclaiming = false;
+    if (this.#compactedTo > upTo && this.#unreclaimedBlocks >= RECLAIM_AGAIN_BLOCKS)
+      await this.#reclaim(this.#compactedTo);
   }
 
   async createSnapshot(metadata: SnapshotMetadata): Promise<SnapshotSink> {

@@ -1,6 +1,7 @@
 import type { Configuration } from '../core/configuration.ts';
 import type { EntryRun } from '../core/entry-run.ts';
 import type { LogIndex, Term } from '../core/ids.ts';
+import type { LogPoint } from '../core/log.ts';
 import type { SnapshotMetadata } from '../core/message.ts';
 import type { HardState, PersistDuty } from '../core/ready.ts';
 
@@ -65,6 +66,11 @@ export interface LogStorage {
    * this resolves if `hardState` is present, and otherwise within 10 ms. Calls must not overlap.
    */
   persist(duty: PersistDuty): Promise<void>;
+  /**
+   * Of the records that end at or before `index`, skips the last `records`, and returns the end of the one before them.
+   * Undefined if there is none. Without this method, only bytes limit the log.
+   */
+  pointBefore?(index: LogIndex, records: number): LogPoint | undefined;
   /** Deletes the records whose entries are all at or before `index`. Safety does not depend on when this completes. */
   compact(index: LogIndex, term: Term): Promise<void>;
   /** Starts writing a snapshot: either one of this node's state machine, or one received from the leader. */

@@ -19,9 +19,11 @@ const OWN_DEFAULTS: OwnDefaults = {
   minFreeBytes: MIN_FREE_BYTES,
   freeSpaceIntervalMs: 1000,
   snapshotMinBytes: 64 * MIB,
+  snapshotMinRecords: 10_000,
   snapshotRatio: 1,
   snapshotSliceBytes: MIB / 4,
   keepLogBytes: 16 * MIB,
+  keepLogRecords: 5000,
   applyTurnMs: 5,
   applySliceBytes: MIB / 16,
   stopTimeoutMs: 5000,
@@ -47,5 +49,12 @@ export function completeRaftOptions(
 }
 
 export function completeOptions({ raft, ...own }: DriverOptions): CompleteDriverOptions {
-  return { ...OWN_DEFAULTS, diskStallMs: raft?.electionTimeoutMs ?? RAFT_DEFAULTS.electionTimeoutMs, ...own };
+  return {
+    ...OWN_DEFAULTS,
+    // A default must not undercut a minimum that the caller has chosen.
+    ...(own.snapshotMinBytes !== undefined && { snapshotMinRecords: Number.POSITIVE_INFINITY }),
+    ...(own.keepLogBytes !== undefined && { keepLogRecords: Number.POSITIVE_INFINITY }),
+    diskStallMs: raft?.electionTimeoutMs ?? RAFT_DEFAULTS.electionTimeoutMs,
+    ...own,
+  };
 }

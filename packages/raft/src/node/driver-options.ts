@@ -54,6 +54,11 @@ export interface DriverOptions {
   /** A snapshot is made after at least this many bytes of log since the last one. Default 64 MiB. */
   readonly snapshotMinBytes?: number;
   /**
+   * A snapshot is also made after this many records in storage. A record holds the entries of one write, and recovery
+   * pays for each. Default 10,000, or no limit if `snapshotMinBytes` is given.
+   */
+  readonly snapshotMinRecords?: number;
+  /**
    * A snapshot is made only if the log since the last snapshot is at least this many times as large as that snapshot.
    * Default 1.
    */
@@ -65,6 +70,11 @@ export interface DriverOptions {
   readonly snapshotSliceBytes?: number;
   /** Bytes of log kept before a snapshot for slow followers. Default 16 MiB. */
   readonly keepLogBytes?: number;
+  /**
+   * Limits the log before a snapshot to this many records, or more if the snapshot is large. Default 5,000, or no limit
+   * if `keepLogBytes` is given.
+   */
+  readonly keepLogRecords?: number;
   /** The longest time spent applying entries in one event loop iteration, in milliseconds. Default 5. */
   readonly applyTurnMs?: number;
   /** The most bytes of entries to apply before checking whether `applyTurnMs` has passed. Default 64 KiB. */
@@ -179,6 +189,10 @@ export interface ManualDriver extends OpenDriver {
    * event loop iteration in which `wake` was called. Returns the resulting state changes.
    */
   turn(): TurnReport;
+  /** Makes a snapshot before it is due, unless it would save the next start little. */
+  makeEarlySnapshot(): void;
+  /** Whether a snapshot is due or being written, or the log that it covers is being deleted. */
+  isCompacting(): boolean;
 }
 
 /** Recovers the storage and starts the node. Rejects with a `StorageError` when the directory cannot be used at all (locked, newer format). A damaged one resolves, with `condition() === 'damaged'`. */

@@ -344,6 +344,14 @@ class Driver implements ManualDriver {
     return this.#loop.node?.lastTerm;
   }
 
+  makeEarlySnapshot(): void {
+    if (this.#snapshots.isWorthMakingEarly) this.makeSnapshot();
+  }
+
+  isCompacting(): boolean {
+    return this.#snapshots.isCompacting;
+  }
+
   snapshotIndex(): number {
     return this.#snapshots.index;
   }

@@ -14,6 +14,10 @@ const SLICE_MS = 3;
 const RETRY_MS = 5000;
 /** After a snapshot failed for lack of disk space, the retry requires this multiple of its size so far to be free. */
 const MORE_ROOM_SHARE = 1.25;
+/** An early snapshot needs this share of `minBytes` or `minRecords`. */
+const EARLY_SHARE = 1 / 16;
+/** Bytes of entries in a typical record under light load. */
+const SMALL_RECORD_BYTES = 32;
 
 interface SnapshotJob {
   readonly metadata: SnapshotMetadata;
@@ -33,10 +37,12 @@ interface SnapshotJob {
 interface SnapshotMakerOptions {
   readonly storage: LogStorage;
   readonly minBytes: number;
+  readonly minRecords: number;
   readonly ratio: number;
   /** Serializing a snapshot yields to the event loop after this many bytes, or earlier after `SLICE_MS`. */
   readonly sliceBytes: number;
   readonly keepLogBytes: number;
+  readonly keepLogRecords: number;
   readonly hasRoomFor: (bytes: number) => Promise<boolean>;
   /** Size in bytes of the newest snapshot on the disk. 0 if there is none. */
   readonly lastSnapshotBytes: number;
@@ -49,7 +55,8 @@ interface SnapshotMakerOptions {
 
 /**
  * Decides when a snapshot is due, and writes it in slices: one per turn, each after the previous write has completed. A
- * snapshot is due when the log since the last one exceeds both `minBytes` and `ratio` times that snapshot's size.
+ * snapshot is due when the log since the last one exceeds `minBytes` or `minRecords`, and also `ratio` times that
+ * snapshot's size.
  */
 export class SnapshotMaker {
   readonly #options: SnapshotMakerOptions;
@@ -113,10 +120,31 @@ export class SnapshotMaker {
   isDue(isWanted: boolean): boolean {
     const last = this.#points[this.#points.length - 1];
     if (last === undefined || last.index <= this.#snapshotIndex) return false;
+    return (isWanted || this.#hasGrown(last.index, 1)) && this.#options.nowMs() >= this.#notBeforeMs;
+  }
+
+  get isWorthMakingEarly(): boolean {
+    const last = this.#points.at(-1);
+    return last !== undefined && !this.isBusy && this.#hasGrown(last.index, EARLY_SHARE);
+  }
+
+  #hasGrown(applied: LogIndex, share: number): boolean {
+    const { storage, minBytes, minRecords, ratio } = this.#options;
     const bytes = this.#appliedBytes - this.#snapshotAtBytes;
-    const { minBytes, ratio, nowMs } = this.#options;
-    const isWorthIt = isWanted || (bytes >= minBytes && bytes >= ratio * this.#lastSnapshotBytes);
-    return isWorthIt && nowMs() >= this.#notBeforeMs;
+    if (bytes < ratio * this.#lastSnapshotBytes) return false;
+    if (bytes >= share * minBytes) return true;
+    const records = Math.floor(share * minRecords);
+    // This runs in every turn. Too few entries rule out enough records, without a search.
+    if (applied - this.#snapshotIndex <= records) return false;
+    return (storage.pointBefore?.(applied, records)?.index ?? ZERO_INDEX) > this.#snapshotIndex;
+  }
+
+  /** How far the log must be dropped to obey `keepLogRecords`. Undefined if it is short enough. */
+  cutByRecords(): LogPoint | undefined {
+    const { storage, keepLogRecords } = this.#options;
+    // A tail that is smaller than the snapshot is the cheaper way for a follower to catch up.
+    const worthKeeping = keepLogRecords === 0 ? 0 : Math.floor(this.#lastSnapshotBytes / SMALL_RECORD_BYTES);
+    return storage.pointBefore?.(this.#snapshotIndex, Math.max(keepLogRecords, worthKeeping));
   }
 
   /** Begins a snapshot. `metadata` describes the state that `reader` reads, and `preamble` goes before it. */
@@ -239,7 +267,9 @@ export class SnapshotMaker {
         this.#snapshotAtBytes = job.bytesAtStart;
         this.#lastSnapshotBytes = job.byteLength;
         this.#expected = this.#expect(job.byteLength);
-        const cut = job.compactTo ?? { index: this.#compactedTo, term: ZERO_TERM };
+        const byBytes = job.compactTo ?? { index: this.#compactedTo, term: ZERO_TERM };
+        const byRecords = this.cutByRecords();
+        const cut = byRecords !== undefined && byRecords.index > byBytes.index ? byRecords : byBytes;
         this.#compactedTo = cut.index;
         this.#points = this.#points.filter((point) => point.index > cut.index);
         this.#options.onCreated(job.metadata, cut);

@@ -54,6 +54,7 @@ export class Snapshots {
   readonly #wanted = new Map<NodeId, LogIndex>();
   #isAsked = false;
   #startedMs = 0;
+  #compactions = 0;
 
   constructor(context: SnapshotContext) {
     this.#context = context;
@@ -115,6 +116,14 @@ export class Snapshots {
     return this.#maker.isDue(this.#isAsked || (this.#wanted.size > 0 && this.#isNewerWanted()));
   }
 
+  get isWorthMakingEarly(): boolean {
+    return this.#maker.isWorthMakingEarly;
+  }
+
+  get isCompacting(): boolean {
+    return this.#compactions > 0 || this.#maker.isBusy || this.isDue;
+  }
+
   /** Whether a snapshot may have to be started, written or sent. If false, `advance` would do nothing. */
   get hasWork(): boolean {
     return this.#wanted.size > 0 || this.#maker.isBusy || this.#maker.isDue(this.#isAsked);
@@ -160,6 +169,9 @@ export class Snapshots {
   restored(metadata: SnapshotMetadata | undefined, byteLength: number): void {
     this.#maker = this.#newMaker(byteLength);
     if (metadata !== undefined) this.#maker.restored(metadata);
+    // A stop may have interrupted the compaction, or an older version has kept a longer tail.
+    const cut = this.#maker.cutByRecords();
+    if (cut !== undefined) this.#compact(cut);
   }
 
   #isNewerWanted(): boolean {
@@ -169,13 +181,16 @@ export class Snapshots {
 
   #newMaker(lastSnapshotBytes: number): SnapshotMaker {
     const context = this.#context;
-    const { snapshotMinBytes, snapshotRatio, snapshotSliceBytes, keepLogBytes } = context.options;
+    const { snapshotMinBytes, snapshotMinRecords, snapshotRatio, snapshotSliceBytes, keepLogBytes, keepLogRecords } =
+      context.options;
     return new SnapshotMaker({
       storage: context.storage,
       minBytes: snapshotMinBytes,
+      minRecords: snapshotMinRecords,
       ratio: snapshotRatio,
       sliceBytes: snapshotSliceBytes,
       keepLogBytes,
+      keepLogRecords,
       hasRoomFor: context.hasRoomFor,
       lastSnapshotBytes,
       nowMs: () => context.nowMs(),
@@ -194,9 +209,16 @@ export class Snapshots {
   #compact(compactTo: LogPoint): void {
     const { epoch, storage, storageFailed } = this.#context;
     const begun = epoch.current;
-    storage.compact(compactTo.index, compactTo.term).catch((error: unknown) => {
-      if (begun === epoch.current) storageFailed(toStorageError(error, 'compacting the log'));
-    });
+    this.#compactions += 1;
+    storage.compact(compactTo.index, compactTo.term).then(
+      () => {
+        this.#compactions -= 1;
+      },
+      (error: unknown) => {
+        this.#compactions -= 1;
+        if (begun === epoch.current) storageFailed(toStorageError(error, 'compacting the log'));
+      },
+    );
   }
 
   #send(to: NodeId, term: Term, nowMs: number): void {

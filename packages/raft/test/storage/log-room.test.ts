@@ -57,3 +57,16 @@ test('concurrent writes survive a close or a kill while space is being prealloca
     await opened.close();
   }
 });
+
+test('a compaction deletes exactly its range, and the next write-ahead file is preallocated too', async () => {
+  const database = await new LevelDisk(directory).openDatabase({ create: true });
+  for (let key = 0; key < 4; key++) await put(database, key, 10);
+  await database.deleteRange?.('0001', '0002');
+  await database.reclaim('0000', '0002');
+  await put(database, 4, 10);
+  expect(await writeAheadBytes()).toBeGreaterThanOrEqual(MIB);
+  const keys: string[] = [];
+  await database.scan((key) => keys.push(key));
+  expect(keys).toEqual(['0000', '0003', '0004']);
+  await database.close();
+});

@@ -25,6 +25,7 @@ export interface Servers {
     acceptLocal(socket: FrameSocket): void;
     addresses(): { readonly clientUrl: string; readonly peerAddress: string };
     status(): NodeStatus;
+    trimLog(timeoutMs: number): Promise<void>;
     stop(reason: string): Promise<void>;
   };
   readonly instance: InstanceServer;

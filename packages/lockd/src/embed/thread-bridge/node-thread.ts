@@ -1,10 +1,12 @@
 import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../../config/settings.ts';
-import type { NodeMode } from '../../node/lock-node.ts';
+import type { LockNode, NodeMode } from '../../node/lock-node.ts';
 import { claimDataDirectory } from '../../storage/directory-claim.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
 import { localTransport } from './local-transport.ts';
 import { ServerThread, STOP_MS } from './server-thread.ts';
+
+export type NodeThread = EmbeddedNode & Pick<LockNode, 'trimLog'>;
 
 /**
  * Starts a node in a worker thread. Rejects with a {@link NodeStartError} if it cannot run as configured, and then leaves
@@ -14,7 +16,7 @@ export async function startNodeThread(
   configuration: NodeConfiguration,
   { log, onFatal }: EmbeddingOptions,
   mode: NodeMode = {},
-): Promise<EmbeddedNode> {
+): Promise<NodeThread> {
   try {
     checkConfiguration(configuration);
   } catch (error) {
@@ -31,6 +33,7 @@ export async function startNodeThread(
     clientUrl,
     peerAddress,
     status: () => thread.call('status'),
+    trimLog: (timeoutMs) => thread.call('trimLog', timeoutMs),
     localTransport: (toOthers) =>
       localTransport({ clientUrl, configuration, connect: () => thread.connect() }, toOthers),
     stop: (reason = 'the node is stopping') => thread.stop(reason, electionTimeoutMs + STOP_MS),

@@ -67,6 +67,7 @@ async function open(server: ServerDescription): Promise<Server> {
     acceptLocal: (socket) => node.acceptLocal(socket),
     addresses: () => ({ clientUrl: node.clientUrl, peerAddress: node.peerAddress }),
     status: () => node.status(),
+    trimLog: (timeoutMs: number) => node.trimLog(timeoutMs),
     stop: (reason: string) => node.stop(reason),
   };
 }

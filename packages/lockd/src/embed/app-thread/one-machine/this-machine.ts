@@ -17,7 +17,7 @@ import { isListening } from '../../../support/listening.ts';
 import { warn } from '../../../support/log.ts';
 import type { NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
-import type { EmbeddedNode } from '../../thread-bridge/embedded-node.ts';
+import type { NodeThread } from '../../thread-bridge/node-thread.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
 import { HostElection, isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
@@ -34,8 +34,8 @@ const RESPONSE_MS = 2000;
 const PROMPT_MS = 250;
 /** A node that has no leader for this long needs an operator. */
 const NO_QUORUM_MS = 30_000;
-/** Take snapshots early, because a process that takes the node over must replay the log since the last snapshot. */
-const SNAPSHOT_MIN_BYTES = 4 * 1024 * 1024;
+/** The longest that a start waits for a long log to be trimmed. The next start does the rest. */
+const TRIM_MS = 10_000;
 
 /**
  * Implements `peers: 'this-machine'`. Every process is a client of one node on loopback. A process that finds the port
@@ -47,7 +47,7 @@ export class ThisMachine implements Instance {
   #identity: LocalIdentity;
   readonly #clock: Clock;
   readonly #url: string;
-  readonly #election: HostElection<EmbeddedNode>;
+  readonly #election: HostElection<NodeThread>;
   readonly #sockets: Transport = webSocketTransport();
   /** The attempt in progress to find or start the node. Concurrent connection attempts share it. */
   #search: Promise<void> | undefined;
@@ -102,6 +102,8 @@ export class ThisMachine implements Instance {
       });
       const hosted = await instance.#election.server?.status().catch(() => undefined);
       if (hosted !== undefined) instance.#adoptClusterId(hosted);
+      // A script may exit without `close()`. A takeover does not wait for this, because its sessions are running out.
+      await instance.#election.server?.trimLog(TRIM_MS).catch(() => undefined);
     } catch (error) {
       // A locked directory is not an error: another process hosts the node, although it may be frozen or stopping.
       if (!isDirectoryLocked(error)) throw error;
@@ -240,7 +242,7 @@ export class ThisMachine implements Instance {
     );
   }
 
-  async #startNode(): Promise<EmbeddedNode> {
+  async #startNode(): Promise<NodeThread> {
     const { dataDir, port, log } = this.#settings;
     const { token, clusterId } = this.#identity;
     // Only the hosting process loads the node.
@@ -252,7 +254,6 @@ export class ThisMachine implements Instance {
       listenPeer: { host: HOST, port: 0 },
       initialCluster: new Map([[NODE_NAME, `${HOST}:0`]]),
       clientToken: token,
-      snapshotMinBytes: SNAPSHOT_MIN_BYTES,
     };
     const onFatal = (reason: string): void => void this.#stopNode(reason);
     try {

@@ -25,7 +25,7 @@ const MIB = 1024 * 1024;
  * replaying up to 80 MiB.
  */
 const SNAPSHOT_MIN_BYTES = 4 * MIB;
-const KEEP_LOG_BYTES = 2 * MIB;
+const SHORT_LOG = { snapshotMinRecords: 5000, keepLogBytes: 2 * MIB, keepLogRecords: 2500 };
 /** Delay before a node whose storage has failed is opened again. */
 const REOPEN_MS = 5000;
 
@@ -389,7 +389,7 @@ export class Member {
       { name, dataDir: store.path, initialCluster: new Map(), clusterLevel, snapshotMinBytes: SNAPSHOT_MIN_BYTES },
       {
         ...node,
-        tuning: { keepLogBytes: KEEP_LOG_BYTES, ...node.tuning },
+        tuning: { ...SHORT_LOG, ...node.tuning },
         storage: this.#openLog(onRecovered),
         historyStore: store.openHistory?.(),
         isEmbedded: true,
