@@ -7,6 +7,7 @@ import { runAccess } from './scenarios/access.ts';
 import { runAgainst } from './scenarios/against.ts';
 import { runClusterSize } from './scenarios/cluster-size.ts';
 import type { Timing } from './scenarios/context.ts';
+import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CountsOptions, runCounts } from './scenarios/counts.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { DIMENSIONS, type Dimension, runGrowth } from './scenarios/growth.ts';
@@ -327,6 +328,14 @@ withCommon(program.command('embedded-gaps'))
   .option('--only <list>', 'rows whose name contains one of these texts, or idle', (text: string) => text.split(','))
   .action(async (options: CommonOptions & EmbeddedGapsOptions) => {
     await runReport(options, (context) => runEmbeddedGaps(context, options));
+  });
+
+withCommon(program.command('cost'))
+  .description('CPU time of embed() at a start, after long use and when idle, beside lockd 0.4.0')
+  .option('--short', 'fewer calls and repeats, and a brief idle measurement')
+  .option('--calls <n>', 'calls that age the directory (default: 350000, or 20000 with --short)', wholeNumber)
+  .action(async (options: CommonOptions & CostOptions) => {
+    await runReport(options, (context) => runCost(context, options));
   });
 
 withCommon(program.command('micro'))

@@ -1,0 +1,43 @@
+/** Runs short scripts on a data directory of `peers: 'this-machine'`, and ages such a directory. */
+import { execFile } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { Release } from '@lockd/testkit';
+import type { ScriptSettings } from './script-process.ts';
+
+const PROGRAM = join(import.meta.dirname, '../../dist/embedded/script-process.js');
+const TIMEOUT_MS = 600_000;
+const RECORD_LIMIT = 'options.maxBlockBytes ?? DEFAULT_MAX_BLOCK_BYTES';
+
+/** Resolves to the CPU time from the start of the process to its first lock, in microseconds. */
+export async function runScript(settings: ScriptSettings): Promise<number> {
+  const args = [PROGRAM, JSON.stringify(settings)];
+  return Number((await promisify(execFile)(process.execPath, args, { timeout: TIMEOUT_MS })).stdout);
+}
+
+/** Calls `use` with the URL of a temporary copy of the bundle of lockd 0.4.0. */
+export async function withReleasedLibrary<Value>(use: (library: string) => Promise<Value>): Promise<Value> {
+  const release = new Release('45778d6');
+  try {
+    return await use(`${release.urlOf('lockd/dist/esm')}/`);
+  } finally {
+    release.remove();
+  }
+}
+
+/**
+ * Leaves the log that lockd 0.4.0 has after `calls` calls of one caller. That would take two syncs for each call, so
+ * many callers use a copy of 0.4.0 that stores each entry in a record of its own.
+ */
+export function age(settings: Required<Pick<ScriptSettings, 'dataDir' | 'port' | 'calls'>>): Promise<void> {
+  return withReleasedLibrary(async (library) => {
+    const folder = fileURLToPath(library);
+    for (const name of readdirSync(folder)) {
+      const file = join(folder, name);
+      writeFileSync(file, readFileSync(file, 'utf8').replace(RECORD_LIMIT, '1'));
+    }
+    await runScript({ ...settings, library });
+  });
+}

@@ -1,0 +1,160 @@
+/** The CPU time that `embed()` costs at a start and when idle, beside the released 0.4.0. */
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
+import { Application, bundleLibrary, DEADLINE_MS } from '../embedded/application.ts';
+import { Fleet } from '../embedded/fleet.ts';
+import { age, runScript, withReleasedLibrary } from '../embedded/script.ts';
+import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
+import { median } from '../measure/statistics.ts';
+import { pause, waitUntil } from '../processes/children.ts';
+import { formatCount, formatMillis, formatNumber, formatRatio } from '../report/format.ts';
+import { ABSENT, type Findings } from '../report/report.ts';
+import { etcdSystem } from '../systems/etcd-system.ts';
+import { type Context, isLeftOut } from './context.ts';
+import { withCleanups } from './paired.ts';
+
+export interface CostOptions {
+  readonly short?: boolean;
+  readonly calls?: number;
+}
+
+const FULL = { calls: 350_000, repeats: 7, restMs: 30_000, idleMs: 60_000 };
+const SHORT = { calls: 20_000, repeats: 3, restMs: 2000, idleMs: 8000 };
+type Plan = typeof FULL;
+
+/** Something of 0.4.0, and the same of this checkout. */
+type Pair<Value> = readonly [released: Value, current: Value];
+
+/** Microseconds of CPU time up to the first lock. */
+interface Starts {
+  readonly fresh: number;
+  readonly aged: number;
+  readonly firstAged: number;
+}
+
+/** Percent of a core. */
+interface Idle {
+  readonly host: number;
+  readonly nonMember: number;
+  readonly voter: number;
+}
+
+export function runCost(context: Context, { short, calls }: CostOptions): Promise<Findings> {
+  const plan = { ...(short === true ? SHORT : FULL), ...(calls !== undefined && { calls }) };
+  return withReleasedLibrary(async (released) => {
+    const current = await bundleLibrary();
+    const { starts, lockfile } = await measureStarts(context, [released, current], plan);
+    context.log('idle processes …');
+    const notes: string[] = [];
+    const idle = [await measureIdle(context, released, plan), await measureIdle(context, current, plan)] as const;
+    const etcd = isLeftOut(context, etcdSystem, notes) ? undefined : await measureEtcd(context, plan);
+    const rows = [
+      [
+        `start after ${formatCount(plan.calls)} calls, × a new directory`,
+        ...cells(starts, ({ aged, fresh }) => aged / fresh),
+        ABSENT,
+      ],
+      ["idle 'this-machine' host, % of a core", ...cells(idle, ({ host }) => host), ABSENT],
+      ['idle non-member, % of a core', ...cells(idle, ({ nonMember }) => nonMember), ABSENT],
+      ['idle voter, % of a core', ...cells(idle, ({ voter }) => voter), `etcd ${formatNumber(etcd)}`],
+      [
+        "start to first lock, 'this-machine', ms",
+        ...cells(starts, ({ fresh }) => fresh / 1000),
+        `proper-lockfile ${formatMillis(lockfile)}`,
+      ],
+    ];
+    notes.push(
+      `Starts are medians of ${plan.repeats}, on copies of a directory that 0.4.0 has aged. The first start on it is not among them: it took ${formatMillis(starts[0].firstAged)} ms with 0.4.0, and ${formatMillis(starts[1].firstAged)} ms with this checkout, which trims the log then.`,
+      `Idle processes are measured for ${plan.idleMs / 1000} s after ${plan.restMs / 1000} s of rest. A voter is the mean of a cluster of three.`,
+    );
+    return {
+      title: 'The cost of embed()',
+      systems: [],
+      tables: [{ title: 'CPU time', columns: ['', '0.4.0', 'this checkout', '× 0.4.0', 'others'], rows, notes }],
+      charts: [],
+      notes: [],
+      data: { starts, lockfile, idle, etcd },
+    };
+  });
+}
+
+function cells<Value>([released, current]: Pair<Value>, figure: (value: Value) => number): string[] {
+  return [
+    formatNumber(figure(released)),
+    formatNumber(figure(current)),
+    formatRatio(figure(current) / figure(released)),
+  ];
+}
+
+async function measureStarts(
+  context: Context,
+  libraries: Pair<string>,
+  { calls, repeats }: Plan,
+): Promise<{ readonly starts: Pair<Starts>; readonly lockfile: number }> {
+  const { scratch } = context;
+  const port = await reservePorts(1);
+  const original = scratch.make('original');
+  context.log(`ageing a directory with ${formatCount(calls)} calls …`);
+  await age({ dataDir: original, port, calls });
+  const sideOf = (library: string) => {
+    const agedDir = scratch.make('aged');
+    cpSync(original, agedDir, { recursive: true });
+    return { library, agedDir, fresh: [] as number[], aged: [] as number[] };
+  };
+  const sides = [sideOf(libraries[0]), sideOf(libraries[1])] as const;
+  const lockfile: number[] = [];
+  context.log('starts …');
+  for (let round = 0; round <= repeats; round++) {
+    for (const { library, agedDir, fresh, aged } of sides) {
+      fresh.push(await runScript({ library, port, dataDir: scratch.make('fresh') }));
+      aged.push(await runScript({ library, port, dataDir: agedDir }));
+    }
+    lockfile.push(await runScript({ dataDir: scratch.make('lockfile') }));
+  }
+  const summary = ({ fresh, aged }: (typeof sides)[0]): Starts => ({
+    fresh: median(fresh.slice(1)),
+    aged: median(aged.slice(1)),
+    firstAged: aged[0] as number,
+  });
+  return { starts: [summary(sides[0]), summary(sides[1])], lockfile: median(lockfile.slice(1)) };
+}
+
+function measureIdle({ scratch }: Context, library: string, plan: Plan): Promise<Idle> {
+  const application = new Application(scratch.make('idle'), library);
+  const fleet = new Fleet(application, false);
+  return withCleanups(async (cleanups) => {
+    cleanups.push(() => application.killAll());
+    cleanups.push(() => fleet.close());
+    const place = { port: await reservePorts(1), dataDir: join(application.directory, 'host') };
+    const alone = application.start({ ...place, isEmbedded: true, isLoaded: false, isWitness: false });
+    await application.ready(alone);
+    await fleet.create(3);
+    const voters = fleet.instances.map(({ child }) => child.pid);
+    const [host, voter] = await Promise.all([idlePercent([alone.pid], plan), idlePercent(voters, plan)]);
+    // A cluster has at most seven members.
+    await fleet.add(5);
+    const outsiders = async (): Promise<number[]> => (await fleet.withRole('no node')).map(({ child }) => child.pid);
+    await waitUntil('seven members', async () => (await outsiders()).length === 1, DEADLINE_MS, 200);
+    return { host, voter, nonMember: await idlePercent(await outsiders(), plan) };
+  });
+}
+
+async function measureEtcd({ scratch }: Context, plan: Plan): Promise<number> {
+  const etcd = await etcdSystem.start(scratch);
+  try {
+    const pids = (await etcd.processes()).map(({ pid }) => pid);
+    return await idlePercent(pids, plan);
+  } finally {
+    await etcd.stop();
+  }
+}
+
+/** Resolves to the mean CPU usage of the processes, in percent of a core. */
+async function idlePercent(pids: readonly number[], { restMs, idleMs }: Plan): Promise<number> {
+  await pause(restMs);
+  const before = pids.map(readProcessUsage);
+  await pause(idleMs);
+  const seconds = pids.reduce((sum, pid, at) => sum + (cpuBetween(before[at], readProcessUsage(pid)) ?? Number.NaN), 0);
+  return (100 * 1000 * seconds) / idleMs / pids.length;
+}

@@ -1,0 +1,32 @@
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
+import { Level } from 'level';
+import { expect, onTestFinished, test } from 'vitest';
+import { bundleLibrary } from '../src/embedded/application.ts';
+import { age, runScript, withReleasedLibrary } from '../src/embedded/script.ts';
+import { createScratch } from '../src/processes/scratch.ts';
+
+test("short scripts trim the log of 'this-machine', with or without close(), and 0.4.0 still opens it", async () => {
+  const scratch = createScratch(undefined, false);
+  onTestFinished(() => scratch.remove());
+  const place = { dataDir: scratch.make('data'), port: await reservePorts(1) };
+  const log = join(place.dataDir, 'raft', 'log');
+  const records = async (): Promise<number> => {
+    const level = new Level(log);
+    const keys = await level.keys().all();
+    await level.close();
+    return keys.length;
+  };
+  const library = await bundleLibrary();
+  await age({ ...place, calls: 5000 });
+  expect(await records()).toBeGreaterThan(10_000);
+
+  await runScript({ ...place, library, isAbrupt: true });
+  expect(await records()).toBeLessThan(300);
+  expect(readdirSync(log).reduce((sum, name) => sum + statSync(join(log, name)).size, 0)).toBeLessThan(100_000);
+
+  await runScript({ ...place, library, calls: 6000 });
+  expect(await records()).toBeLessThan(10);
+  expect(await withReleasedLibrary((released) => runScript({ ...place, library: released }))).toBeGreaterThan(0);
+}, 120_000);
