@@ -134,6 +134,7 @@ export class CriticalSections {
     if (loss !== undefined) throw loss;
     this.jobs.use(hold);
     hold.hasBody = true;
+    if (this.#running.get(lock) === undefined) this.#holding.sectionBegan();
     this.#running.set(lock, lock);
     // SQL query builders are thenables that do their work in `then`. `Promise.resolve` makes that call run in the
     // callback's async context too.
@@ -167,6 +168,7 @@ export class CriticalSections {
   #end(lock: HeldLock): void {
     if (!this.#running.delete(lock)) return;
     HeldLock.holdOf(lock).hasBody = false;
+    this.#holding.sectionEnded();
     if (this.#leading.size > 0) this.#leading.delete(lock);
     this.#closers?.locks.delete(lock);
     this.#notifyClosers();

@@ -19,6 +19,9 @@ interface AsyncHooks {
 }
 
 interface AsyncStorage {
+  /** Only where a storage slows down every promise of the process while it is enabled: before Node 24. */
+  readonly enabled?: boolean;
+  disable(): void;
   getStore(): Holding | undefined;
   run<Value>(store: Holding | undefined, action: () => Value): Value;
 }
@@ -32,6 +35,8 @@ const MAX_DEPTH = 1000;
  * job would keep slowing down.
  */
 let sharedStorage: AsyncStorage | undefined;
+/** The running critical sections of all clients that use `sharedStorage`. */
+let sectionCount = 0;
 
 function storageIfAny(): AsyncStorage | undefined {
   const hooks = hooksIfAny();
@@ -110,6 +115,20 @@ export class HoldingContext {
         if (each.lock.held || (each.lock.state === 'lost' && isRunning?.(each.lock) === true))
           outer = { ...each, outer };
     return storage.run({ lock, isDeclared, outer }, action);
+  }
+
+  sectionBegan(): void {
+    if (this.#storage !== undefined) sectionCount += 1;
+  }
+
+  /**
+   * Disables the storage after the last section, until the next `run`. The contexts that outlive it name only locks
+   * that are no longer held and have no callback, and nothing depends on those.
+   */
+  sectionEnded(): void {
+    if (this.#storage === undefined) return;
+    sectionCount -= 1;
+    if (sectionCount === 0 && this.#storage.enabled === true) this.#storage.disable();
   }
 
   /**
