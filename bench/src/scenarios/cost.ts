@@ -2,12 +2,12 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { reservePorts } from '@lockd/testkit';
-import { Application, bundleLibrary, DEADLINE_MS } from '../embedded/application.ts';
-import { Fleet } from '../embedded/fleet.ts';
+import { Application, bundleLibrary } from '../embedded/application.ts';
+import { Fleet, type Instance } from '../embedded/fleet.ts';
 import { age, runScript, withReleasedLibrary } from '../embedded/script.ts';
 import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
-import { pause, waitUntil } from '../processes/children.ts';
+import { pause } from '../processes/children.ts';
 import { formatCount, formatMillis, formatNumber, formatRatio } from '../report/format.ts';
 import { ABSENT, type Findings } from '../report/report.ts';
 import { etcdSystem } from '../systems/etcd-system.ts';
@@ -45,6 +45,8 @@ export function runCost(context: Context, { short, calls }: CostOptions): Promis
   return withReleasedLibrary(async (released) => {
     const current = await bundleLibrary();
     const { starts, lockfile } = await measureStarts(context, [released, current], plan);
+    for (const { fresh, aged } of starts)
+      context.log(`start: ${formatMillis(fresh)} ms, aged ${formatMillis(aged)} ms`);
     context.log('idle processes …');
     const notes: string[] = [];
     const idle = [await measureIdle(context, released, plan), await measureIdle(context, current, plan)] as const;
@@ -120,24 +122,29 @@ async function measureStarts(
   return { starts: [summary(sides[0]), summary(sides[1])], lockfile: median(lockfile.slice(1)) };
 }
 
-function measureIdle({ scratch }: Context, library: string, plan: Plan): Promise<Idle> {
-  const application = new Application(scratch.make('idle'), library);
-  const fleet = new Fleet(application, false);
-  return withCleanups(async (cleanups) => {
-    cleanups.push(() => application.killAll());
-    cleanups.push(() => fleet.close());
+async function measureIdle({ scratch }: Context, library: string, plan: Plan): Promise<Idle> {
+  const withFleet = <Value>(size: number, use: (fleet: Fleet, application: Application) => Promise<Value>) =>
+    withCleanups(async (cleanups) => {
+      const application = new Application(scratch.make('idle'), library);
+      const fleet = new Fleet(application, false);
+      cleanups.push(() => application.killAll());
+      cleanups.push(() => fleet.close());
+      await fleet.create(size);
+      return use(fleet, application);
+    });
+  const pidsOf = (instances: readonly Instance[]): number[] => instances.map(({ child }) => child.pid);
+  const [host, voter] = await withFleet(3, async ({ instances }, application) => {
     const place = { port: await reservePorts(1), dataDir: join(application.directory, 'host') };
     const alone = application.start({ ...place, isEmbedded: true, isLoaded: false, isWitness: false });
     await application.ready(alone);
-    await fleet.create(3);
-    const voters = fleet.instances.map(({ child }) => child.pid);
-    const [host, voter] = await Promise.all([idlePercent([alone.pid], plan), idlePercent(voters, plan)]);
-    // A cluster has at most seven members.
-    await fleet.add(5);
-    const outsiders = async (): Promise<number[]> => (await fleet.withRole('no node')).map(({ child }) => child.pid);
-    await waitUntil('seven members', async () => (await outsiders()).length === 1, DEADLINE_MS, 200);
-    return { host, voter, nonMember: await idlePercent(await outsiders(), plan) };
+    return Promise.all([idlePercent([alone.pid], plan), idlePercent(pidsOf(instances), plan)]);
   });
+  // A cluster has at most seven members.
+  const nonMember = await withFleet(7, async (fleet) => {
+    await fleet.add(1);
+    return idlePercent(pidsOf(await fleet.withRole('no node')), plan);
+  });
+  return { host, voter, nonMember };
 }
 
 async function measureEtcd({ scratch }: Context, plan: Plan): Promise<number> {
