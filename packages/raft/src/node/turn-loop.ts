@@ -189,8 +189,10 @@ export class TurnLoop {
    * sent them.
    */
   #respondWithoutTurn(node: RaftNode, nowMs: number): boolean {
-    if (!node.hasOnlyMessages || this.#snapshots.isDue) return false;
-    for (const message of node.takeReady()?.messages ?? []) this.#dependencies.transport.sendNow(message);
+    const { transport } = this.#dependencies;
+    // A transport that was written for 0.3 or earlier lacks `sendNow`.
+    if (!node.hasOnlyMessages || this.#snapshots.isDue || !('sendNow' in transport)) return false;
+    for (const message of node.takeReady()?.messages ?? []) transport.sendNow(message);
     // A node does not campaign while a write is overdue. Now that the write is done, its next deadline may be earlier.
     this.#timer.arm(node.nextDeadlineMs(), nowMs);
     return true;
