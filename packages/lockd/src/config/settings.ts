@@ -258,7 +258,11 @@ export const NODE_SETTINGS: NodeSettings = {
   },
   snapshotMinBytes: {
     flags: [
-      flag('--snapshot-min-bytes <BYTES>', 'minimum growth of the Raft log between snapshots', { default: '67108864' }),
+      flag(
+        '--snapshot-min-bytes <BYTES>',
+        'minimum growth of the Raft log between snapshots; if unset, 10,000 writes suffice too',
+        { default: '67108864' },
+      ),
     ],
     type: NUMBER,
     read: (flags) => flags.integer('snapshot-min-bytes'),
