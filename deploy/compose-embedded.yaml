@@ -8,8 +8,8 @@
 # A deploy stops all replicas together, so only the volumes keep the cluster. `docker compose down -v` deletes it.
 name: shop
 
+# If the image does not run as root, it must contain a directory /state that belongs to its user.
 x-replica: &replica
-  # If the image does not run as root, it must contain a directory /state that belongs to its user.
   image: shop:1.0.0
   # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
   command: [node, server.js]

@@ -421,8 +421,6 @@ const UNDER_A_LOCK = {
     async run(scope, { up, options = {} }) {
       const lock = enclosing(scope, up)?.lock;
       const permits = options.permits && Math.max(1, lock?.slots.length ?? 0);
-      // If its abort signal has already fired, `release()` does nothing. The lock is then released when the enclosing
-      // callback ends.
       await lock?.release({ ...withSignal(scope, options), permits });
     },
   }),
