@@ -77,7 +77,7 @@ describe.for(PROXIES)('behind $program', (proxy) => {
     async function startProxy(at: number, change = (documented: string) => documented): Promise<() => Promise<void>> {
       const documented = (new RegExp(`\`\`\`${proxy.program}\n([^\`]*)`).exec(PAGE)?.[1] ?? '')
         .replaceAll(/10\.0\.0\.(\d):7101/g, (_, node: string) => `127.0.0.1:${nodePorts[Number(node) - 1]}`)
-        .replace(/:?443/, `127.0.0.1:${at}`)
+        .replace(/:?\b443\b/, `127.0.0.1:${at}`)
         .replaceAll('/etc/ssl', folder);
       const file = join(folder, `${at}.conf`);
       writeFileSync(file, proxy.file(change(documented), folder));
