@@ -14,7 +14,7 @@ export class ReportsService implements OnApplicationBootstrap, OnModuleDestroy {
     this.job = this.locks.schedule(
       'report',
       '*/5 * * * * *',
-      { onError: (error) => this.logger.error(error) },
+      { maxHold: '5m', onError: (error) => this.logger.error(error) },
       (tick) => work(`report/${tick.scheduledAt.toISOString()}`, tick),
     );
   }

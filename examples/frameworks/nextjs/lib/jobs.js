@@ -1,5 +1,6 @@
 import { work } from './work.js';
 
 export function scheduleJobs(locks) {
-  return [locks.schedule('report', '*/5 * * * * *', (tick) => work(`report/${tick.scheduledAt.toISOString()}`, tick))];
+  const report = (tick) => work(`report/${tick.scheduledAt.toISOString()}`, tick);
+  return [locks.schedule('report', '*/5 * * * * *', { maxHold: '5m' }, report)];
 }
