@@ -93,7 +93,8 @@ export class Volume {
     const mounted = (disk = this.disk as SimulatedDisk) => diskOf(process, disk.mount(), world);
     const logOn = (disk?: SimulatedDisk): LogStore =>
       new LogStore(mounted(disk), process.clock, {
-        newInstanceId: () => `directory-${chance.below(1_000_000_000)}`,
+        // Copies of one volume draw the same numbers. The time keeps their IDs distinct, as real ones are.
+        newInstanceId: () => `directory-${chance.below(1_000_000_000)}-${world.nowUs}`,
         latestFormat: LATEST_LEVEL,
       });
     const rename = (change: () => void): Promise<void> =>
