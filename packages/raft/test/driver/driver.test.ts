@@ -33,6 +33,21 @@ async function alone(options: Parameters<typeof openNode>[2] = {}): Promise<{
   return { clock, disk, storage, node };
 }
 
+test('a cluster commits through a transport that lacks `sendNow`, as those written for 0.3 do', async () => {
+  const cluster = new Cluster();
+  const complete = cluster.network.transport.bind(cluster.network);
+  cluster.network.transport = (from) => {
+    const transport = complete(from);
+    Reflect.deleteProperty(transport, 'sendNow');
+    return transport;
+  };
+  const leader = await cluster.startAll();
+  await cluster.clock.advance(500);
+  propose(leader, 'a');
+  await cluster.clock.advance(500);
+  expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([['a'], ['a'], ['a']]);
+});
+
 test('a sole voter becomes leader after a restart without waiting for the election timeout', async () => {
   const id = nodeId('n1');
   const cluster = new Cluster({ initialCluster: [id] });
