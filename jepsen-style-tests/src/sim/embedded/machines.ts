@@ -76,7 +76,9 @@ class Machines {
    * Simulates an operator who runs the `lockd init` command that an instance suggests. Does not wait for its result.
    */
   async callOperator(): Promise<void> {
-    const hasRun = await this.fleet.operator.followAdvice(this.all.map(({ volume }) => volume));
+    const volumes = this.all.map(({ volume }) => volume);
+    if (this.#image !== undefined) volumes.push(this.#image);
+    const hasRun = await this.fleet.operator.followAdvice(volumes);
     // Even a failed `lockd init` may have stopped voters from serving, so the operator may be needed again.
     if (hasRun) this.mayNeedOperator = true;
   }
