@@ -143,8 +143,8 @@ function withCluster(
   async function close(given?: EmbeddedCloseOptions): Promise<void> {
     const [options, handoverMs] = splitCloseOptions(given);
     const closing = closeClient(options);
-    // `close` rejects at once for invalid options. In that case the instance must not leave its cluster.
-    await Promise.race([closing, Promise.resolve()]);
+    // `close` rejects in this turn for invalid options. In that case the instance must not leave its cluster.
+    await Promise.race([closing, endOfTurn()]);
     if (bound === undefined) reference.beginRelease(handoverMs);
     await closing;
     isClosing = true;
@@ -157,11 +157,15 @@ function withCluster(
       isClosed = true;
       return reference.release();
     });
-    await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
+    await endOfTurn();
     if (isClosed) await released;
   }
   const cluster = clusterOf(client, reference, { clock: realClock, log, isClosing: () => isClosing });
   return Object.assign(client, { cluster, close });
+}
+
+function endOfTurn(): Promise<void> {
+  return new Promise((resolve) => realClock.endOfTurn(resolve));
 }
 
 /**

@@ -1,0 +1,152 @@
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { until } from '@lockd/testkit';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import type { EmbedOptions } from '../../src/embed/app-thread/options.ts';
+import { Clustered } from '../../src/embed/app-thread/several-machines/clustered.ts';
+import type { Instance } from '../../src/embed/app-thread/shared-instance.ts';
+import { createNode } from '../../src/embed/create-node.ts';
+import { embed } from '../../src/embed/embed.ts';
+import type { EmbeddedNode } from '../../src/embed/thread-bridge/embedded-node.ts';
+import { configurations } from '../support/embedded.ts';
+import { hasEnded, including, processWarnings, temporaryDirectory } from './helpers.ts';
+
+let node: EmbeddedNode;
+let removeNode: () => void;
+let dataDir: string;
+/** What `embed` has asked of a fake instance, whose clients reach `node`. */
+let calls: string[];
+let instance: Partial<Instance>;
+let mayLeave: () => boolean;
+
+beforeAll(async () => {
+  const { members, remove } = await configurations(1);
+  node = await createNode(members[0] ?? expect.unreachable(), { thread: 'caller' });
+  removeNode = remove;
+});
+afterAll(() => node.stop().then(removeNode));
+
+beforeEach(() => {
+  dataDir = temporaryDirectory();
+  calls = [];
+  instance = {
+    target: { transport: node.localTransport() },
+    isOwnEndpoint: (endpoint) => endpoint === node.clientUrl,
+    async requestLeave(handoverMs, check) {
+      calls.push(`request ${handoverMs}`);
+      mayLeave = check;
+    },
+    leave: (handoverMs) => void calls.push(`leave ${handoverMs}`),
+    stop: async () => void calls.push('stop'),
+  };
+  vi.spyOn(Clustered, 'start').mockImplementation(async () => {
+    calls.push('start');
+    return instance as Clustered;
+  });
+});
+
+async function open(options: Partial<EmbedOptions> = {}) {
+  const client = await embed({ peers: '127.0.0.1', secret: 's'.repeat(32), dataDir, ...options });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+test('clients of one directory share an instance, which leaves and stops with the last of them', async () => {
+  const link = join(temporaryDirectory(), 'link');
+  symlinkSync(dataDir, link);
+  const [first, second, third] = [await open(), await open({ dataDir: link }), await open()];
+  expect(third.session).toBe(0);
+  await Promise.all([first.close(), first.close()]);
+  await first.cluster.leave();
+  await second.close();
+  expect(calls).toEqual(['start']);
+  await third.close({ handover: '3s' });
+  expect(calls).toEqual(['start', 'leave 3000', 'stop']);
+  await expect(third.cluster.settled()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+});
+
+test('closing a client again does not make the instance of another client leave', async () => {
+  const [first] = [await open(), await open()];
+  await first.close();
+  await first.close();
+  expect(calls).toEqual(['start']);
+});
+
+test('a second client of the directory must have the same settings', async () => {
+  await open();
+  for (const other of [
+    { peers: 'b' },
+    { secret: 'x'.repeat(32) },
+    { host: 'b' },
+    { advertise: 'b' },
+    { failureDomain: 'b' },
+  ])
+    await expect(open(other)).rejects.toMatchObject({ code: 'configuration', message: including('already uses') });
+});
+
+test('a failed embed() leaves no instance behind, and a failed close() keeps it', async () => {
+  vi.mocked(Clustered).start.mockRejectedValueOnce(new Error('in use'));
+  await expect(open()).rejects.toThrow('in use');
+  await expect(open({ sessionTtl: -1 })).rejects.toThrow('sessionTtl');
+  const client = await open();
+  for (const wrong of [{ drain: -1 }, { handover: -1 }])
+    await expect(client.close(wrong)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  expect(calls).toEqual(['start', 'stop', 'start']);
+});
+
+test('close() and a new embed() wait until the instance has stopped', async () => {
+  let end = (): void => {};
+  const stop = vi.spyOn(instance as Instance, 'stop').mockReturnValueOnce(new Promise((resolve) => (end = resolve)));
+  const closed = (await open()).close();
+  const next = open();
+  await until('the stop', () => stop.mock.calls.length > 0);
+  expect([await hasEnded(closed), await hasEnded(next)]).toEqual([false, false]);
+  end();
+  await next;
+  expect(calls).toEqual(['start', 'leave 10000', 'start']);
+});
+
+test.each([
+  [undefined, ['start', 'leave 10000']],
+  ['release', ['start']],
+] as const)(
+  'after close() inside a lock callback, the instance runs until the callback ends (onDisconnect: %s)',
+  async (onDisconnect, meanwhile) => {
+    const client = await open({ onDisconnect });
+    await client.withLock('job', async () => {
+      await client.close({ drain: '1m' });
+      expect(calls).toEqual(meanwhile);
+    });
+    await until('the stop', () => calls.includes('stop'));
+    expect(calls).toEqual(['start', 'leave 10000', 'stop']);
+  },
+);
+
+test("with onDisconnect: 'release', a lock at the own instance delays leave(), also that of another client", async () => {
+  const [bound, other] = [await open({ onDisconnect: 'release' }), await open()];
+  await other.acquire('other');
+  const lock = await bound.acquire('bound');
+  await other.cluster.leave({ handover: 5 });
+  expect([calls.at(-1), mayLeave()]).toEqual(['request 5', false]);
+  vi.spyOn(instance as Required<Instance>, 'isOwnEndpoint').mockReturnValueOnce(false);
+  expect(mayLeave()).toBe(true);
+  await lock.release();
+  await until('the handover may start', mayLeave);
+});
+
+test('a schedule that runs on two clients of a process causes one warning', async () => {
+  const warnings = processWarnings();
+  const duplicates = () => warnings.filter((text) => text.includes('two clients'));
+  const schedule = async (prefix: string, ...names: string[]) => {
+    const client = await open({ prefix });
+    for (const name of names) client.schedule(name, '0 0 29 2 *', () => {});
+    return client;
+  };
+  await (await schedule('a:', 'job')).close();
+  await schedule('a:', 'job', 'job', 'second', 'third');
+  await schedule('b:', 'job');
+  expect(duplicates()).toEqual([]);
+  await schedule('a:', 'job', 'job');
+  await schedule('a:', 'job');
+  expect(duplicates()).toEqual([including('"a:job"')]);
+});
