@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir, uptime } from 'node:os';
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
@@ -8,12 +8,7 @@ import type { EmbedOptions } from '../../src/index.ts';
 import { localMachine } from '../../src/storage/local-machine.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'lockd-downtime-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
+import { temporaryDirectory } from './helpers.ts';
 
 test("with peers: 'this-machine', the first tryLock() after a killed script's session TTL has passed gets that script's lock", async () => {
   const dataDir = join(temporaryDirectory(), 'data');

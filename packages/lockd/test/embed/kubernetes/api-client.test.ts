@@ -1,10 +1,10 @@
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { networkInterfaces, tmpdir } from 'node:os';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { gzipSync } from 'node:zlib';
@@ -15,18 +15,9 @@ import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
 import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
 import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { CLAIMS, mount } from './examples.ts';
 
-const CLAIMS = { namespace: 'shop', serviceaccount: { name: 'web' }, pod: { name: 'a', uid: 'uid-a' } };
 const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
-
-function mount(claims: object = CLAIMS): string {
-  const directory = mkdtempSync(join(tmpdir(), 'lockd-account-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const payload = Buffer.from(JSON.stringify({ 'kubernetes.io': claims })).toString('base64url');
-  writeFileSync(join(directory, 'token'), `header.${payload}.signature`);
-  writeFileSync(join(directory, 'ca.crt'), '');
-  return directory;
-}
 
 describe('readServiceAccount', () => {
   const environment = { KUBERNETES_SERVICE_HOST: '::1', KUBERNETES_SERVICE_PORT: '6443' };

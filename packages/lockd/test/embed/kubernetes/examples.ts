@@ -1,5 +1,8 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { ClusterRecord, Report } from '../../../src/embed/discovery/protocol.ts';
 import type { Pod, PodIdentity } from '../../../src/embed/kubernetes/pod.ts';
+import { temporaryDirectory } from '../helpers.ts';
 
 export const SELF: PodIdentity = { namespace: 'shop', name: 'a', uid: 'uid-a', selector: 'app=shop' };
 export const OLD: ClusterRecord = { id: 'old', family: 'family', firstIndex: 100, replaces: null };
@@ -45,4 +48,15 @@ export const voterIn = (name: string): { name: string; client: string } => ({
 export function voter(name: string, leaderlessMs: number, more: Partial<Report> = {}): Report {
   const members = ['a', 'b', 'c'].map((each) => ({ ...voterIn(each), role: 'voter' as const }));
   return report(name, { cluster: OLD, name: voterIn(name).name, members, index: 200, leaderlessMs, ...more });
+}
+
+export const CLAIMS = { namespace: 'shop', serviceaccount: { name: 'web' }, pod: { name: 'a', uid: 'uid-a' } };
+
+/** Returns a directory with the files of a service account. */
+export function mount(claims: object = CLAIMS): string {
+  const directory = temporaryDirectory();
+  const payload = Buffer.from(JSON.stringify({ 'kubernetes.io': claims })).toString('base64url');
+  writeFileSync(join(directory, 'token'), `header.${payload}.signature`);
+  writeFileSync(join(directory, 'ca.crt'), '');
+  return directory;
 }

@@ -1,15 +1,16 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Origin } from '../../../src/embed/discovery/protocol.ts';
 import type { Pod, PodApi, PodListener } from '../../../src/embed/kubernetes/pod.ts';
 import { declareInstanceMetrics } from '../../../src/embed/worker-thread/member/instance-metrics.ts';
 import { openPodController } from '../../../src/embed/worker-thread/pod/pod-platform.ts';
 import { MetricsRegistry } from '../../../src/metrics/registry.ts';
 import { silentLogger } from '../../../src/support/log.ts';
+import { including } from '../helpers.ts';
 import { clientOf, OLD, pod, report, SELF, voter } from './examples.ts';
 import { World } from './world.ts';
 
 /** Runs an instance without data in pod `a`. The returned `change` sends an event to the instance's pod watch. */
-async function startInstance(world: World) {
+async function startInstance(world: World, more: Partial<PodApi> = {}) {
   const listeners: PodListener[] = [];
   const watch: PodApi['watch'] = (_, onPod, signal) => {
     listeners.push((own, isDeleted) => signal.aborted || onPod(own, isDeleted));
@@ -19,7 +20,7 @@ async function startInstance(world: World) {
   const log = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
   const printed: string[] = [];
   const environment = world.environment(log);
-  const api = { list: world.list, watch };
+  const api = { list: world.list, watch, ...more };
   const controller = await openPodController(environment, {
     api,
     identity: SELF,
@@ -177,4 +178,196 @@ describe('a younger pod among 300 without a leader', () => {
     await world.pass(25_000);
     expect(world.bootstrap).toBeDefined();
   });
+});
+
+describe('the turn to create a cluster', () => {
+  /** Pod `a` is the third oldest. */
+  function thirdInLine(): World {
+    const world = new World(report('b'), report('c'));
+    world.add(report('a'), { createdMs: 1 });
+    return world;
+  }
+
+  it('comes 5 s later for each older pod, and the pod reports its attempt while that lasts', async () => {
+    const world = thirdInLine();
+    const { controller } = await startInstance(world);
+    await world.pass(10_000);
+    expect(world.clientsOf('reserve')).toEqual([]);
+    expect(controller.report()).toMatchObject({
+      state: 'uninitialized',
+      reason: 'no cluster exists yet: the pods create one automatically',
+    });
+    await world.pass(3000);
+    expect(controller.report().pod).toMatchObject({
+      isInitializing: true,
+      sessionTtlMs: 6000,
+      finding: { type: 'initializing' },
+    });
+    await world.pass(7000);
+    expect([world.bootstrap?.op, controller.report().pod?.isInitializing]).toEqual(['bootstrap', false]);
+  });
+
+  it("starts over after another pod's attempt", async () => {
+    const world = thirdInLine();
+    const { controller } = await startInstance(world);
+    await world.pass(8000);
+    world.add(report('c', {}, { isInitializing: true }));
+    await world.pass(12_000);
+    expect(controller.report().pod?.finding).toEqual({ type: 'initializing', reason: including('c is preparing') });
+    world.add(report('c'));
+    await world.pass(9000);
+    expect(world.clientsOf('reserve')).toEqual([]);
+  });
+
+  it('does not come while the old cluster may elect a leader', async () => {
+    const world = new World(report('a'), voter('b', 6000), voter('c', 6000));
+    const { controller } = await startInstance(world);
+    await world.pass(3000);
+    expect(controller.report().reason).toContain('cluster old has no leader: unless it elects one soon');
+  });
+
+  it('ends when the instance stops', async () => {
+    const world = new World(report('a'));
+    const { controller } = await startInstance(world);
+    await world.pass(3000);
+    await controller.stop();
+    await world.pass(15_000);
+    expect([world.bootstrap, world.clock.timers.size]).toEqual([undefined, 0]);
+  });
+
+  it('is taken again after an interruption, with the missing voters that the stopped nodes no longer report', async () => {
+    const world = new World(report('a'), voter('b', 60_000));
+    for (const name of 'ab') world.summaries.set(clientOf(name), { pauseMs: 1 });
+    await startInstance(world);
+    await world.pass(3000);
+    world.add(voter('b', 60_000, { members: [] }));
+    world.sockets.get(clientOf('a'))?.emit('close');
+    await world.pass(12_000);
+    expect(world.bootstrap?.args['origin']).toMatchObject({
+      missingVoters: [{ client: clientOf('a') }, { client: clientOf('c') }],
+    });
+  });
+});
+
+it('a cluster outside the selector keeps a new pod unready and unreserved, so that it can join', async () => {
+  const world = new World(report('a'));
+  world.add(voter('x', 0), { labels: {} });
+  const { controller } = await startInstance(world);
+  await world.pass(2000);
+  world.requests.length = 0;
+  await world.pass(6000);
+  expect(controller.report()).toMatchObject({ state: 'pending', reason: including('x does not match the selector') });
+  world.add(voter('x', 0, { leader: clientOf('x') }), { labels: {} });
+  await world.pass(1000);
+  expect([world.clientsOf('reserve'), world.clientsOf('join')]).toEqual([[], [clientOf('x')]]);
+});
+
+it('a new pod is not ready before it has searched the namespace', async () => {
+  const world = new World(report('a'));
+  world.onList = (selector) => selector ?? expect.unreachable('no API');
+  const { controller } = await startInstance(world);
+  await world.pass(500);
+  expect(controller.report().reason).toBe('no cluster exists yet: the pods create one automatically');
+  await world.pass(5000);
+  expect(controller.report()).toMatchObject({
+    state: 'pending',
+    pod: { finding: { type: 'failed', reason: including('no API') } },
+  });
+});
+
+it('a pod does not join the cluster of another namespace at a reused address', async () => {
+  const world = new World(report('a'), report('b', { cluster: OLD, leader: clientOf('b') }, { namespace: 'other' }));
+  await startInstance(world);
+  await world.pass(3000);
+  expect(world.clientsOf('join')).toEqual([]);
+});
+
+it('a pod names both a blocking pod and a failing API', async () => {
+  const world = new World(report('a'), voter('b', 60_000));
+  world.pods.set('c', pod('c'));
+  const { controller } = await startInstance(world);
+  await world.pass(2000);
+  expect(controller.report().pod?.finding).toMatchObject({
+    type: 'blocked',
+    reason: including('lockd init --replaces old --force'),
+  });
+  world.onList = () => expect.unreachable('no API');
+  await world.pass(3000);
+  expect(controller.report().pod?.finding).toMatchObject({
+    type: 'failed',
+    reason: expect.stringMatching(/c does not respond.*no API/),
+  });
+});
+
+it('each outage warns anew, and the API is left alone with a leader and during a failover', async () => {
+  const world = new World(report('a'));
+  world.pods.set('b', pod('b'));
+  world.onRequest = (op) => (op === 'join' ? { ok: true, seat: 'full', term: 1, index: 1, members: [] } : undefined);
+  const { controller, printed } = await startInstance(world);
+  await world.pass(6000);
+  world.add(voter('b', 0, { leader: clientOf('b') }));
+  await world.pass(2000);
+  expect(controller.report()).toMatchObject({ reason: null, pod: { sessionTtlMs: 0, finding: undefined } });
+  let lists = 0;
+  world.onList = () => lists++;
+  await world.pass(5000);
+  world.reports.delete(clientOf('b'));
+  await world.pass(2000);
+  expect(lists).toBe(0);
+  await world.pass(15_000);
+  expect(printed).toEqual([including('no cluster exists yet'), including('cluster old has no leader')]);
+});
+
+it('a pod that cannot watch itself logs that once, and has a warning in its status', async () => {
+  const world = new World(report('a'));
+  const { controller, warnings } = await startInstance(world, { watch: () => Promise.reject(new Error('403')) });
+  await world.pass(3000);
+  expect([...warnings, ...controller.report().warnings]).toEqual([
+    'cannot watch the pod',
+    including('deletion of its pod: 403'),
+  ]);
+});
+
+it('a terminating pod leaves, and a deleted one also stops its node within 2 s', async () => {
+  const world = new World(report('a'));
+  const { controller, change } = await startInstance(world);
+  const retire = vi.spyOn(controller, 'retire');
+  change(pod('a', { isTerminating: true }));
+  await world.pass(0);
+  expect([controller.report().isLeaving, retire.mock.calls]).toEqual([true, []]);
+  change(pod('a'), true);
+  await world.pass(0);
+  expect(retire).toHaveBeenCalledWith(including('deleted'), 2000);
+});
+
+it.each<[Partial<Origin>, string]>([
+  [{ kind: 'created' }, 'was created automatically'],
+  [{}, 'No log survived'],
+  [{ recoveredIndex: 7 }, 'after log entry 7 may be gone'],
+])('the status warns of lost data for 10 minutes after the automatic start %j', async (how, loss) => {
+  const origin: Origin = { kind: 'replaced', atMs: 0, recoveredIndex: 0, missingVoters: [], ...how };
+  const world = new World(report('a'), voter('b', 0, { cluster: { ...OLD, origin }, leader: clientOf('b') }));
+  world.onRequest = (op) => (op === 'join' ? { ok: true, seat: 'full', term: 1, index: 1, members: [] } : undefined);
+  const { controller } = await startInstance(world);
+  await world.pass(1000);
+  world.clock.suspend(598_999);
+  expect(controller.report().warnings).toEqual([including(loss)]);
+  world.clock.suspend(1);
+  expect(controller.report().warnings).toEqual([]);
+});
+
+it.each([
+  ['runs version 0.4', { reason: 'theirs' }, {}, 'oldest reports: theirs'],
+  ['has not checked yet', { reason: 'theirs', isAddressProven: true }, {}, 'of the second'],
+  ['is leaving', { isLeaving: true }, { finding: { type: 'blocked', reason: 'theirs' } }, 'of the second'],
+  ['has lost its address', {}, { uid: 'other', finding: { type: 'blocked', reason: 'theirs' } }, 'of the second'],
+] as const)('whose finding a pod in a large fleet adopts if the oldest %s', async (_, more, ofPod, reason) => {
+  const world = new World(
+    report('oldest', more, ofPod),
+    report('second', {}, { finding: { type: 'blocked', reason: 'of the second' } }),
+  );
+  for (const name of 'abcdefghi') world.add(report(name), { createdMs: 1 });
+  const { controller } = await startInstance(world);
+  await world.pass(13_000);
+  expect(controller.report().reason).toBe(reason);
 });

@@ -117,7 +117,7 @@ export class World {
       const instance = this.reports.get(client);
       if (type !== 'admin' || instance === undefined) return;
       this.requests.push({ op, client, args, atMs: this.clock.nowMs() });
-      if (op === 'reserve') this.sockets.set(client, socket);
+      if (op === 'reserve' || op === 'process') this.sockets.set(client, socket);
       if (op === 'bootstrap') this.reports.set(client, { ...instance, leader: client });
       const pause = { pauseMs: args?.pauseMs ?? 60_000, coveredTtlMs: 0, longestTtlMs: 0 };
       const summary = { index: instance.index, term: 1, ...pause, ...this.summaries.get(client) };
