@@ -9,9 +9,9 @@ const conditions = ['lockd-source', 'module', 'node', 'development|production'];
 /** Tests that mock or reload modules, emit signals, or change their process permanently. Each gets its own process. */
 const isolated = [
   'bench/test/scratch.test.ts',
-  'packages/client/test/{api,clock,instanceof,kinship,known-options,older-copy,web-locks}.test.ts',
-  'packages/lockd/test/cli/{backup,guarded-command,reservations}.test.ts',
-  'packages/lockd/test/{embed,embed/thread}/*.test.ts',
+  'packages/client/test/{api,clock,contexts,instanceof,known-options,older-copy,web-locks}.test.ts',
+  'packages/lockd/test/cli/{backup,guarded-command,reservations,why-blockers}.test.ts',
+  'packages/lockd/test/embed/{default-directory,options,process-state,thread/settings}.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
   'packages/lockd/test/testing/{scheduler-recipes,test-cluster}.test.ts',
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',
@@ -27,8 +27,8 @@ export default defineConfig({
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {
-    globalSetup: ['./test/setup/print-seed.ts', './test/setup/web-pages.ts'],
-    setupFiles: ['./test/setup/fast-check-seed.ts'],
+    globalSetup: ['./test/setup/print-seed.mjs', './test/setup/web-pages.mjs'],
+    setupFiles: ['./test/setup/fast-check-seed.mjs'],
     // Files of one process must not see each other's stubs.
     restoreMocks: true,
     unstubEnvs: true,
@@ -38,7 +38,7 @@ export default defineConfig({
     testTimeout: 120_000,
     hookTimeout: 120_000,
     // By default a machine with two cores runs one file at a time, although many tests only wait for a real cluster.
-    maxWorkers: Math.max(availableParallelism() - 1, 4),
+    maxWorkers: Math.max(availableParallelism() - 1, 3),
     // Concurrent tests of one file start processes that keep a core busy.
     maxConcurrency: availableParallelism(),
     sequence: { sequencer: LongFilesFirst },
@@ -52,7 +52,7 @@ export default defineConfig({
         // These install the packed archive, and other packages from the registry.
         test: {
           name: 'distribution',
-          globalSetup: ['./test/setup/command.ts', './test/setup/archives.ts'],
+          globalSetup: ['./test/setup/command.mjs', './test/setup/archives.ts'],
           include: ['test/distribution/*.test.{ts,mjs}'],
           testTimeout: 600_000,
           hookTimeout: 600_000,
@@ -62,19 +62,22 @@ export default defineConfig({
       {
         extends: true,
         // Loading the modules takes longer than most of these files, so those that follow each other share a process.
+        // Node loads them itself: under Vite's runner, each use of an import calls a getter.
         test: {
           name: 'packages',
-          globalSetup: ['./test/setup/command.ts'],
+          globalSetup: ['./test/setup/command.mjs'],
           include: ['{packages/*,bench,jepsen-style-tests}/test/**/*.test.ts'],
           exclude: [...configDefaults.exclude, ...isolated, slow],
           isolate: false,
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          setupFiles: ['./test/setup/typescript.mjs'],
         },
       },
       {
         extends: true,
         test: {
           name: 'examples',
-          globalSetup: ['./test/setup/command.ts'],
+          globalSetup: ['./test/setup/command.mjs'],
           include: ['examples/*/test/**/*.test.ts'],
           ...oneClusterPerCore,
         },
@@ -83,14 +86,14 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'isolated',
-          globalSetup: ['./test/setup/command.ts'],
+          globalSetup: ['./test/setup/command.mjs'],
           include: isolated,
           exclude: [...configDefaults.exclude, slow],
         },
       },
       {
         extends: true,
-        test: { name: 'slow', globalSetup: ['./test/setup/command.ts'], include: [slow], ...oneClusterPerCore },
+        test: { name: 'slow', globalSetup: ['./test/setup/command.mjs'], include: [slow], ...oneClusterPerCore },
       },
     ],
   },

@@ -11,13 +11,13 @@ const LONG: readonly string[] = [
   'jepsen-style-tests/test/acceptance/disaster.slow.test.ts',
   'packages/lockd/test/cli/processes.slow.test.ts',
   'jepsen-style-tests/test/sim/planted.slow.test.ts',
+  // Before the SDK has run in the shared process: its AsyncLocalStorage slows every later promise on Node 20 and 22.
+  'packages/raft/',
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',
   'packages/lockd/test/embed/thread/',
   'packages/lockd/test/cli/',
-  'packages/raft/test/damage/',
   'packages/lockd/test/peers/links.test.ts',
-  'packages/raft/test/driver/',
 ];
 
 /**
@@ -33,6 +33,6 @@ export class LongFilesFirst extends BaseSequencer {
     // Isolated files run last, because each of them ends the worker process that the other files share.
     const isIsolated = ({ project }: TestSpecification): number => (project.config.isolate ? 1 : 0);
     const sorted = await super.sort(files);
-    return sorted.toSorted((a, b) => rank(a) - rank(b) || isIsolated(a) - isIsolated(b));
+    return sorted.toSorted((a, b) => isIsolated(a) - isIsolated(b) || rank(a) - rank(b));
   }
 }

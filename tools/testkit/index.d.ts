@@ -32,7 +32,7 @@ export function within<Value>(promise: Promise<Value>, timeoutMs: number): Promi
 /** The unbundled `lockd` command. It consists of separate modules, so tests can inject bugs into them. */
 export const BUILT_LOCKD: string;
 
-/** The `lockd` command. In tests it is the bundle that users get: see test/setup/command.ts. */
+/** The `lockd` command. In tests it is the bundle that users get: see test/setup/command.mjs. */
 export const LOCKD_BIN: string;
 
 /** A child process, and its output on the streams that are pipes. It is killed when this process exits. Timeouts default to 30 s. */
