@@ -34,6 +34,8 @@ export default defineConfig({
     unstubEnvs: true,
     unstubGlobals: true,
     env: { FC_SEED: String(propertySeed()) },
+    // For an expensive test in a quick file. `npm test` skips it, and CI runs it.
+    tags: [{ name: 'thorough', timeout: 240_000, ...(process.env['QUICK_TESTS'] === '1' && { skip: true }) }],
     // These only detect a hang. On a busy machine, a test can take ten times as long as usual.
     testTimeout: 120_000,
     hookTimeout: 120_000,

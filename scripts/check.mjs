@@ -1,6 +1,7 @@
 // `npm test`: checks and tests the repository. CI then runs the examples, and checks the packages. It needs only Node
 // and npm. No further step starts after one has failed. It prints how long each step took, and ends with "N passed, N
 // failed". With `--slow` (`npm run test:slow`) it builds, and then runs only the files named *.slow.test.ts.
+// `--thorough` adds the tests with that tag, the full random samples, and two more static checks.
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative } from 'node:path';
@@ -10,7 +11,7 @@ import { build, install } from './lib/setup.mjs';
 import { seedFromCommit } from './property-seed.mjs';
 
 const requireAll = process.env.CI_REQUIRE_ALL === '1';
-const tests = { passed: 0, failed: 0, skipped: 0, files: [] };
+const tests = { passed: 0, failed: 0, skipped: 0, thorough: 0, files: [] };
 
 // In CI the seed of the property tests comes from the commit, so the commit is enough to replay a failure.
 if (process.env.CI && !process.env.FC_SEED) {
@@ -22,16 +23,29 @@ if (process.env.CI && !process.env.FC_SEED) {
 if (!process.stdout.isTTY) process.env.NO_COLOR = '1';
 const colors = process.stdout.isTTY ? [] : ['--colors=off'];
 
+// The compiler, the linter and esbuild are Go programs, which otherwise spend much of their time collecting garbage.
+process.env.GOGC ??= '300';
+
+const isThorough = process.argv.includes('--thorough');
+const isQuick = !isThorough && !process.argv.includes('--slow');
+if (isQuick) process.env.QUICK_TESTS = '1';
+
+// The linter needs all types anyway, so it also reports the compiler's errors.
+const lintFlags = ['--type-check', ...(process.stdout.isTTY ? [] : ['--format=unix'])];
+const projects = ['repository', 'packages', 'isolated'].map((name) => `--project=${name}`);
+const thoroughSteps = [
+  { name: 'types of tests', run: (options) => run(process.execPath, ['scripts/typecheck-tests.mjs'], options) },
+  { name: 'dead code', run: (options) => tool('knip', [], options) },
+];
 const checks = [
   [
     // Longer steps start first.
-    { name: 'architecture', run: (options) => vitest('architecture', ['--project=repository'], options) },
-    { name: 'dead code', run: (options) => tool('knip', [], options) },
-    { name: 'lint', run: (options) => tool('oxlint', process.stdout.isTTY ? [] : ['--format=unix'], options) },
-    { name: 'types of tests', run: (options) => run(process.execPath, ['scripts/typecheck-tests.mjs'], options) },
+    { name: 'lint and types', run: (options) => tool('oxlint', lintFlags, options) },
+    ...(isThorough ? thoroughSteps : []),
     { name: 'format', run: (options) => tool('biome', ['ci', '--error-on-warnings', ...colors, '.'], options) },
   ],
-  [{ name: 'tests', run: (options) => vitest('tests', ['--project=packages', '--project=isolated'], options) }],
+  // These tests reach no other machine, and each process that they start would parse the extra certificates.
+  [{ name: 'tests', run: () => vitest('tests', projects, { env: { NODE_EXTRA_CA_CERTS: undefined } }) }],
 ];
 const slowChecks = [[{ name: 'slow tests', run: (options) => vitest('slow', ['--project=slow'], options) }]];
 
@@ -104,18 +118,21 @@ async function vitest(name, args, options) {
     print('vitest left no report\n');
     return code || 1;
   }
-  const skipped = result.numPendingTests + result.numTodoTests;
   tests.passed += result.numPassedTests;
   tests.failed += result.numFailedTests;
-  tests.skipped += skipped;
   for (const file of result.testResults) {
     tests.files.push({ name: relative(root, file.name), seconds: (file.endTime - file.startTime) / 1000 });
     for (const test of file.assertionResults) {
       if (test.status === 'passed' || test.status === 'failed') continue;
+      if (isQuick && test.tags.includes('thorough')) {
+        tests.thorough += 1;
+        continue;
+      }
+      tests.skipped += 1;
       print(`skipped: ${relative(root, file.name)}: ${test.fullName}\n`);
     }
   }
-  if (requireAll && skipped > 0) {
+  if (requireAll && tests.skipped > 0) {
     print('CI_REQUIRE_ALL=1: a test that was skipped counts as failed\n');
     return code || 1;
   }
@@ -133,6 +150,7 @@ function report() {
   if (slow.length > 0) lines.push('', 'slowest test files');
   for (const file of slow.slice(0, 10)) lines.push(`${`${file.seconds.toFixed(1)} s`.padStart(9)}  ${file.name}`);
   if (process.env.FC_SEED) lines.push('', `property tests: FC_SEED=${process.env.FC_SEED}`);
+  if (tests.thorough > 0) lines.push('', `npm test -- --thorough runs ${tests.thorough} more tests`);
   // If a step failed but no test did, as with lint or a test file that does not load, count the step as one failed
   // test.
   if (failedStep !== undefined) {
