@@ -94,3 +94,6 @@ export class Release {
   load(path: string): Promise<unknown>;
   remove(): void;
 }
+
+/** How many random cases to try: a fifth of `full` in `npm test`, and all of them in CI and in direct runs. */
+export function sampleSize(full: number): number;

@@ -3,14 +3,15 @@
  * Its result must equal that of release 0.1.0, because both versions run side by side during an upgrade. `FC_RUNS` sets
  * the number of runs (docs/internals/fault-injection.md).
  */
+
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as Protocol from '@lockd/client/protocol';
-import { Release } from '@lockd/testkit';
+import { Release, sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { command, type Edits, edited, edits, message, peerItem } from './inputs.ts';
 
-const numRuns = Number(process.env['FC_RUNS'] ?? 600);
+const numRuns = Number(process.env['FC_RUNS'] ?? sampleSize(600));
 vi.setConfig({ testTimeout: 0 });
 
 /** The modules of one version that contain decoders. */

@@ -1,10 +1,11 @@
+import { sampleSize } from '@lockd/testkit';
 import { LockTable } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
 import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
 import type { Program, ProgramClient, Step, Task } from '../../src/sim/service/mixed/program.ts';
 import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
 
-const SEEDS = 4;
+const SEEDS = sampleSize(4);
 const ENDLESS = { wait: Number.POSITIVE_INFINITY };
 
 test(`randomly generated SDK programs from ${SEEDS} seeds violate no guarantee on a simulated cluster`, async () => {

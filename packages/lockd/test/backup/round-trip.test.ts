@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { configurationOf, type LogIndex, nodeId, type Term } from '@lockd/raft';
 import { beginLog, ContentHash, type LogStorage } from '@lockd/raft/node';
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { type BackupHeader, backupOf, writeBackup } from '../../src/backup/backup-file.ts';
@@ -146,7 +147,7 @@ test.each(LEVELS)(
           expect(recoveredState(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
         },
       ),
-      { numRuns: 60 },
+      { numRuns: sampleSize(60) },
     );
   },
 );
@@ -171,7 +172,7 @@ test.each(LEVELS)(
         expect(reservationsOf(recovered).sort()).toEqual(reservationsOf(table).sort());
         expect(recordsOf(recovered, RECORD.limit)).toEqual(recordsOf(table, RECORD.limit));
       }),
-      { numRuns: 300 },
+      { numRuns: sampleSize(300) },
     );
   },
 );

@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
@@ -35,6 +36,6 @@ test('the lock table notifies its change listener whenever a log entry changes w
       }
       expect(versions(restored(chunksOf(table.beginSnapshot()), limits))).toEqual(before);
     }),
-    { numRuns: 100 },
+    { numRuns: sampleSize(100) },
   );
 });

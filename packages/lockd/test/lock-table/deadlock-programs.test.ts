@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
@@ -10,7 +11,7 @@ interface Call {
   readonly count: number;
 }
 
-const numRuns = Number(process.env['FC_RUNS'] ?? 200);
+const numRuns = Number(process.env['FC_RUNS'] ?? sampleSize(200));
 const LIMIT = 3;
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
 

@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { Packr, Unpackr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
@@ -42,7 +43,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
         expect(encoded).toEqual(Uint8Array.from([1, ...packr.pack(tuple)]));
         expect(decodeFlat(encoded as Uint8Array, 1, (encoded as Uint8Array).length)).toEqual(tuple);
       }),
-      { numRuns: 2000 },
+      { numRuns: sampleSize(2000) },
     );
   });
 
@@ -52,7 +53,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
         const encoded = encodeFlat(tuple);
         if (encoded !== undefined) expect(encoded).toEqual(Uint8Array.from([1, ...packr.pack(tuple)]));
       }),
-      { numRuns: 2000 },
+      { numRuns: sampleSize(2000) },
     );
     for (const item of [
       -1,
@@ -89,7 +90,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
         const decoded = decodeFlat(run, before, before + bytes.length);
         if (decoded !== undefined) expect(decoded).toEqual(unpack(bytes));
       }),
-      { numRuns: 3000 },
+      { numRuns: sampleSize(3000) },
     );
   });
 });

@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
@@ -30,7 +31,7 @@ test.each(LEVELS)(
           expect(table.recordCounts()).toEqual(copy.recordCounts());
         }
       }),
-      { numRuns: 100 },
+      { numRuns: sampleSize(100) },
     );
   },
 );

@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
@@ -150,14 +151,14 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
   test('random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model', () => {
     fc.assert(
       fc.property(script(60), (steps) => run(level, steps)),
-      { numRuns: 150 },
+      { numRuns: sampleSize(150) },
     );
   });
 
   test('the lock table matches a reference model when three clients contend for two locks', () => {
     fc.assert(
       fc.property(story, (steps) => run(level, steps)),
-      { numRuns: 500 },
+      { numRuns: sampleSize(500) },
     );
   });
 
@@ -190,14 +191,14 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
   test('the lock table has the same holders and waiters as a reference model if its work is spread over many log entries', () => {
     fc.assert(
       fc.property(script(80), (steps) => run(level, steps, { ...TABLE_LIMITS, maxWorkPerEntry: 1 })),
-      { numRuns: 80 },
+      { numRuns: sampleSize(80) },
     );
   });
 
   test('the lock table matches a reference model for random sequences of up to 600 commands', () => {
     fc.assert(
       fc.property(script(600), (steps) => run(level, steps)),
-      { numRuns: 6 },
+      { numRuns: sampleSize(6) },
     );
   });
 });

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
@@ -57,7 +58,7 @@ test.each([
         }
         expect(books.table.describe()).toEqual(released.describe());
       }),
-      { numRuns: Number(process.env['FC_RUNS'] ?? 200) },
+      { numRuns: Number(process.env['FC_RUNS'] ?? sampleSize(200)) },
     );
   },
 );

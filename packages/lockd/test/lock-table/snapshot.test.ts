@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
@@ -133,7 +134,7 @@ describe('snapshots', () => {
             expect(again.describe()).toEqual(replayed.describe());
           },
         ),
-        { numRuns: 50 },
+        { numRuns: sampleSize(50) },
       );
     });
   }

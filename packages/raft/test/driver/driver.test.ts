@@ -1,5 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { sampleSize } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { ENTRY_KIND, type EntryRun } from '../../src/core/entry-run.ts';
 import { logIndex, type NodeId, nodeId, term } from '../../src/core/ids.ts';
@@ -1169,7 +1170,7 @@ describe('three nodes that are killed and lose power', () => {
   }, 1_200_000);
 
   test('nodes that crash and intermittently run out of disk space keep every committed entry, and converge', async () => {
-    for (let seed = 1; seed <= 5; seed++)
+    for (let seed = 1; seed <= sampleSize(5); seed++)
       expect(await torture(seed, { fillsDisks: true }), `seed ${seed}`).toBeUndefined();
   }, 240_000);
 

@@ -1,3 +1,4 @@
+import { sampleSize } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import type { DriverOptions } from '../../src/node/driver-options.ts';
@@ -148,7 +149,7 @@ describe('a log whose first index is the bootstrap time', () => {
 });
 
 describe('bootstrap under crashes, power failures, disk loss and partitions', () => {
-  test.each(Array.from({ length: 60 }, (_, seed) => seed + 1))(
+  test.each(Array.from({ length: sampleSize(60) }, (_, seed) => seed + 1))(
     'a bootstrap under random faults never commits two commands at one index (seed %i)',
     async (seed) => {
       const below = seededRandom(seed * 104_729);

@@ -1,6 +1,7 @@
 /**
  * A peer may run another version or be corrupt, so no message may crash the node. `FC_RUNS` sets the number of runs.
  */
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { Configuration } from '../../src/core/configuration.ts';
@@ -10,7 +11,7 @@ import { COUNTER_MAX, type NodeId, term } from '../../src/core/ids.ts';
 import type { Message } from '../../src/core/message.ts';
 import { Subject } from '../paper/helpers.ts';
 
-const numRuns = Number(process.env['FC_RUNS'] ?? 1500);
+const numRuns = Number(process.env['FC_RUNS'] ?? sampleSize(1500));
 vi.setConfig({ testTimeout: 0 });
 
 const NAMES = ['a', 'b', 'c'] as NodeId[];
