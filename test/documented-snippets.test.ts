@@ -77,7 +77,7 @@ async function errorsIn(programs: ReadonlyMap<string, string>): Promise<string[]
 }
 
 // The snippets of packages/raft are run by a test of that package instead.
-test('the JavaScript snippets in the manual type-check against the real API', async () => {
+test('the JavaScript snippets in the manual type-check against the real API', { tags: 'thorough' }, async () => {
   const snippets = [...pages]
     .flatMap(([page, text]) => snippetsOf(page, text))
     .filter(
@@ -88,7 +88,7 @@ test('the JavaScript snippets in the manual type-check against the real API', as
   const programs = new Map(snippets.map(({ page, text }, at) => [`${page.replaceAll(/\W/g, '-')}-${at}.mjs`, text]));
   programs.set('mistaken.mjs', "await client.withLocks('a', work)");
   expect(await errorsIn(programs)).toEqual([expect.stringMatching(/mistaken\.mjs.*withLocks/)]);
-}, 60_000);
+});
 
 test.each(FRAMEWORKS)(
   'each code block of the guide "%s" equals the example file that its first line names',

@@ -25,7 +25,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/lockd/test/gateway/reads.test.ts': [
       'a follower answers a read only after it has applied the leader’s read index',
     ],
-    'jepsen-style-tests/test/acceptance/failover.test.ts': [
+    'jepsen-style-tests/test/acceptance/failover.slow.test.ts': [
       'when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume',
     ],
   },
@@ -34,7 +34,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a fencing token is the log index of its grant, so it keeps increasing after the lock was removed from the table',
       'overlapping shared grants all carry the fencing token of the first of them',
     ],
-    'jepsen-style-tests/test/acceptance/failover.test.ts': [
+    'jepsen-style-tests/test/acceptance/failover.slow.test.ts': [
       'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
     ],
   },
@@ -133,18 +133,18 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/lockd/test/node/three-nodes.test.ts': [
       'without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied',
     ],
-    'jepsen-style-tests/test/acceptance/failover.test.ts': [
+    'jepsen-style-tests/test/acceptance/failover.slow.test.ts': [
       'when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume',
     ],
   },
   '9. Acknowledged operations are durable': {
-    'jepsen-style-tests/test/acceptance/synced-writes.test.ts': [
+    'jepsen-style-tests/test/acceptance/synced-writes.slow.test.ts': [
       'each of a client’s sequential operations is synced to disk on two of three nodes before it is acknowledged',
     ],
     'jepsen-style-tests/test/acceptance/copies.slow.test.ts': [
       'nodes started from copied data directories never serve, whether the originals keep running, freeze or restart',
     ],
-    'jepsen-style-tests/test/acceptance/failover.test.ts': [
+    'jepsen-style-tests/test/acceptance/failover.slow.test.ts': [
       'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
     ],
     'packages/raft/test/driver/driver.test.ts': [

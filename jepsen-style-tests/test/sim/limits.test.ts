@@ -16,7 +16,7 @@ async function runWith(limits: Limits): Promise<{ readonly result: SimulationRes
   return { result, faults };
 }
 
-describe('limits that reduce a simulated run', () => {
+describe('limits that reduce a simulated run', { tags: 'thorough' }, () => {
   let whole: Awaited<ReturnType<typeof runWith>>;
   beforeAll(async () => {
     whole = await runWith({});

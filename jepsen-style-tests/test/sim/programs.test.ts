@@ -95,7 +95,9 @@ describe('a deadlock of waits without a timeout', () => {
     await expect(runProgram(deadlock)).resolves.toBeUndefined();
   });
 
-  test('the checker of generated SDK programs reports an endless wait if the cluster fails to detect a deadlock', async () => {
+  test('the checker of generated SDK programs reports an endless wait if the cluster fails to detect a deadlock', {
+    tags: 'thorough',
+  }, async () => {
     vi.spyOn(LockTable.prototype, 'mayDeadlock', 'get').mockReturnValue(false);
     await expect(runProgram(deadlock)).rejects.toMatchObject({ promise: 'every wait settles' });
   });

@@ -7,13 +7,17 @@ test('the simulation of the whole lock service gives the same trace twice for on
 }, 240_000);
 
 // Clients run the mixed workload in seeds that are multiples of 8.
-test('a simulated minute of the mixed workload passes all checks, with at least 200 operations', async () => {
+test('a simulated minute of the mixed workload passes all checks, with at least 200 operations', {
+  tags: 'thorough',
+}, async () => {
   const { failure, counts, simulatedMs } = await simulateService({ seed: 8 });
   expect(failure).toBeUndefined();
   expect(simulatedMs).toBeGreaterThanOrEqual(60_000);
   expect(counts['client operations']).toBeGreaterThanOrEqual(200);
-}, 240_000);
+});
 
-test('the simulation of the whole lock service violates no guarantee with a randomly chosen seed', async () => {
+test('the simulation of the whole lock service violates no guarantee with a randomly chosen seed', {
+  tags: 'thorough',
+}, async () => {
   await expectFreshSeedsClean(simulateService, 'service', 1);
-}, 240_000);
+});

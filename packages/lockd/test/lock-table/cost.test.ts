@@ -93,7 +93,9 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
   });
 });
 
-test('if moving a request ahead of other waiters is too much work for one log entry, the deadlock detector grants the request later', () => {
+test('if moving a request ahead of other waiters is too much work for one log entry, the deadlock detector grants the request later', {
+  tags: 'thorough',
+}, () => {
   const fixture = new TableFixture();
   fixture.checkedCount = 0;
   const [a, b] = [fixture.open('a'), fixture.open('b')];

@@ -229,7 +229,9 @@ describe('a release affects only its own grant', () => {
 });
 
 describe('bounded work', () => {
-  test('an expired session’s 100,000 locks are freed in batches of 1,000, and waiters get them in order', () => {
+  test('an expired session’s 100,000 locks are freed in batches of 1,000, and waiters get them in order', {
+    tags: 'thorough',
+  }, () => {
     const { fixture, a, b } = two();
     for (let i = 0; i < 100_000; i++) {
       a.acquire(`n${i}`);

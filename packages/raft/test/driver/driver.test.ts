@@ -1174,14 +1174,16 @@ describe('three nodes that are killed and lose power', () => {
       expect(await torture(seed, { fillsDisks: true }), `seed ${seed}`).toBeUndefined();
   }, 240_000);
 
-  test('the randomized cluster crash test detects an injected bug: disks that acknowledge writes before syncing', async () => {
+  test('the randomized cluster crash test detects an injected bug: disks that acknowledge writes before syncing', {
+    tags: 'thorough',
+  }, async () => {
     let caughtAt: number | undefined;
     for (let seed = 1; seed <= 25 && caughtAt === undefined; seed++) {
       const outcome = await torture(seed, { acknowledgesBeforeSync: true }).catch((error: unknown) => String(error));
       if (outcome !== undefined) caughtAt = seed;
     }
     expect(caughtAt).toBeDefined();
-  }, 240_000);
+  });
 });
 
 test('the kinds of log entry keep their numeric values, which are part of the on-disk format', () => {
