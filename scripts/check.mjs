@@ -52,7 +52,8 @@ const slowChecks = [[{ name: 'slow tests', run: (options) => vitest('slow', ['--
 /** The steps of one stage run in parallel, one per core, because most of them are single-threaded. */
 const stages = [
   [{ name: 'install', run: install }],
-  [{ name: 'build', run: build }],
+  // In a quick run, only the linter checks the types.
+  [{ name: 'build', run: () => build(isQuick ? ['--noCheck'] : []) }],
   ...(process.argv.includes('--slow') ? slowChecks : checks),
 ];
 const steps = stages.flat();

@@ -36,9 +36,9 @@ export function forgetInstall() {
 }
 
 /** Compiles what has changed, builds the web pages, and removes the output of deleted sources. Returns an exit code. */
-export async function build() {
+export async function build(compilerFlags = []) {
   removeStaleOutput();
-  const code = await tool('tsc', ['-b'], toStderr);
+  const code = await tool('tsc', ['-b', ...compilerFlags], toStderr);
   if (code !== 0) return code;
   // Imported late, because esbuild is missing before the first installation.
   const { buildWebPages } = await import('../package/web-pages.mjs');
