@@ -27,7 +27,9 @@ test('typesVersions lists every entry point of the published package', () => {
   expect(typesVersions['*']).toEqual(Object.fromEntries(entries));
 });
 
-test('all packages declare the supported Node.js versions, and the CLI exits with 64 on any other', () => {
+test('all packages declare the supported Node.js versions, and the CLI exits with 64 on any other', {
+  tags: 'thorough',
+}, () => {
   for (const folder of ['.', 'packages/client', 'packages/lockd', 'packages/raft']) {
     const text = readFileSync(new URL(`../${folder}/package.json`, import.meta.url), 'utf8');
     expect(JSON.parse(text)).toMatchObject({ engines: { node: '^20.19.0 || >=22.12.0' } });

@@ -72,7 +72,9 @@ test('the simulator’s --fault option can be repeated, and accepts fault names 
   );
 });
 
-test('the simulator exits with 2 and lists the valid faults if --fault names an unknown one', async () => {
+test('the simulator exits with 2 and lists the valid faults if --fault names an unknown one', {
+  tags: 'thorough',
+}, async () => {
   const { code, output } = await simulate('--seed', '1', '--fault', 'node kiled');
   expect(code).toBe(2);
   expect(output).toMatch(/no "node kiled".* node killed,/);

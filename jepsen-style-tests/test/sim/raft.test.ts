@@ -1,4 +1,4 @@
-import { sampleSize } from '@lockd/testkit';
+// @module-tag thorough
 import { expect, test } from 'vitest';
 import { simulateRaft } from '../../src/sim/raft/simulation.ts';
 import { expectFreshSeedsClean, expectSameRunTwice } from '../support/sim-claims.ts';
@@ -16,5 +16,5 @@ test('the Raft simulation gives different traces for different seeds', async () 
 }, 240_000);
 
 test('the Raft simulation violates no invariant with randomly chosen seeds', async () => {
-  await expectFreshSeedsClean(simulateRaft, 'raft', sampleSize(3));
+  await expectFreshSeedsClean(simulateRaft, 'raft', 3);
 }, 240_000);

@@ -2,9 +2,11 @@ import { expect, test } from 'vitest';
 import { simulateService } from '../../src/sim/service/simulation.ts';
 import { expectFreshSeedsClean, expectSameRunTwice } from '../support/sim-claims.ts';
 
-test('the simulation of the whole lock service gives the same trace twice for one seed', async () => {
+test('the simulation of the whole lock service gives the same trace twice for one seed', {
+  tags: 'thorough',
+}, async () => {
   await expectSameRunTwice(simulateService, { seed: 3, limits: { untilMs: 10_000 } });
-}, 240_000);
+});
 
 // Clients run the mixed workload in seeds that are multiples of 8.
 test('a simulated minute of the mixed workload passes all checks, with at least 200 operations', {

@@ -177,7 +177,9 @@ test.each(LEVELS)(
   },
 );
 
-test('countdown latches survive backup and recovery even if their total size exceeds one block of the snapshot file', async () => {
+test('countdown latches survive backup and recovery even if their total size exceeds one block of the snapshot file', {
+  tags: 'thorough',
+}, async () => {
   const fixture = new TableFixture(undefined, LATEST_LEVEL);
   fixture.checkedCount = 0;
   const client = fixture.open('counter');

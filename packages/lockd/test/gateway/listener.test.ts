@@ -41,7 +41,9 @@ async function dial(): Promise<Socket> {
   return socket.resume();
 }
 
-test('a second node:cluster worker gets a port-in-use error instead of sharing the first worker’s listening port', async () => {
+test('a second node:cluster worker gets a port-in-use error instead of sharing the first worker’s listening port', {
+  tags: 'thorough',
+}, async () => {
   const [port] = await freePorts(1);
   const program = fileURLToPath(new URL('cluster-workers.mjs', import.meta.url));
   const { stdout } = await promisify(execFile)(process.execPath, [program, `${port}`]);

@@ -55,7 +55,9 @@ describe('FIFO order', () => {
     expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
   });
 
-  test('the last waiter of a long queue gets its exact position, and other positions are capped at 1,001', () => {
+  test('the last waiter of a long queue gets its exact position, and other positions are capped at 1,001', {
+    tags: 'thorough',
+  }, () => {
     const { a, b } = three();
     a.acquire('x');
     for (let place = 1; place <= 3000; place++) {

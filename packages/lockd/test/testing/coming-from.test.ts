@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import type { Election, HeldLock, LockClient, Semaphore } from '@lockd/client';

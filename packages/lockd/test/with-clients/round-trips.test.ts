@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { describe, expect, test } from 'vitest';
 import { DistantNodes } from '../support/distant-nodes.ts';
 

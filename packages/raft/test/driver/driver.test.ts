@@ -1163,11 +1163,13 @@ async function torture(
 }
 
 describe('three nodes that are killed and lose power', () => {
-  test('nodes that are killed or lose power keep every committed entry, and converge', async () => {
+  test('nodes that are killed or lose power keep every committed entry, and converge', {
+    tags: 'thorough',
+  }, async () => {
     for (let seed = 1; seed <= SEEDS; seed++) expect(await torture(seed), `seed ${seed}`).toBeUndefined();
     expect(totals.commands).toBeGreaterThan(SEEDS * 100);
     expect(totals.restores).toBeGreaterThan(SEEDS);
-  }, 1_200_000);
+  });
 
   test('nodes that crash and intermittently run out of disk space keep every committed entry, and converge', async () => {
     for (let seed = 1; seed <= sampleSize(5); seed++)

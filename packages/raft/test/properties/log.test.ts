@@ -102,7 +102,9 @@ describe('the in-memory log', () => {
     );
   });
 
-  test('the Raft log matches an array model while it merges single entries into larger batches', () => {
+  test('the Raft log matches an array model while it merges single entries into larger batches', {
+    tags: 'thorough',
+  }, () => {
     const random = seededRandom(3);
     const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
     const naive = new NaiveLog();

@@ -35,7 +35,9 @@ test('synced writes do not change the length of LevelDB’s preallocated write-a
   await database.close();
 });
 
-test('concurrent writes survive a close or a kill while space is being preallocated in LevelDB’s write-ahead file', async () => {
+test('concurrent writes survive a close or a kill while space is being preallocated in LevelDB’s write-ahead file', {
+  tags: 'thorough',
+}, async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const writes = 200;
   // Large writes arrive while the file is being extended.
