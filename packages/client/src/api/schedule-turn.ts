@@ -183,7 +183,7 @@ export class Turn {
       if (maxHoldMs === undefined && this.#nowMs >= next)
         warn(
           'LOCKD_SCHEDULE_LONG_RUN',
-          `skips ticks, because its run of ${iso(tick)} has outlasted the next one. A run that hangs stops the job on every instance: set \`maxHold\` to the longest time that a run may take`,
+          `skips ticks, because its run of ${iso(tick)} has outlasted the next tick. A run that hangs stops the job on every instance: set \`maxHold\` to the longest time that a run may take`,
         );
     };
     let cancel: (() => void) | undefined;
