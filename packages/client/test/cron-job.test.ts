@@ -8,7 +8,12 @@ test('cronJob waits for the instance that runs the job, however long that takes,
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('invoices');
   const job = outcome(client.cronJob('invoices', { key: '2026-12' }, () => 'ran'));
-  await world.advance(3_600_000);
+  await world.advance(40_000);
+  // The node ends even the longest wait at some time.
+  const [[, session, handle, , , waitMs] = []] = cluster.sent('acquire');
+  expect(waitMs).toBeGreaterThanOrEqual(3_600_000);
+  cluster.endWait(session as number, handle as number);
+  await world.settle();
   expect(job.state).toBe('pending');
   cluster.complete('invoices', '2026-12');
   free();
@@ -20,7 +25,7 @@ test('a waiting cronJob() runs the job if the instance that held its lock dies w
   const { world, cluster, client } = await connected();
   const died = cluster.occupy('invoices');
   const job = outcome(client.cronJob('invoices', { key: '2026-12' }, () => 'ran'));
-  await world.advance(3_600_000);
+  await world.advance(40_000);
   died();
   await world.settle();
   expect(job.value).toEqual({ ran: true, value: 'ran' });

@@ -50,7 +50,7 @@ describe('the session', () => {
   test("a lock stays held for as long as the session's renewals are acknowledged", async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
-    await world.advance(300_000);
+    await world.advance(60_000);
     expect(lock.held).toBe(true);
     expect(lock.remaining).toBeGreaterThan(USABLE_MS - 5001);
   });

@@ -3,6 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { decide, historyOf, isNoteCurrent, mayHaveLostTick } from '../src/api/schedule-plan.ts';
 import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
 import { CronTimes } from '../src/time/cron-times.ts';
+import { connected } from './support/setup.ts';
 
 const at = (time: string): number => Date.parse(`2027-${time}Z`);
 const NOW = at('03-26T12:00');
@@ -114,13 +115,15 @@ describe('time zones', () => {
       for (const pattern of ['30 2 * * *', '0,30 0-2,23 * * *', '45 1 * * *', '20 * * * *', '10 */2 * * *']) {
         // Use a new object for each query, so that no cached times are involved.
         const timesOf = (): CronTimes => new CronTimes(pattern, zone, NOW);
+        const around = (ms: number): number[] => {
+          const fresh = timesOf();
+          return [fresh.latest(ms), fresh.next(ms)];
+        };
         const times = timesOf();
         for (let tick = times.next(at(from)); tick < at(from) + 86_400_000; tick = times.next(tick)) {
           const next = times.next(tick);
           const between = [tick, tick + 999, Math.floor((tick + next) / 2), next - 1];
-          expect(between.map((ms) => [pattern, timesOf().latest(ms), timesOf().next(ms)])).toEqual(
-            between.map(() => [pattern, tick, next]),
-          );
+          expect(between.map((ms) => [pattern, ...around(ms)])).toEqual(between.map(() => [pattern, tick, next]));
         }
       }
     },
@@ -280,6 +283,38 @@ describe('an instance that starts a job for noon', () => {
     (now, created, nextFamily, days, is) => {
       const succession = { family: 'pods', firstIndex: 1000 * at(`03-26T${created}`) };
       expect(mayHaveLostTick(situationAt(now, days), { succession, ...(nextFamily && { nextFamily }) })).toBe(is);
+    },
+  );
+});
+
+describe('the arguments of schedule()', () => {
+  const DAILY = '0 3 * * *';
+  const fn = (): void => {};
+  test.each([
+    [[DAILY, fn], /needs a name and then a cron pattern/],
+    [['job', new Date(0), fn], /needs a name and then a cron pattern/],
+    [['', DAILY, fn], /must not be empty/],
+    [['job', DAILY], /needs one function as its last argument/],
+    [['job', DAILY, fn, { timeZone: 'UTC' }], /after the options/],
+    [['job', DAILY, fn, fn], /after the options/],
+    [['job', DAILY, 'Europe/Berlin', fn], /options must be an object, such as \{ timeZone/],
+    [['job', DAILY, { timezone: 'UTC' }, fn], /did you mean `timeZone`/],
+    [['job', DAILY, { tz: 'UTC' }, fn], /did you mean `timeZone`/],
+    [['job', DAILY, { retries: 3 }, fn], /the options are timeZone, catchUp, onError/],
+    [['job', DAILY, { timeZone: 2 }, fn], /`timeZone` must be a name/],
+    [['job', DAILY, { timeZone: 'Berlin' }, fn], /not a known time zone/],
+    [['job', DAILY, { catchUp: true }, fn], /`catchUp` must be a number of milliseconds, or a string/],
+    [['job', DAILY, { onError: 'log' }, fn], /`onError` must be a function/],
+    [['job', '0 0 30 2 *', fn], /never matches/],
+  ])(
+    'schedule() throws for the invalid arguments %j, and leaves the earlier schedule running',
+    async (args, message) => {
+      const { client } = await connected();
+      const job = client.schedule('job', DAILY, fn);
+      expect(() => Reflect.apply(client.schedule.bind(client), client, args)).toThrow(
+        expect.objectContaining({ code: 'LOCKD_INVALID', message: expect.stringMatching(message) }),
+      );
+      expect(job.next).toBeDefined();
     },
   );
 });

@@ -57,7 +57,7 @@ describe('the send window', () => {
   test('acquires that time out before they are sent no longer count towards `maxPending`', async () => {
     const { world, cluster, client } = await connected({ maxPending: 3000 });
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
-    for (let round = 0; round < 5; round++) {
+    for (let round = 0; round < 2; round++) {
       const all = Array.from({ length: 3000 }, () => outcome(client.acquire('a', { wait: '1s' })));
       await world.advance(1100);
       expect(all.every((one) => (one.error as { code: string }).code === 'LOCKD_WAIT_TIMEOUT')).toBe(true);

@@ -276,6 +276,12 @@ export class ScriptedCluster extends GatewayFixture {
     this.turn();
   }
 
+  override advance(ms: number): void {
+    // Most steps are for a client's timer, and give the nodes nothing to do.
+    if (this.waitMs <= ms) super.advance(ms);
+    else for (const node of this.nodes.values()) node.advance(ms);
+  }
+
   override turn(): void {
     super.turn();
     const granted = (session: number, _handle: number, token: number): void => {

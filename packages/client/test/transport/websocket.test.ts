@@ -113,23 +113,20 @@ describe('over real WebSockets', () => {
     await client.close();
   });
 
-  test('connect() fails with the cause for a WebSocket server that is not lockd, a closed port, and an invalid address', async () => {
+  test('connect() fails with the cause for a WebSocket server that is not lockd, a closed port, a node without TLS, and an invalid address', async () => {
     const { endpoint } = await listen(() => false);
     const expectFailure = (address: string, reason: RegExp): Promise<void> =>
       expect(connect({ endpoints: [address], connectTimeout: '4s' })).rejects.toMatchObject({
         code: 'LOCKD_NO_QUORUM',
         message: expect.stringMatching(reason),
       });
-    await Promise.all([expectFailure(endpoint, /subprotocol/i), expectFailure('ws://127.0.0.1:1', /ECONNREFUSED/)]);
+    await Promise.all([
+      expectFailure(endpoint, /subprotocol/i),
+      expectFailure('ws://127.0.0.1:1', /ECONNREFUSED/),
+      expectFailure(endpoint.replace('ws:', 'wss:'), /does not use TLS/),
+    ]);
     await expect(connect({ endpoints: ['ftp://x'] })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await expect(connect({ endpoints: [] })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-  });
-
-  test('connect() to a wss:// endpoint fails with a hint if the node does not use TLS', async () => {
-    const { endpoint } = await listen();
-    await expect(connect({ endpoints: [endpoint.replace('ws:', 'wss:')], connectTimeout: '4s' })).rejects.toMatchObject(
-      { code: 'LOCKD_NO_QUORUM', message: expect.stringMatching(/does not use TLS/) },
-    );
   });
 
   test('closing a WebSocket transport connection while it is connecting calls onClose once, and never onOpen', async () => {

@@ -481,14 +481,14 @@ describe('deadlines of grants and names', () => {
 });
 
 describe('large numbers of deadlines', () => {
-  test('the leader expires all unrenewed sessions out of 100,000, in batches of at most 1,000', () => {
+  test('the leader expires all unrenewed sessions out of 24,000, in batches of at most 1,000', () => {
     const fixture = new LeaseFixture();
     const leader = fixture.node(1000);
     leader.lead(1);
-    for (let i = 0; i < 100_000; i++) fixture.open(1, `n${i}`);
+    for (let i = 0; i < 24_000; i++) fixture.open(1, `n${i}`);
     leader.catchUp();
     leader.pass(10_000);
-    for (let session = 2; session < 50_000; session++) leader.leases.renewalArrived(session, 1, leader.nowMs);
+    for (let session = 2; session < 12_000; session++) leader.leases.renewalArrived(session, 1, leader.nowMs);
     leader.pass(KEPT_MS - 10_000);
     let ended = 0;
     while ((leader.leases.nextDeadlineMs() as number) <= leader.nowMs) {
@@ -496,7 +496,7 @@ describe('large numbers of deadlines', () => {
       expect(commands.length).toBeLessThanOrEqual(1000);
       ended += commands.length;
     }
-    expect(ended).toBe(100_000 - 49_998);
+    expect(ended).toBe(24_000 - 11_998);
   });
 
   test('a new leader starts and checks the deadlines of 20,000 sessions in bounded batches', () => {

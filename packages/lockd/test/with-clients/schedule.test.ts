@@ -25,14 +25,20 @@ describe('ticks', () => {
   });
 
   test('schedule() skips ticks that fall due during a run, also on a client with a slow clock and on a newly started client', async () => {
-    const { cluster, connect, a, b, starts, schedule, states } = await setUp();
-    const slow = await connect({ clockOffset: '-40s' });
-    for (const client of [a, b, slow]) schedule(client, MINUTELY, () => starts.length > 1 || cluster.sleep('125s'));
-    await cluster.advance('130s');
-    schedule(await connect(), MINUTELY);
-    await cluster.advance('55s');
-    expect(starts).toEqual(['01T03:00', '01T03:03']);
-    expect(await states()).toEqual(['01T03:03 finished', '01T03:02 skipped', '01T03:00 finished']);
+    const { cluster, connect, a, b, schedule } = await setUp();
+    const slow = await connect({ clockOffset: '-4s' });
+    const seconds: number[] = [];
+    const body = ({ scheduledAt }: Tick): unknown =>
+      seconds.push(scheduledAt.getUTCSeconds()) > 1 || cluster.sleep('12.5s');
+    for (const client of [a, b, slow]) schedule(client, '*/6 * * * * *', body);
+    await cluster.advance('15s');
+    schedule(await connect(), '*/6 * * * * *', body);
+    await cluster.advance('5.5s');
+    expect(seconds).toEqual([0, 18]);
+    const ticks = ticksOf(await a.inspect('job')).map(
+      ({ scheduledAt, state }) => `${new Date(scheduledAt).getUTCSeconds()} ${state}`,
+    );
+    expect(ticks).toEqual(['18 finished', '12 skipped', '0 finished']);
   });
 
   test('a client whose clock is a day ahead does not keep other clients from running their scheduled ticks', async () => {
@@ -386,35 +392,6 @@ describe('the handle of a schedule', () => {
 });
 
 describe('the arguments of schedule()', () => {
-  const fn = (): void => {};
-  test.each([
-    [[DAILY, fn], /needs a name and then a cron pattern/],
-    [['job', new Date(0), fn], /needs a name and then a cron pattern/],
-    [['', DAILY, fn], /must not be empty/],
-    [['job', DAILY], /needs one function as its last argument/],
-    [['job', DAILY, fn, { timeZone: 'UTC' }], /after the options/],
-    [['job', DAILY, fn, fn], /after the options/],
-    [['job', DAILY, 'Europe/Berlin', fn], /options must be an object, such as \{ timeZone/],
-    [['job', DAILY, { timezone: 'UTC' }, fn], /did you mean `timeZone`/],
-    [['job', DAILY, { tz: 'UTC' }, fn], /did you mean `timeZone`/],
-    [['job', DAILY, { retries: 3 }, fn], /the options are timeZone, catchUp, onError/],
-    [['job', DAILY, { timeZone: 2 }, fn], /`timeZone` must be a name/],
-    [['job', DAILY, { timeZone: 'Berlin' }, fn], /not a known time zone/],
-    [['job', DAILY, { catchUp: true }, fn], /`catchUp` must be a number of milliseconds, or a string/],
-    [['job', DAILY, { onError: 'log' }, fn], /`onError` must be a function/],
-    [['job', '0 0 30 2 *', fn], /never matches/],
-  ])(
-    'schedule() throws for the invalid arguments %j, and leaves the earlier schedule running',
-    async (args, message) => {
-      const { a, schedule } = await setUp();
-      const job = schedule(a, DAILY);
-      expect(() => Reflect.apply(a.schedule.bind(a), a, args)).toThrow(
-        expect.objectContaining({ code: 'LOCKD_INVALID', message: expect.stringMatching(message) }),
-      );
-      expect(job.next).toBeDefined();
-    },
-  );
-
   test('below cluster feature level 3, schedule() throws LOCKD_UNSUPPORTED, or passes it to onError if the client is still connecting', async () => {
     const { cluster, connect, a, starts, errors, schedule } = await setUp(2);
     const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringMatching(/`schedule` needs.*finish-upgrade/) };
