@@ -1,6 +1,16 @@
 import { Cron } from 'croner';
 import { describe, expect, test, vi } from 'vitest';
-import { decide, historyOf, isNoteCurrent, mayHaveLostTick } from '../src/api/schedule-plan.ts';
+import { ScheduleKeys } from '../../lockd/test/support/schedule-keys.ts';
+import {
+  decide,
+  existsNoteOf,
+  gapOf,
+  historyOf,
+  isNoteCurrent,
+  mayHaveLostTick,
+  type Rival,
+  rivalOf,
+} from '../src/api/schedule-plan.ts';
 import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
 import { CronTimes } from '../src/time/cron-times.ts';
 import { connected } from './support/setup.ts';
@@ -317,4 +327,52 @@ describe('the arguments of schedule()', () => {
       expect(job.next).toBeDefined();
     },
   );
+});
+
+describe('the records of an hourly job', () => {
+  const keys = new ScheduleKeys(NOW, 3_600_000);
+  const hour = keys.at;
+  const times = new CronTimes('0 * * * *', 'UTC', NOW);
+  const own = (next: number, more?: object): string => keys.exists(next, { pattern: times.text, ...more });
+  /** The situation of an instance that has just started. Records are given oldest first. */
+  const situationAt = (now: number, ...records: string[]) => ({
+    ...historyOf({ completions: records.map((key) => ({ key, restMs: 9e9 })).toReversed() }),
+    ...{ times, nowMs: hour(now), catchUpMs: 3_600_000, tickAtStart: times.latest(hour(now)) },
+  });
+
+  test.each<[string, number, string[], object]>([
+    ['a failure on 0.4', 0.5, [own(0), ...keys.run(0, 'failed')], { ended: NOW, attempt: 1, failing: NOW }],
+    ['a success on 0.4', 1.5, [own(1, { failing: NOW }), ...keys.run(1)], { ended: hour(1), failing: undefined }],
+    ['a run in progress', 0.5, [own(0), keys.started(0)], { ended: undefined, failing: undefined }],
+    ['a tick that is due', 2.5, keys.run(0), { next: hour(2) }],
+    ['a run by a slightly faster clock', 0.999, keys.run(1), { next: hour(2) }],
+    ['a note by a slightly faster clock', 0.999, [own(2)], { next: hour(2) }],
+    ['a note by a wrong clock', 0.5, [own(24)], { next: hour(1) }],
+  ])('lead to a note that accounts for %s', (_, now, records, note) => {
+    expect(existsNoteOf(situationAt(now, ...records))).toMatchObject(note);
+  });
+
+  test('let a missed first tick be made up, unless the instance is done with it', () => {
+    const situation = situationAt(0.5, keys.passed(0, 'missed', 1));
+    expect([decide(situation)?.type, decide({ ...situation, settled: NOW })]).toEqual(['run', undefined]);
+  });
+
+  test('have a gap while another holder had the lock, but not while the schedule was forgotten', () => {
+    expect(gapOf({ ...situationAt(5, own(1)), queuedAt: hour(1) })).toMatchObject({ first: hour(1), last: hour(4) });
+    expect(gapOf(situationAt(5, own(1), noteKey({ type: 'forgotten' })))).toBeUndefined();
+  });
+
+  test('are read again twice after the tick of another pattern, and then no more', () => {
+    let rival: Rival | undefined;
+    const reviews = [0.25, 0.51, 0.52].map((now) => {
+      rival = rivalOf(situationAt(now, keys.exists(0.5)), rival);
+      return rival && [rival.since, rival.reviewAt - hour(0.5)];
+    });
+    expect(reviews).toEqual([[hour(0.25), 5000], [hour(0.25), 65_000], undefined]);
+  });
+
+  test('are read again soon while a run of another pattern is unfinished', () => {
+    const reviews = [0, 0.5].map((tick) => rivalOf(situationAt(3, keys.started(tick)), undefined)?.reviewAt);
+    expect(reviews).toEqual([undefined, hour(3) + 5000]);
+  });
 });
