@@ -1,7 +1,6 @@
 /** Takes calls through the pipeline step by step. The test plays the client, its session and the node. */
 import { getEventListeners } from 'node:events';
 import { describe, expect, test, vi } from 'vitest';
-import { FakeClock } from '../../lockd/test/support/fake-clock.ts';
 import type { CallOperation, CallSpec } from '../src/calls/call.ts';
 import { CallPipeline, type PipelineHost } from '../src/calls/pipeline.ts';
 import type { CallType } from '../src/calls/table.ts';
@@ -9,6 +8,7 @@ import { expiredError, finalError, noQuorumError, type Refusal } from '../src/er
 import type { ClientMessage, ErrorCode, Outcome } from '../src/protocol/index.ts';
 import { TimerQueue } from '../src/time/timer-queue.ts';
 import { outcome } from './support/setup.ts';
+import { World } from './support/world.ts';
 
 const CLOSED = { code: 'LOCKD_CLOSED' };
 const never = (): Promise<void> => new Promise(() => {});
@@ -18,7 +18,7 @@ function refusal(code: ErrorCode, changes?: Partial<Refusal>): Refusal {
 }
 
 function setUp(settings: Partial<Omit<PipelineHost, 'session'>> = {}) {
-  const clock = new FakeClock(1000);
+  const { clock } = new World();
   const owner = { enforce() {}, onTime() {}, isAlone: false, isAwaited: false, hasRequests: false };
   const operations: CallOperation[] = [];
   const closeDelays: { state: string }[] = [];

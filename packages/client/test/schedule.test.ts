@@ -1,6 +1,5 @@
 import { Cron } from 'croner';
 import { describe, expect, test, vi } from 'vitest';
-import { ScheduleKeys } from '../../lockd/test/support/schedule-keys.ts';
 import {
   decide,
   existsNoteOf,
@@ -13,7 +12,7 @@ import {
 } from '../src/api/schedule-plan.ts';
 import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
 import { CronTimes } from '../src/time/cron-times.ts';
-import { connected } from './support/setup.ts';
+import { connected, ScheduleKeys } from './support/setup.ts';
 
 const at = (time: string): number => Date.parse(`2027-${time}Z`);
 const NOW = at('03-26T12:00');

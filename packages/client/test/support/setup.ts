@@ -2,6 +2,8 @@ import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { ScriptedCluster } from './scripted-cluster.ts';
 import { fixedRandom, World } from './world.ts';
 
+export { ScheduleKeys } from '../../../lockd/test/support/schedule-keys.ts';
+
 export interface Scene {
   readonly world: World;
   readonly cluster: ScriptedCluster;
