@@ -45,9 +45,16 @@ export async function bundle(description, folder) {
       entryPoints: { ...entries, ...description.programs },
     }),
     // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
-    // slow down short scripts.
+    // slow down short scripts. So would comments and indentation, which are a third of the text. Names stay as they are.
     ...Object.entries(description.threads ?? {}).map(([name, file]) =>
-      build({ ...asModules, entryPoints: { [name]: file }, chunkNames: `${name}-[hash]` }),
+      build({
+        ...asModules,
+        entryPoints: { [name]: file },
+        chunkNames: `${name}-[hash]`,
+        plugins: [importedBuiltins, ...forNode.plugins],
+        minifyWhitespace: true,
+        lineLimit: 160,
+      }),
     ),
     // The CommonJS bundle is a single file, so that each module exists only once. Each entry point runs when it is
     // first required.
@@ -87,6 +94,17 @@ function lazily(entries) {
   return `module.exports = { ${getters.join(', ')} };`;
 }
 
+/** `ws` requires these modules at once, but needs them only for a connection, which a script may never open. */
+const FOR_SOCKETS = ['http', 'https', 'tls', 'zlib'];
+
+/** An `import` of these modules would run their lazy getters, which load Web Crypto and Node's own HTTP client. */
+const importedBuiltins = {
+  name: 'imported-builtins',
+  setup({ onResolve }) {
+    onResolve({ filter: /^node:(crypto|fs|http|net)$/ }, ({ path }) => ({ path, namespace: 'builtin' }));
+  },
+};
+
 /**
  * An esbuild plugin that makes bundled CommonJS code load Node's built-in modules with `process.getBuiltinModule`,
  * which works in an ES module and which other bundlers leave alone. It also omits the optional native helpers of `ws`.
@@ -96,12 +114,16 @@ const builtins = {
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^[\w:/-]+$/ }, ({ path, kind }) => {
       if (kind !== 'require-call') return undefined;
+      if (FOR_SOCKETS.includes(path)) return { path, namespace: 'lazy-builtin' };
       if (isBuiltin(path)) return { path, namespace: 'builtin' };
       if (['bufferutil', 'utf-8-validate'].includes(path)) return { path, namespace: 'absent' };
       return undefined;
     });
     onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
       contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});`,
+    }));
+    onLoad({ filter: /./, namespace: 'lazy-builtin' }, ({ path }) => ({
+      contents: `module.exports = new Proxy({}, { get: (_, name) => process.getBuiltinModule(${JSON.stringify(path)})[name] });`,
     }));
     onLoad({ filter: /./, namespace: 'absent' }, ({ path }) => ({
       contents: `throw new Error(${JSON.stringify(`${path} is not bundled`)});`,
@@ -119,6 +141,12 @@ const nativeLevel = {
     onLoad({ filter: /[/\\]classic-level[/\\]binding\.js$/ }, () => ({
       contents: `module.exports = require(${JSON.stringify(shim('level-binding.mjs'))}).loadBinding(require('prebuilds').prebuilds);`,
     }));
+    // `loadLevelDb` only keeps the addon loaded, and needs none of the library around it.
+    onResolve({ filter: /^level$/ }, ({ importer }) =>
+      importer === join(root, 'packages/raft/src/log/system.ts')
+        ? { path: createRequire(createRequire(importer).resolve('level')).resolve('classic-level/binding.js') }
+        : undefined,
+    );
     onResolve({ filter: /^prebuilds$/ }, ({ resolveDir }) => ({
       path: 'prebuilds',
       namespace: 'prebuilds',

@@ -9,7 +9,7 @@ import {
   type KeyObject,
   sign,
 } from 'node:crypto';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import type { SecureContext } from 'node:tls';
 import { isDnsEndpoint, passwordIn, readEndpoints, SECRET_SERVER_NAME } from '../protocol/index.ts';
 
 /** A secret must be long, because an attacker who has a certificate can test guesses offline. */
@@ -75,7 +75,8 @@ export function secretTls(secrets: readonly string[]): SecretTls {
  * which costs milliseconds of CPU time just when a client reconnects to a new leader.
  */
 export function withSecureContext(tls: SecretTls): SecretTls & { readonly secureContext: SecureContext } {
-  return { ...tls, secureContext: createSecureContext(tls) };
+  // Not imported, so that a process without TLS does not load it.
+  return { ...tls, secureContext: process.getBuiltinModule('node:tls').createSecureContext(tls) };
 }
 
 interface Authority {

@@ -44,7 +44,9 @@ export function formatHostPort({ host, port }: HostPort): string {
 }
 
 export function isLoopback(host: string): boolean {
-  if (isIPv6(host)) return URL.canParse(`ws://[${host}]`) && new URL(`ws://[${host}]`).hostname === '[::1]';
+  // Not `isIPv6`, whose regular expression takes milliseconds to compile in each thread.
+  if (/^[\da-f.]*:[\da-f.:]*$/i.test(host))
+    return URL.canParse(`ws://[${host}]`) && new URL(`ws://[${host}]`).hostname === '[::1]';
   return host.toLowerCase() === 'localhost' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }
 

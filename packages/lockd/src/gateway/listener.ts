@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import { createServer, IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http';
-import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
+import type { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { SecretTls } from '@lockd/client/node';
@@ -266,7 +266,8 @@ function serverFor(
     onRequest(request, response, sender);
   };
   if (tls === undefined) return createServer(settings, answer);
-  const server = createTlsServer(
+  // Not imported, so that a node without TLS does not load it.
+  const server = process.getBuiltinModule('node:https').createServer(
     {
       ...settings,
       ...tls.pem,

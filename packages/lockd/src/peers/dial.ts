@@ -1,6 +1,5 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { connect } from 'node:tls';
 import type { SecretTls } from '@lockd/client/node';
 import { oneAtATime, tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
@@ -46,6 +45,7 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
  * rejects, and gives up after `PEER_LIMITS.handshakeTimeoutMs` of silence.
  */
 export function speaksTls(address: string): Promise<boolean> {
+  const { connect } = process.getBuiltinModule('node:tls');
   return new Promise((resolve) => {
     const socket = connect({ ...splitHostPort(address), lookup: queuedLookup, rejectUnauthorized: false });
     const end = (isTls: boolean): void => {

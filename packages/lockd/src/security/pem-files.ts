@@ -1,5 +1,4 @@
 import { X509Certificate } from 'node:crypto';
-import { createSecureContext } from 'node:tls';
 import { tidyPem } from '@lockd/client/protocol';
 import { shellWord } from '../support/shell-word.ts';
 
@@ -54,7 +53,7 @@ export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffe
   }
   if (pem.cert === undefined) return undefined;
   try {
-    createSecureContext(pem);
+    process.getBuiltinModule('node:tls').createSecureContext(pem);
     return undefined;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
