@@ -17,6 +17,7 @@ import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
 import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
 import { runSessions } from './scenarios/sessions.ts';
+import { runSoak, type SoakOptions } from './scenarios/soak.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
 import { runWithLock } from './scenarios/with-lock.ts';
 import { distantLockdSystem } from './systems/distant-lockd.ts';
@@ -336,6 +337,13 @@ withCommon(program.command('cost'))
   .option('--calls <n>', 'calls that age the directory (default: 350000, or 20000 with --short)', wholeNumber)
   .action(async (options: CommonOptions & CostOptions) => {
     await runReport(options, (context) => runCost(context, options));
+  });
+
+withCommon(program.command('soak'))
+  .description('memory and disk space of embed() after each of many snapshots')
+  .option('--snapshots <n>', 'snapshots to wait for', wholeNumber, 20)
+  .action(async (options: CommonOptions & SoakOptions) => {
+    await runReport(options, (context) => runSoak(context, options));
   });
 
 withCommon(program.command('micro'))
