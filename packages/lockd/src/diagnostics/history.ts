@@ -304,6 +304,11 @@ export class History {
     void this.#flush();
   }
 
+  /** When `tick` will write the pending lines, or end a span that has dropped records. Infinite if there are none. */
+  get dueMs(): number {
+    return this.#pending !== '' || this.#span?.dropped.isEmpty === false ? this.#flushAtMs : Number.POSITIVE_INFINITY;
+  }
+
   #nextSpan(wallMs: number): void {
     const span = this.#span;
     if (span === undefined) return;

@@ -391,6 +391,11 @@ export class Gateway {
     if (this.#reads.hasWork) this.#reads.send();
   }
 
+  /** Whether `propose` has left requests for a later turn, for example because Raft refused them. */
+  get hasBacklog(): boolean {
+    return this.keyed.hasWork || this.route.hasWork || this.#renewals.hasWork || this.#reads.hasWork;
+  }
+
   /** Called in each turn after committed entries are applied. Sends each client its responses in one frame. */
   answer(): void {
     this.route.onTurnEnd();

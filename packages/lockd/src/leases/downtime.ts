@@ -108,6 +108,12 @@ export class Downtime {
     return this.#timeline === undefined || this.#catchUp !== undefined;
   }
 
+  /** Returns when `beginTurn` must run again to count the steps of running deadlines. Infinite if none runs. */
+  dueMs(nowMs: number): number {
+    if (this.isCatchingUp) return nowMs;
+    return this.#needsSteps ? nowMs + AHEAD_MS / 2 : Number.POSITIVE_INFINITY;
+  }
+
   /**
    * Extends the serving record so that it covers all requests that have arrived. Returns false if requests and ordinary
    * expiries must wait. Throws if an outdated record can be neither replaced nor deleted: the node must then stop.

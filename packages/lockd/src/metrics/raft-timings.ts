@@ -42,7 +42,7 @@ export class RaftTimings implements DriverObserver {
     this.eventLoop = new Latency(
       metrics.histogram(
         'lockd_event_loop_delay_seconds',
-        "Delay of a timer in the node's event loop, sampled every 50 ms.",
+        "Delay of a timer in the node's event loop, sampled every 50 ms while the node writes, and at least once a second.",
         LATENCY_BUCKETS.filter((bound) => bound > 0.001),
       ),
     );

@@ -36,7 +36,12 @@ export class DeadlockDetector {
 
   /** False if `tick` would do nothing. */
   hasWork(nowMs: number): boolean {
-    return this.#search !== undefined || (nowMs >= this.#nextMs && this.#dependencies.table.mayDeadlock);
+    return this.#search !== undefined || nowMs >= this.dueMs;
+  }
+
+  /** When the next search begins. Infinite while no wait can be part of a deadlock. */
+  get dueMs(): number {
+    return this.#dependencies.table.mayDeadlock ? this.#nextMs : Number.POSITIVE_INFINITY;
   }
 
   /** Begins a search if one is due, and runs one slice of it. Call this at the end of each turn. */

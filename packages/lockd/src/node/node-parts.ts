@@ -51,6 +51,7 @@ import { Health } from './health.ts';
 import { NodeSink } from './node-sink.ts';
 import { RoleLog } from './role-log.ts';
 import { TimeKeeper } from './time-keeper.ts';
+import { TurnTimer } from './turn-timer.ts';
 import { Vitals } from './vitals.ts';
 
 /** The settings that a `NodeService` needs: the node configuration without the settings for network listeners. */
@@ -132,6 +133,8 @@ export interface ServiceEnvironment {
   readonly status?: () => NodeStatus;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal: (reason: string) => void;
+  /** Called when the node's condition, its leader, the members or the links to them may have changed. */
+  readonly onChange?: (() => void) | undefined;
   /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
   readonly problem?: () => string | undefined;
   /**
@@ -160,6 +163,7 @@ export interface NodeParts {
   readonly lockTimings: LockTimings;
   /** Schedules the node's main loop. A part that has work to do calls `turns.wake`. */
   readonly turns: TurnSchedule;
+  readonly turnTimer: TurnTimer;
   /** Raft, with the log on disk. */
   readonly driver: ManualDriver;
   /** The links to the other nodes. */
@@ -384,6 +388,7 @@ export async function openParts(
     timings,
     lockTimings,
     turns,
+    turnTimer: new TurnTimer(clock, turns, configuration.heartbeatMs ?? DEFAULTS.heartbeatMs),
     driver,
     transport,
     addresses,

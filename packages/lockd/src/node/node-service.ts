@@ -82,11 +82,13 @@ export class NodeService {
         onPeerUp: () => {
           addresses.refresh();
           gateway.onPeerUp();
+          parts.environment.onChange?.();
         },
         onPeerDown: (peer) => {
           if (parts.embeddedMembers !== undefined) addresses.refresh();
           operations.onPeerDown(peer);
           gateway.onPeerDown(peer);
+          parts.environment.onChange?.();
         },
       },
     });
@@ -266,6 +268,7 @@ export class NodeService {
       // Clean up even if the final write has failed, so that the process can exit.
       transport.stop(reason);
       turns.stop();
+      this.#parts.turnTimer.stop();
       gateway.audit.stop();
       await within(environment.clock, DRAIN_MS, this.#parts.activity.history.stop());
     }

@@ -35,12 +35,17 @@ export class TimeKeeper {
     return this.#dependencies.table.lacksTimeNote !== (this.#overdueMs !== undefined);
   }
 
+  /** When a leader must propose the next timestamp. Infinite if it needs none. */
+  get dueMs(): number {
+    const wantedMs = this.#dependencies.table.wantsTimeNote ? 0 : this.#overdueMs;
+    return Math.max(wantedMs ?? Number.POSITIVE_INFINITY, this.#nextMs);
+  }
+
   /** Proposes a timestamp if one is due. Call this at the end of each turn. */
   tick(): void {
     const { clock, table, driver } = this.#dependencies;
     this.#overdueMs = table.lacksTimeNote ? (this.#overdueMs ?? clock.nowMs() + INTERVAL_MS) : undefined;
-    const dueMs = table.wantsTimeNote ? 0 : this.#overdueMs;
-    if (dueMs === undefined || clock.nowMs() < Math.max(dueMs, this.#nextMs)) return;
+    if (clock.nowMs() < this.dueMs) return;
     const { role, isReady } = driver.status();
     if (role !== 'leader' || !isReady) return;
     this.#nextMs = clock.nowMs() + INTERVAL_MS;

@@ -1,5 +1,5 @@
 import type { RaftStatus } from '@lockd/raft';
-import type { NodeCondition } from '@lockd/raft/node';
+import { leadsAlone, type NodeCondition } from '@lockd/raft/node';
 import type { NodeParts } from './node-parts.ts';
 
 /**
@@ -26,7 +26,7 @@ export function turn(node: NodeParts): void {
   // Raft steps, sends its messages, starts its write, and applies committed entries. The lock table queues responses in
   // the gateway's sessions.
   const beganMs = timings.beginTurn();
-  const { conditions, areMembersChanged, status, confirmed, isDiskStalled } = driver.turn();
+  const { conditions, areMembersChanged, status, confirmed, isDiskStalled, hasStalled } = driver.turn();
   timings.endTurn(driver, beganMs);
 
   // Handle changes of membership and leadership, on which leases and command routing depend.
@@ -34,6 +34,7 @@ export function turn(node: NodeParts): void {
   for (const { condition, reason } of conditions) follow(node, condition, reason);
   if (status !== undefined) followLeader(node, status);
   if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled);
+  if (areMembersChanged || conditions.length > 0 || status !== undefined || hasStalled) node.environment.onChange?.();
 
   // Send to clients: renewals and reads that a heartbeat round has confirmed, and this turn's responses.
   downtime?.beforeAnswers();
@@ -45,7 +46,8 @@ export function turn(node: NodeParts): void {
   const { levels, autopilot, comparison, timeKeeper, deadlocks } = node;
   transport.requireLevel(levels.requiredLevel);
   const nowMs = node.environment.clock.nowMs();
-  const { isReady: isReadyLeader } = driver.status();
+  const current = driver.status();
+  const isReadyLeader = current.isReady;
   if (levels.hasWork(nowMs, isReadyLeader)) levels.tick();
   if (autopilot !== undefined && autopilot.hasWork(nowMs)) autopilot.tick();
   if (comparison.hasWork(nowMs, isReadyLeader)) comparison.tick();
@@ -58,7 +60,16 @@ export function turn(node: NodeParts): void {
   // Set the timer for the next lease deadline, and send to the other nodes. Skip the timer while a restarted node is
   // still accounting for its downtime: normal expiries are suspended then, so an overdue timer would fire in a loop.
   if (downtime?.isCatchingUp !== true) leaseDriver.arm();
+  if (leadsAlone(current)) node.turnTimer.arm(nextTaskMs(node, nowMs), nowMs);
   transport.flush();
+}
+
+/** Returns when a leader must take its next turn if nothing wakes it. */
+function nextTaskMs(node: NodeParts, nowMs: number): number {
+  const { gateway, autopilot, downtime, timeKeeper, deadlocks, activity } = node;
+  if (gateway.hasBacklog || autopilot !== undefined) return nowMs;
+  const recordMs = downtime?.dueMs(nowMs) ?? Number.POSITIVE_INFINITY;
+  return Math.min(recordMs, timeKeeper.dueMs, deadlocks.dueMs, activity.history.dueMs);
 }
 
 /** Acts on a change of role, term, leader or members. */

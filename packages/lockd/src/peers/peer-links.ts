@@ -190,6 +190,7 @@ export class PeerLinks {
   #add(name: NodeId, addresses: readonly string[]): PeerConnection {
     const peer = new PeerConnection(name, addresses, this.#context);
     this.#peers.set(name, peer);
+    this.#scheduleKeepAlive();
     this.#log.begin(name);
     return peer;
   }
@@ -463,10 +464,12 @@ export class PeerLinks {
 
   /** Periodically pings idle connections, closes unresponsive ones, and probes peers that should have connected. */
   #scheduleKeepAlive(): void {
+    if (this.#cancelKeepAlive !== undefined || this.#dependencies === undefined || this.#peers.size === 0) return;
     this.#cancelKeepAlive = this.#options.clock.after(PEER_LIMITS.pingAfterMs / 2, () => {
       // Timers run before the sockets are read. Check afterwards, or all peers would seem silent after a process pause.
       this.#options.clock.endOfTurn(() => {
         if (this.#isStopped) return;
+        this.#cancelKeepAlive = undefined;
         this.#checkLinks();
         this.#scheduleKeepAlive();
       });

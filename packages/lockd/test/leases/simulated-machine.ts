@@ -2,6 +2,7 @@ import { connect, type LockClient, type Transport } from '@lockd/client';
 import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess, World } from '@lockd/raft/testing';
+import type { HistoryStore } from '../../src/diagnostics/history-lines.ts';
 import type { Machine } from '../../src/leases/serving-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
@@ -36,6 +37,7 @@ export class SimulatedMachine {
   home = 'home';
   /** Content of the file with the serving record. */
   record: string | undefined;
+  historyStore: HistoryStore | undefined;
   canWrite = true;
   canRemove = true;
   /** Called whenever a serving node has applied entries. */
@@ -115,6 +117,7 @@ export class SimulatedMachine {
         firstIndexMin: FIRST_INDEX_MIN,
         tuning: { firstIndex: () => ({ index: FIRST_INDEX_MIN + 1 }) },
         pid: 0,
+        historyStore: this.historyStore,
         machine: isOld ? undefined : this.#asMachine(),
         onFatal: (reason) => this.world.fail(new Error(reason)),
         observe: (stateMachine, table) => {

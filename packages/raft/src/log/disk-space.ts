@@ -11,6 +11,15 @@ const HARD_RESERVE_SHARE = 0.25;
  * its clients every second.
  */
 const ROOM_AGAIN_SHARE = 1.25;
+/** How fast another program can plausibly fill a disk. */
+const FILL_BYTES_PER_MS = MIB;
+/** A quota or a preallocated file takes space faster than that. */
+const MAX_FILL_MS = 10_000;
+
+/** Returns for how long `spareBytes` of free space can be relied on without a new measurement. */
+export function timeToFillMs(spareBytes: number): number {
+  return Math.min(MAX_FILL_MS, spareBytes / FILL_BYTES_PER_MS);
+}
 
 /** Measures the free space on the device, and reports when it is too low and when it has recovered. */
 export class DiskSpace {
@@ -22,7 +31,9 @@ export class DiskSpace {
   readonly #intervalMs: number;
   readonly #onMeasured: (lack: string | undefined) => void;
   readonly #onDamaged: (error: StorageError) => void;
-  #lastMeasuredMs = Number.NEGATIVE_INFINITY;
+  #nextCheckMs = Number.NEGATIVE_INFINITY;
+  /** Until this time, an idle node need not measure. */
+  #enoughUntilMs = Number.NEGATIVE_INFINITY;
   #freeBytes = Number.POSITIVE_INFINITY;
   #wantedBytes: number;
 
@@ -75,27 +86,39 @@ export class DiskSpace {
     return freeBytes >= this.#reserveBytes + bytes;
   }
 
-  /** Measures the free space if `intervalMs` has passed since the last time. */
-  measure(nowMs: number): void {
-    if (this.#minFreeBytes === 0 || nowMs - this.#lastMeasuredMs < this.#intervalMs) return;
-    this.#lastMeasuredMs = nowMs;
+  /**
+   * Checks the data directory once per `intervalMs`, and measures the free space too if it could have run out. Returns
+   * when the next call is due.
+   */
+  check(nowMs: number, isBusy: boolean): number {
+    if (this.#minFreeBytes === 0) return Number.POSITIVE_INFINITY;
+    if (isBusy) this.#enoughUntilMs = Number.NEGATIVE_INFINITY;
+    if (nowMs < this.#nextCheckMs) return this.#nextCheckMs;
+    this.#nextCheckMs = nowMs + this.#intervalMs;
     const begun = this.#epoch.current;
-    this.#storage.freeBytes().then(
-      (freeBytes) => {
-        if (begun !== this.#epoch.current) return;
-        this.#freeBytes = freeBytes;
-        const isEnough = freeBytes >= this.#wantedBytes;
-        const lack = `${Math.floor(freeBytes / MIB)} MiB are left on the device, less than ${Math.floor(this.#wantedBytes / MIB)} MiB`;
-        this.#wantedBytes = this.#minFreeBytes * (isEnough ? 1 : ROOM_AGAIN_SHARE);
-        this.#onMeasured(isEnough ? undefined : lack);
-      },
-      (error: unknown) => {
-        // Ignore a failed measurement, because a write will show the problem. The exception is a deleted data
-        // directory, to which writes would continue without an error.
-        if (begun === this.#epoch.current && error instanceof StorageError && error.code === 'STORAGE_DAMAGED')
-          this.#onDamaged(error);
-      },
-    );
+    const onError = (error: unknown): void => {
+      // Ignore a failed measurement, because a write will show the problem. The exception is a deleted data
+      // directory, to which writes would continue without an error.
+      if (begun === this.#epoch.current && error instanceof StorageError && error.code === 'STORAGE_DAMAGED')
+        this.#onDamaged(error);
+    };
+    const storage = this.#storage;
+    if (this.#nextCheckMs <= this.#enoughUntilMs && storage.checkDirectory !== undefined)
+      storage.checkDirectory().catch(onError);
+    else
+      storage.freeBytes().then((freeBytes) => {
+        if (begun === this.#epoch.current) this.#record(freeBytes, nowMs);
+      }, onError);
+    return this.#nextCheckMs;
+  }
+
+  #record(freeBytes: number, atMs: number): void {
+    this.#freeBytes = freeBytes;
+    this.#enoughUntilMs = atMs + timeToFillMs(freeBytes - this.#wantedBytes);
+    const isEnough = freeBytes >= this.#wantedBytes;
+    const lack = `${Math.floor(freeBytes / MIB)} MiB are left on the device, less than ${Math.floor(this.#wantedBytes / MIB)} MiB`;
+    this.#wantedBytes = this.#minFreeBytes * (isEnough ? 1 : ROOM_AGAIN_SHARE);
+    this.#onMeasured(isEnough ? undefined : lack);
   }
 
   /**

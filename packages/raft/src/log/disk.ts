@@ -46,6 +46,8 @@ export interface Disk {
    * to it are lost without an error.
    */
   freeBytes(): Promise<number>;
+  /** Rejects like `freeBytes`, but measures nothing. Without it, `freeBytes` is called instead. */
+  checkDirectory?(): Promise<void>;
 }
 
 export type DatabaseOperation =

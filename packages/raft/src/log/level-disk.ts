@@ -282,9 +282,13 @@ export class LevelDisk implements Disk {
     });
   }
 
-  async freeBytes(): Promise<number> {
+  async checkDirectory(): Promise<void> {
     if (this.#lockFile !== undefined && this.#lockFile !== (await this.#identifyLockFile()))
       throw new StorageError('STORAGE_DAMAGED', 'the data directory was removed or replaced while the node ran');
+  }
+
+  async freeBytes(): Promise<number> {
+    await this.checkDirectory();
     return attempt('measuring free space', async () => {
       const { bavail, bsize } = await statfs(this.#directory);
       return bavail * bsize;

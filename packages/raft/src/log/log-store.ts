@@ -72,6 +72,7 @@ interface OpenStore {
 /** The log, hard state and snapshots of one node on a {@link Disk}; see block-codec.ts and recovery.ts for the layout. */
 export class LogStore implements LogStorage {
   readonly latestFormat: number;
+  readonly checkDirectory: LogStorage['checkDirectory'];
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #newInstanceId: () => string;
@@ -88,6 +89,7 @@ export class LogStore implements LogStorage {
   #compactedTo: LogIndex = ZERO_INDEX;
 
   constructor(disk: Disk, clock: Clock, options: LogStoreOptions) {
+    this.checkDirectory = disk.checkDirectory?.bind(disk);
     this.#disk = disk;
     this.#clock = clock;
     this.#newInstanceId = options.newInstanceId;

@@ -89,6 +89,8 @@ export interface LogStorage {
    * Returns the free disk space in bytes. Rejects with `STORAGE_DAMAGED` if the data directory was removed or replaced.
    */
   freeBytes(): Promise<number>;
+  /** Rejects like `freeBytes`, but measures nothing. Without it, `freeBytes` is called instead. */
+  readonly checkDirectory?: (() => Promise<void>) | undefined;
   /**
    * Finishes pending writes and closes the storage. `recover` may be called again afterwards. Rejects if a write fails.
    */

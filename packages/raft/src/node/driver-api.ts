@@ -113,7 +113,10 @@ export interface RaftDriver {
   makeSnapshot(): void;
   status(): RaftStatus;
   condition(): NodeCondition;
-  /** Length of the last stall of the event loop in milliseconds, and when it ended. */
+  /**
+   * Length of the last stall of the event loop in milliseconds, and when it ended. An idle node may miss a stall that
+   * is shorter than the election timeout, and the only member of a cluster one that delays no timer.
+   */
   lastStall(): { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
   /**
    * Transfers leadership if this node leads (with a timeout), finishes the write in flight, and closes the storage. If

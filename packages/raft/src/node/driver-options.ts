@@ -49,7 +49,10 @@ export interface DriverOptions {
   readonly newClusterId: () => string;
   /** Below this much free disk space, in bytes, the node reports `disk-full`. Default 128 MiB. 0 disables the check. */
   readonly minFreeBytes?: number;
-  /** How often free space is measured, in milliseconds. Default 1,000. */
+  /**
+   * How often the data directory is checked and free space is measured, in milliseconds. An idle node with gigabytes
+   * to spare measures less often, but at least every 10 s. Default 1,000.
+   */
   readonly freeSpaceIntervalMs?: number;
   /** A snapshot is made after at least this many bytes of log since the last one. Default 64 MiB. */
   readonly snapshotMinBytes?: number;
@@ -94,7 +97,7 @@ export interface DriverObserver {
   writeBegan(): void;
   /** The log write in flight is now durable. Not called for a write that fails or is abandoned. */
   writeEnded(): void;
-  /** The driver's periodic timer has fired, `delayMs` later than it was due. */
+  /** The timer of the driver's checks has fired, `delayMs` later than it was due. */
   timerFired(delayMs: number, nowMs: number): void;
 }
 

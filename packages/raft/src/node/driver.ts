@@ -23,9 +23,9 @@ import type { DriverOptions, ManualDriver, ManualDriverDependencies } from './dr
 import { Epoch } from './epoch.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { PeerHandler } from './peer-handler.ts';
-import { StallMonitor } from './stall-monitor.ts';
+import { type Pace, StallMonitor } from './stall-monitor.ts';
 import type { PeerIdentity, SnapshotTransfer, TransportHandler } from './transport.ts';
-import { TurnLoop } from './turn-loop.ts';
+import { leadsAlone, TurnLoop } from './turn-loop.ts';
 import { type TurnReport, TurnReporter } from './turn-report.ts';
 
 /** Recovers the storage and starts the node. Rejects with a `StorageError` if the directory cannot be used at all. */
@@ -61,6 +61,8 @@ class Driver implements ManualDriver {
   readonly #stallMonitor: StallMonitor;
   readonly #loop: TurnLoop;
   readonly #lifecycle: Lifecycle;
+  /** The number of log writes at the last check. */
+  #checkedWrites = 0;
 
   constructor(options: DriverOptions, dependencies: ManualDriverDependencies) {
     const { clock, random, storage, stateMachine, transport } = dependencies;
@@ -132,9 +134,10 @@ class Driver implements ManualDriver {
       onMeasured: (lack) => this.#onSpaceMeasured(lack),
       onDamaged: storageFailed,
     });
-    this.#stallMonitor = new StallMonitor(clock, epoch, (checkedAtMs, delayMs) => {
-      dependencies.observer?.timerFired(delayMs, checkedAtMs);
-      this.#tick(checkedAtMs);
+    this.#stallMonitor = new StallMonitor(clock, epoch, electionTimeoutMs, {
+      pace: () => this.#pace(),
+      run: (checkedAtMs, delayMs) => this.#check(checkedAtMs, delayMs),
+      onStall: () => reporter.add({ hasStalled: true }),
     });
     const parts = {
       dependencies,
@@ -185,6 +188,7 @@ class Driver implements ManualDriver {
     this.#reporter.turnBegins();
     try {
       this.#loop.turn();
+      this.#stallMonitor.followPace();
     } catch (error) {
       // The node's state may be inconsistent after an exception, so stop it without sending its queued messages.
       this.#lifecycle.failFatally(error);
@@ -391,13 +395,26 @@ class Driver implements ManualDriver {
     return false;
   }
 
-  /** Runs the periodic checks for problems that no incoming message or Raft timeout would reveal. */
-  #tick(nowMs: number): void {
+  /** Checks for problems that no incoming message or Raft timeout would reveal. Returns when the disk is due again. */
+  #check(nowMs: number, delayMs: number): number {
+    this.#dependencies.observer?.timerFired(delayMs, nowMs);
     this.#probes.probePeers(nowMs);
     this.#lifecycle.checkDoubt();
     this.#loop.checkWrite(this.#options.diskStallMs, nowMs);
     this.#snapshots.tick(nowMs);
-    this.#space.measure(nowMs);
+    // Without heartbeats, nothing else would retry a snapshot that has failed.
+    if (leadsAlone(this.#loop.reported) && this.#snapshots.isDue) this.wake();
+    const dueMs = this.#space.check(nowMs, this.#pace() === 'busy');
+    this.#checkedWrites = this.writeCounters.writes;
+    return dueMs;
+  }
+
+  #pace(): Pace {
+    const loop = this.#loop;
+    const isWriting = loop.writing !== undefined || this.writeCounters.writes !== this.#checkedWrites;
+    const isSettled = this.#condition.current === 'serving' && this.#copyDetector.isOver;
+    if (isWriting || !isSettled || loop.reported.leader === undefined || this.#snapshots.isSending) return 'busy';
+    return leadsAlone(loop.reported) ? 'alone' : 'idle';
   }
 
   #onSpaceMeasured(lack: string | undefined): void {

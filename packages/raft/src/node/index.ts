@@ -2,6 +2,7 @@ export { ContentHash } from '../log/digest.ts';
 export { claimDirectory } from '../log/directory-claim.ts';
 export { lockDirectory } from '../log/directory-lock.ts';
 export type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase, SlotFile } from '../log/disk.ts';
+export { timeToFillMs } from '../log/disk-space.ts';
 export { levelStorage } from '../log/level-storage.ts';
 export { beginLog, type LogBeginning } from '../log/log-beginning.ts';
 export { LogStore, type LogStoreOptions } from '../log/log-store.ts';
@@ -45,5 +46,6 @@ export type {
   Transport,
   TransportHandler,
 } from './transport.ts';
+export { leadsAlone } from './turn-loop.ts';
 export type { TurnReport } from './turn-report.ts';
 export { TurnSchedule } from './turn-schedule.ts';

@@ -1,25 +1,45 @@
 import type { Clock } from './clock.ts';
 import type { Epoch } from './epoch.ts';
 
-/** Interval of the checks for a stalled event loop or disk, in milliseconds. */
-const TICK_INTERVAL_MS = 50;
-/** A gap of at least this many milliseconds between two periodic checks counts as a stall of the event loop. */
+/** Interval of the driver's checks while it is busy, in milliseconds. */
+const BUSY_INTERVAL_MS = 50;
+/** A gap of at least this many milliseconds between two runs of the event loop counts as a stall. */
 const STALL_MIN_MS = 100;
+/** An idle member checks within this share of the election timeout, so that a stall of that length delays a check. */
+const IDLE_SHARE = 0.7;
+const LONGEST_INTERVAL_MS = 1000;
 
-/** Runs a timer for the driver's periodic checks, and detects stalls of the event loop. */
+/**
+ * How much a driver has to check.
+ * - `busy`: it is writing, joining or sending a snapshot, or has no leader.
+ * - `idle`: it only exchanges heartbeats.
+ * - `alone`: it leads no other member, so nothing happens without a request.
+ */
+export type Pace = 'busy' | 'idle' | 'alone';
+
+export interface Checks {
+  pace(): Pace;
+  /** Runs the checks, `delayMs` later than they were due. Returns when they are due again even if nothing happens. */
+  run(nowMs: number, delayMs: number): number;
+  onStall(): void;
+}
+
+/** Runs the driver's checks when they are due, and detects stalls of the event loop by their delay. */
 export class StallMonitor {
   readonly #clock: Clock;
   readonly #epoch: Epoch;
-  readonly #onTick: (nowMs: number, delayMs: number) => void;
-  #cancel: (() => void) | undefined;
+  readonly #intervalsMs: Readonly<Record<Pace, number>>;
+  readonly #checks: Checks;
+  #timer: { readonly pace: Pace; readonly dueMs: number; readonly cancel: () => void } | undefined;
   #lastPollMs: number;
   #lastStall: { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
 
-  /** `onTick` receives the current time, and the milliseconds by which the tick is late. */
-  constructor(clock: Clock, epoch: Epoch, onTick: (nowMs: number, delayMs: number) => void) {
+  constructor(clock: Clock, epoch: Epoch, electionTimeoutMs: number, checks: Checks) {
     this.#clock = clock;
     this.#epoch = epoch;
-    this.#onTick = onTick;
+    const idle = Math.min(Math.floor(IDLE_SHARE * electionTimeoutMs), LONGEST_INTERVAL_MS);
+    this.#intervalsMs = { busy: BUSY_INTERVAL_MS, idle, alone: LONGEST_INTERVAL_MS };
+    this.#checks = checks;
     this.#lastPollMs = clock.nowMs();
   }
 
@@ -28,31 +48,51 @@ export class StallMonitor {
     return this.#lastStall;
   }
 
-  /** Calls `onTick` now and then periodically, until the monitor or the node is stopped. */
+  /** Runs the checks now and then whenever they are due, until the monitor or the node is stopped. */
   start(): void {
-    this.#cancel?.();
-    const begun = this.#epoch.current;
-    let dueMs = Number.POSITIVE_INFINITY;
-    const tick = (): void => {
-      if (begun !== this.#epoch.current) return;
-      const nowMs = this.#clock.nowMs();
-      this.notePoll(nowMs);
-      this.#onTick(nowMs, Math.max(0, nowMs - dueMs));
-      dueMs = nowMs + TICK_INTERVAL_MS;
-      this.#cancel = this.#clock.after(TICK_INTERVAL_MS, tick);
-    };
-    tick();
+    this.#check(Number.POSITIVE_INFINITY);
   }
 
   stop(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
-  /** Records that the event loop is running now. A long gap since the previous call is recorded as a stall. */
+  /** Brings the next check forward if the pace has changed. Call this after each turn. */
+  followPace(): void {
+    const timer = this.#timer;
+    if (timer === undefined || timer.pace === 'busy' || timer.pace === this.#checks.pace()) return;
+    this.#arm('busy', Math.min(timer.dueMs, this.#clock.nowMs() + BUSY_INTERVAL_MS));
+  }
+
+  /** Records that the event loop is running now. If a check is overdue, the gap before this call was a stall. */
   notePoll(nowMs: number): void {
-    const lengthMs = nowMs - this.#lastPollMs;
+    const lastPollMs = this.#lastPollMs;
     this.#lastPollMs = nowMs;
-    if (lengthMs >= STALL_MIN_MS) this.#lastStall = { lengthMs, endedAtMs: nowMs };
+    if (nowMs - lastPollMs < STALL_MIN_MS) return;
+    const { pace, dueMs = lastPollMs } = this.#timer ?? {};
+    const provenMs = nowMs - Math.max(lastPollMs, dueMs - BUSY_INTERVAL_MS);
+    // Without heartbeats, the event loop may have been idle for the rest of the gap.
+    const lengthMs = pace === 'alone' ? provenMs : nowMs - lastPollMs;
+    if (provenMs < STALL_MIN_MS) return;
+    this.#lastStall = { lengthMs, endedAtMs: nowMs };
+    this.#checks.onStall();
+  }
+
+  #check(wasDueMs: number): void {
+    const nowMs = this.#clock.nowMs();
+    this.notePoll(nowMs);
+    const pace = this.#checks.pace();
+    const dueMs = this.#checks.run(nowMs, Math.max(0, nowMs - wasDueMs));
+    this.#arm(pace, Math.max(nowMs + BUSY_INTERVAL_MS, Math.min(dueMs, nowMs + this.#intervalsMs[pace])));
+  }
+
+  #arm(pace: Pace, dueMs: number): void {
+    this.stop();
+    const begun = this.#epoch.current;
+    const check = (): void => {
+      if (begun === this.#epoch.current) this.#check(dueMs);
+    };
+    this.#timer = { pace, dueMs, cancel: this.#clock.after(Math.max(0, dueMs - this.#clock.nowMs()), check) };
   }
 }

@@ -274,7 +274,7 @@ export class TurnLoop {
     if (this.#snapshots.hasWork && this.#installation.underWay === undefined)
       this.#snapshots.advance(status, this.#applyLoop, nowMs);
     if (!this.#applyLoop.isIdle && !this.#snapshots.isDue) this.wake();
-    this.#timer.arm(node.nextDeadlineMs(), nowMs);
+    if (!leadsAlone(status)) this.#timer.arm(node.nextDeadlineMs(), nowMs);
   }
 
   /**
@@ -385,6 +385,11 @@ export class TurnLoop {
     this.#onStatus?.(status);
     this.#reporter.add({ status });
   }
+}
+
+/** Whether the node leads a cluster without other members. It then sends no heartbeats, and takes no turns for them. */
+export function leadsAlone({ id, role, configuration: { voters, outgoing, learners } }: RaftStatus): boolean {
+  return role === 'leader' && voters[0] === id && voters.length + outgoing.length + learners.length === 1;
 }
 
 /** Whether the input reports that entries are durable, here or at another node. */

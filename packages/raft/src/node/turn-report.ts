@@ -20,6 +20,8 @@ export interface TurnReport {
   readonly confirmed: ReadRound | undefined;
   /** Set if `isDiskStalled` of the driver has changed. */
   readonly isDiskStalled?: boolean;
+  /** Set if the event loop has stalled, so that `lastStall` and `standing` may return different results. */
+  readonly hasStalled?: true;
 }
 
 const NOTHING: TurnReport = { conditions: [], areMembersChanged: false, status: undefined, confirmed: undefined };

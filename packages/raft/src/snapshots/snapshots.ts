@@ -94,9 +94,13 @@ export class Snapshots {
     this.#sender.progress(from, progress, nowMs);
   }
 
+  get isSending(): boolean {
+    return !this.#sender.isIdle;
+  }
+
   /** Resends chunks that are considered lost. Call this about once per heartbeat. */
   tick(nowMs: number): void {
-    if (!this.#sender.isIdle) this.#sender.tick(nowMs);
+    if (this.isSending) this.#sender.tick(nowMs);
   }
 
   /** Stops sending snapshots, because this node does not lead any more. */

@@ -18,8 +18,6 @@ import type { ControlOperation, Report } from './protocol.ts';
 const STEP_MS = 1000;
 /** A discovery call that takes longer than this is abandoned. */
 export const DISCOVERY_TIMEOUT_MS = 10_000;
-/** An unused connection stays open for this long, because each new connection costs a TLS handshake. */
-const IDLE_MS = 3000;
 const MAX_CALLERS = 8;
 
 /** Resolves to the client URLs of the instances. The answer may be stale, partial or empty. */
@@ -164,8 +162,9 @@ export class Prober {
     return connection;
   }
 
-  closeIdle(): void {
-    const sinceMs = this.#dependencies.clock.nowMs() - IDLE_MS;
+  /** Closes the connections that were not used for `idleMs`. */
+  closeIdle(idleMs: number): void {
+    const sinceMs = this.#dependencies.clock.nowMs() - idleMs;
     for (const [client, { connection, usedMs }] of this.#connections) {
       if (usedMs >= sinceMs) continue;
       connection.close();

@@ -23,8 +23,14 @@ export const TIMING = {
    * or whether a copy of its directory is running.
    */
   startupProbeMs: 2000,
-  /** Time between two checks of the node. */
+  /** Time between two checks of the node while something is unsettled. A change ends a longer wait within this time. */
   checkMs: 250,
+  /**
+   * An unused connection stays open for this long, because each new one costs a TLS handshake. A member with a leader
+   * keeps its few connections from one `watch` probe to the next.
+   */
+  keepConnectionMs: 3000,
+  keepWatchedMs: 15_000,
   /** An accepted join or leave request is repeated at this interval at first, and then less and less often. */
   minRepeatMs: 20,
   maxRepeatMs: 500,
@@ -119,8 +125,10 @@ export interface InstanceState {
   readonly contact: (MembershipAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
   /** Whether a leader has reached this instance's peer port. */
   readonly isReached: boolean;
-  /** When this instance last had a leader. */
+  /** When this instance last had a leader. It lags while the controller rests, so durations come from `leaderlessMs`. */
   readonly ledMs: number;
+  /** Whether the node had a leader at the last iteration. The loss of a leader causes another one. */
+  readonly wasLed: boolean;
   /** Since when a member has been disconnected, or a probed address unreachable. Undefined if none is. */
   readonly missingSinceMs: number | undefined;
   /** Why the last request to the leader failed. */
@@ -174,6 +182,7 @@ export function initialState(nowMs: number): InstanceState {
     contact: undefined,
     isReached: false,
     ledMs: nowMs,
+    wasLed: false,
     missingSinceMs: undefined,
     askFailure: undefined,
     storeFailure: undefined,
@@ -201,6 +210,10 @@ export function initialState(nowMs: number): InstanceState {
 export function clusterOf({ joined }: InstanceState, { record }: LocalView): ClusterRecord | undefined {
   const own = record?.cluster;
   return own === undefined || (joined !== undefined && isLater(joined, own)) ? joined : own;
+}
+
+export function leaderlessMs({ wasLed, ledMs }: InstanceState, { nowMs }: LocalView): number {
+  return wasLed ? 0 : Math.floor(nowMs - ledMs);
 }
 
 /** Returns the leader's last answer, unless it is too old or a later request has failed. */
@@ -243,7 +256,8 @@ export function observe(state: InstanceState, view: LocalView): InstanceState {
   return {
     ...state,
     phase: phase === 'staying' || phase === 'stopped' ? phase : hasLeft ? 'left' : 'leaving',
-    ledMs: hasLeader ? nowMs : state.ledMs,
+    ledMs: hasLeader || state.wasLed ? nowMs : state.ledMs,
+    wasLed: hasLeader,
     missingSinceMs: isAnyMissing ? (state.missingSinceMs ?? nowMs) : undefined,
     // A node without a leader no longer counts as caught up: it may have been removed, or have fallen behind.
     contact: !hasLeader && contact?.seat === 'caught-up' ? { ...contact, seat: 'member' } : contact,
@@ -256,12 +270,19 @@ export function nextAction(state: InstanceState, view: LocalView): Action {
   const probe = dueProbe(state, view);
   if (view.isReserved) return { probe, delayMs: TIMING.checkMs };
   if (target === undefined) return { probe, delayMs: phase === 'leaving' ? TIMING.minRepeatMs : TIMING.checkMs };
-  if (phase === 'staying' && joinStatusOf(state, view) === 'caught-up') return { probe, delayMs: TIMING.checkMs };
+  if (phase === 'staying' && joinStatusOf(state, view) === 'caught-up') return { probe, delayMs: restMs(state, view) };
   const hasFailed = storeFailure !== undefined && view.nowMs - storeFailure.atMs < TIMING.storeRetryMs;
   const canRun = view.isRunning || !(hasFailed || view.isDiskFull);
   // An instance that cannot or should not be a member sends leave requests instead of join requests. The answers tell
   // it the current leader's address.
   return { probe, request: { op: phase === 'staying' && canRun ? 'join' : 'leave', target } };
+}
+
+/** Returns how long a member that has caught up has nothing to do, unless something changes. */
+function restMs({ askFailure, missingSinceMs, discovery }: InstanceState, { nowMs }: LocalView): number {
+  const hasDoubts = discovery.suspects.length > 0 || discovery.isUrgent;
+  if (hasDoubts || askFailure !== undefined || missingSinceMs !== undefined) return TIMING.checkMs;
+  return Math.max(TIMING.checkMs, discovery.sampledMs + PROBES.watch.intervalMs - nowMs);
 }
 
 function dueProbe(state: InstanceState, { nowMs, isRunning, isVoter }: LocalView): ProbeKind | undefined {
@@ -445,7 +466,7 @@ export function afterProbe(
   const missed = probe.isPartial ? (earlier ?? reports.find((each) => each.lastFound)?.lastFound) : undefined;
   const result: DiscoveryResult =
     found.type === 'no-cluster' && missed !== undefined
-      ? { type: 'leaderless', cluster: missed, forMs: atMs - state.ledMs, rivals: [] }
+      ? { type: 'leaderless', cluster: missed, forMs: leaderlessMs(state, view), rivals: [] }
       : found;
   // While discovery fails, pause the timer that measures how long no cluster has been found. If each failure reset the
   // timer, a first deploy might never report `uninitialized`.

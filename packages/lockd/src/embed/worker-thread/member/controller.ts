@@ -43,6 +43,7 @@ import {
   joinStatusOf,
   type LeaderRequest,
   type LocalView,
+  leaderlessMs,
   nextAction,
   observe,
   type ProbeKind,
@@ -59,6 +60,7 @@ import { EarlyPeers } from './early-peers.ts';
 import { InitHandler } from './init-handler.ts';
 import { declareInstanceMetrics } from './instance-metrics.ts';
 import { Member, type MemberEnvironment, type MemberRecord, type OnlyVoter } from './member.ts';
+import { Pause } from './pause.ts';
 import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn, verdictOnOnlyVoter } from './split-brain.ts';
 
 /** Extends an instance with what an orchestrator's API knows. */
@@ -66,6 +68,8 @@ export interface Platform {
   /** Called once, when the instance has started. */
   start(instance: Pick<Controller, 'report' | 'updateLeaving' | 'retire'>): void;
   stop(): void;
+  /** Called after each iteration of the controller, with the ID of the instance's cluster if that has a leader. */
+  follow(ledClusterId: string | undefined): void;
   /** Whether the instance must leave, even if its processes stay. The platform calls `updateLeaving` after a change. */
   readonly isLeaving: boolean;
   /** Returns the instance's status report with the platform's state, reason and warnings added. */
@@ -142,7 +146,7 @@ export class Controller {
     this.#earlyPeers = new EarlyPeers(clock);
     declareInstanceMetrics(this.#metrics, () => this.report());
     this.#pause = new Pause(clock);
-    const node = { ...environment.node, status: () => this.status() };
+    const node = { ...environment.node, status: () => this.status(), onChange: () => this.#pause.shorten() };
     this.#member = new Member(
       { ...environment, node, beforeStart: (onlyVoter) => this.#beforeStart(onlyVoter) },
       record,
@@ -203,8 +207,16 @@ export class Controller {
     this.#environment.platform?.start(this);
     await within(this.#clock, TIMING.startupProbeMs, this.#probe('search'));
     while (this.#state.phase !== 'stopped') {
-      await this.#pause.wait(await this.#round());
+      const delayMs = await this.#round();
+      this.#environment.platform?.follow(this.#ledClusterId());
+      await this.#pause.wait(delayMs);
     }
+  }
+
+  #ledClusterId(): string | undefined {
+    const view = this.#view();
+    const hasLeader = (view.leaderUrl ?? freshContact(this.#state, view)) !== undefined;
+    return hasLeader ? clusterOf(this.#state, view)?.id : undefined;
   }
 
   /**
@@ -315,7 +327,7 @@ export class Controller {
     const cluster = clusterOf(state, view);
     const fresh = freshContact(state, view);
     const leader = view.leaderUrl ?? fresh?.leader ?? null;
-    const leaderlessMs = leader === null ? Math.floor(view.nowMs - state.ledMs) : 0;
+    const outageMs = leader === null ? leaderlessMs(state, view) : 0;
     const [calledBy] = callersOf(state, view);
     const diagnosis = diagnose({
       ...discovery,
@@ -323,7 +335,7 @@ export class Controller {
       listedMs: hasFixedPeers === true ? discovery.noClusterMs : discovery.listedMs,
       phase,
       joinStatus: joinStatusOf(state, view),
-      leaderlessMs: cluster === undefined ? Number.POSITIVE_INFINITY : leaderlessMs,
+      leaderlessMs: cluster === undefined ? Number.POSITIVE_INFINITY : outageMs,
       askFailure: state.askFailure,
       storeFailure: state.storeFailure?.reason,
       diskShortage,
@@ -356,7 +368,7 @@ export class Controller {
       name: record?.name ?? null,
       leader,
       term: (isNodeCurrent ? node.term : (fresh?.term ?? this.#member.term ?? contact?.term)) ?? 0,
-      leaderlessMs,
+      leaderlessMs: outageMs,
       members: (isNodeCurrent ? node.members : contact?.members) ?? [],
       index: Math.max(node?.lastIndex ?? 0, contact?.index ?? 0, cluster?.firstIndex ?? 0),
       log: this.#member.logReport() ?? null,
@@ -420,7 +432,7 @@ export class Controller {
   async #round(): Promise<number> {
     await this.#member.maintain();
     void this.#member.measureDisk();
-    this.#prober.closeIdle();
+    this.#prober.closeIdle(this.#member.hasLeader ? TIMING.keepWatchedMs : TIMING.keepConnectionMs);
     if (this.#state.phase === 'stopped') return 0;
     this.#observe();
     const action = nextAction(this.#state, this.#view());
@@ -518,6 +530,7 @@ export class Controller {
       member.onDiscovered(found.filter(({ name }) => !connected.some((peer) => peer.name === name)));
     }
     if (result.type === 'leader') this.#pause.wake();
+    else this.#pause.shorten();
   }
 
   // Split brain ------------------------------------------------------------------------------------------------------
@@ -600,6 +613,7 @@ export class Controller {
     if (!isEvidence(own, caller)) return;
     this.#prober.onCaller(caller);
     this.#state = withUrgentProbe(this.#state);
+    this.#pause.shorten();
   }
 
   #onReachedBy(client: string): void {
@@ -637,35 +651,6 @@ export class Controller {
   #checkPort({ client, peer }: MembershipRequest): PortCheck {
     // Behind NAT, the leader may be unable to dial itself.
     return client === this.#environment.client ? { isReached: true } : this.#portChecks.check(peer);
-  }
-}
-
-/** An interruptible sleep between two iterations of the controller's loop. */
-class Pause {
-  readonly #clock: Clock;
-  #isWoken = false;
-  #end: (() => void) | undefined;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  async wait(delayMs: number): Promise<void> {
-    await new Promise<void>((resolve) => {
-      // Even after `wake`, sleep briefly, so that clients cannot make the loop spin.
-      let cancel = this.#clock.after(this.#isWoken ? Math.min(delayMs, TIMING.minRepeatMs) : delayMs, resolve);
-      this.#end = () => {
-        cancel();
-        cancel = this.#clock.after(0, resolve);
-      };
-    });
-    this.#isWoken = false;
-  }
-
-  /** Ends the current pause, or shortens the next one. */
-  wake(): void {
-    if (!this.#isWoken) this.#end?.();
-    this.#isWoken = true;
   }
 }
 

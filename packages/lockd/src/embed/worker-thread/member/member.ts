@@ -7,7 +7,7 @@ import {
   nodeId,
   votersOf,
 } from '@lockd/raft';
-import { addressesIn, DRIVER_DEFAULTS, type LogStorage, type Recovered } from '@lockd/raft/node';
+import { addressesIn, DRIVER_DEFAULTS, type LogStorage, type Recovered, timeToFillMs } from '@lockd/raft/node';
 import { firstIndex } from '../../../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../../../backup/new-cluster.ts';
 import type { RecoverySource } from '../../../backup/recovery-source.ts';
@@ -151,9 +151,12 @@ export class Member {
   get diskShortage(): string | undefined {
     const driver = this.#service?.driver;
     if (driver !== undefined) return driver.condition() === 'disk-full' ? (driver.conditionReason() ?? '') : undefined;
-    const { minFreeBytes = DRIVER_DEFAULTS.minFreeBytes } = this.#environment.node.tuning ?? {};
-    if (this.#freeBytes >= minFreeBytes) return undefined;
-    return `${Math.floor(this.#freeBytes / MIB)} MiB are left on the device, less than ${Math.floor(minFreeBytes / MIB)} MiB`;
+    if (this.#freeBytes >= this.#minFreeBytes) return undefined;
+    return `${Math.floor(this.#freeBytes / MIB)} MiB are left on the device, less than ${Math.floor(this.#minFreeBytes / MIB)} MiB`;
+  }
+
+  get #minFreeBytes(): number {
+    return this.#environment.node.tuning?.minFreeBytes ?? DRIVER_DEFAULTS.minFreeBytes;
   }
 
   /**
@@ -165,7 +168,8 @@ export class Member {
     this.#nextMeasurementMs = Number.POSITIVE_INFINITY;
     // If the free space cannot be measured, assume enough. A full disk then fails the first write.
     this.#freeBytes = (await store.freeBytes?.().catch(() => undefined)) ?? Number.POSITIVE_INFINITY;
-    this.#nextMeasurementMs = node.clock.nowMs() + DRIVER_DEFAULTS.freeSpaceIntervalMs;
+    const delayMs = Math.max(DRIVER_DEFAULTS.freeSpaceIntervalMs, timeToFillMs(this.#freeBytes - this.#minFreeBytes));
+    this.#nextMeasurementMs = node.clock.nowMs() + delayMs;
   }
 
   /** Returns the state of the node's log, for split-brain detection. Undefined unless a node is open. */
@@ -407,6 +411,8 @@ export class Member {
     if (service === undefined) return;
     this.#outage = this.#outageOf(service);
     this.#service = undefined;
+    this.#nextMeasurementMs = 0;
+    this.#environment.node.onChange?.();
     await service.stop(reason).catch((error: unknown) => {
       this.#environment.node.log.error('the node did not stop cleanly', { reason: (error as Error).message });
     });

@@ -32,6 +32,7 @@ import { PodWarnings } from './pod-warnings.ts';
 
 /** Durations are in milliseconds. */
 const TIMING = {
+  /** Interval between two reads of the instance's report while it has no leader. */
   tickMs: 250,
   /** Delay before the first check whether a cluster must be created. A new pod usually finds a running one sooner. */
   firstCheckMs: 1000,
@@ -121,6 +122,8 @@ class PodPlatform implements Platform {
    * The time since which nothing has prevented a new cluster, except that an older pod has the first turn to create it.
    */
   #clearSinceMs: number | undefined;
+  /** Set while the loop rests, because this cluster has a leader. */
+  #rest: { readonly clusterId: string; readonly end: () => void } | undefined;
 
   constructor(environment: Omit<ControllerEnvironment, 'discover'>, pod: PodEnvironment) {
     const { clock, log, random } = environment.node;
@@ -164,6 +167,12 @@ class PodPlatform implements Platform {
   stop(): void {
     this.#stopping.abort();
     this.#attempt?.abort();
+  }
+
+  follow(ledClusterId: string | undefined): void {
+    if (ledClusterId === this.#rest?.clusterId) return;
+    this.#rest?.end();
+    this.#rest = undefined;
   }
 
   accepts(report: Report): boolean {
@@ -260,8 +269,14 @@ class PodPlatform implements Platform {
 
   async #run(instance: Instance): Promise<void> {
     while (!this.#stopping.signal.aborted) {
-      await this.#tick(instance.report());
-      await sleep(this.#clock, TIMING.tickMs);
+      const report = instance.report();
+      await this.#tick(report);
+      const clusterId = report.leader === null ? undefined : report.cluster?.id;
+      if (clusterId === undefined) await sleep(this.#clock, TIMING.tickMs);
+      else
+        await new Promise<void>((end) => {
+          this.#rest = { clusterId, end };
+        });
     }
   }
 

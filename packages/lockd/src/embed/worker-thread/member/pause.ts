@@ -1,0 +1,48 @@
+import type { Clock } from '../../../support/clock.ts';
+import { TIMING } from './controller-policy.ts';
+
+/** An interruptible sleep between two iterations of the controller's loop. */
+export class Pause {
+  readonly #clock: Clock;
+  #current: { readonly sinceMs: number; readonly end: () => void; dueMs: number; cancel: () => void } | undefined;
+  /** The limit of the next pause, after an event during an iteration. */
+  #limitMs = Number.POSITIVE_INFINITY;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async wait(delayMs: number): Promise<void> {
+    const [sinceMs, lengthMs] = [this.#clock.nowMs(), Math.min(delayMs, this.#limitMs)];
+    this.#limitMs = Number.POSITIVE_INFINITY;
+    await new Promise<void>((end) => {
+      this.#current = { sinceMs, end, dueMs: sinceMs + lengthMs, cancel: this.#clock.after(lengthMs, end) };
+    });
+    this.#current = undefined;
+  }
+
+  /** Ends the current pause, or shortens the next one. That one stays brief, so that clients cannot make the loop spin. */
+  wake(): void {
+    this.#endWithin(this.#current === undefined ? TIMING.minRepeatMs : 0);
+  }
+
+  /**
+   * Ends the pause within `checkMs`. The delay differs between instances, so that their probes do not all coincide
+   * with an election.
+   */
+  shorten(): void {
+    const nowMs = this.#clock.nowMs();
+    this.#endWithin(TIMING.checkMs - ((nowMs - (this.#current?.sinceMs ?? nowMs)) % TIMING.checkMs));
+  }
+
+  #endWithin(delayMs: number): void {
+    const current = this.#current;
+    const dueMs = this.#clock.nowMs() + delayMs;
+    if (current === undefined) this.#limitMs = Math.min(this.#limitMs, delayMs);
+    else if (dueMs < current.dueMs) {
+      current.cancel();
+      current.dueMs = dueMs;
+      current.cancel = this.#clock.after(delayMs, current.end);
+    }
+  }
+}
