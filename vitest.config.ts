@@ -40,7 +40,7 @@ export default defineConfig({
     testTimeout: 120_000,
     hookTimeout: 120_000,
     // By default a machine with two cores runs one file at a time, although many tests only wait for a real cluster.
-    maxWorkers: Math.max(availableParallelism() - 1, 3),
+    maxWorkers: Math.max(availableParallelism() - 1, 4),
     // Concurrent tests of one file start processes that keep a core busy.
     maxConcurrency: availableParallelism(),
     sequence: { sequencer: LongFilesFirst },

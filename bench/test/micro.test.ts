@@ -12,6 +12,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }
 describe('each micro-benchmark', () => {
   test.each(microCases(directory).map((each) => [each.name, each] as const))(
     'the micro-benchmark "%s" runs and reports a time per operation',
+    { tags: 'thorough' },
     async (_, each) => {
       const [result] = await runMicro([each], { operations: 70, samples: 2 });
       expect(result?.operations).toBeGreaterThanOrEqual(2);

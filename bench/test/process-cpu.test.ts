@@ -34,7 +34,7 @@ describe('ps', () => {
 });
 
 describe('a running process', () => {
-  test('the measured CPU time of a process increases when it works', () => {
+  test('the measured CPU time of a process increases when it works', { tags: 'thorough' }, () => {
     const before = readProcessUsage(process.pid);
     const begun = process.cpuUsage();
     // Wait for CPU time, not wall-clock time: on a busy machine, this process may get little CPU.

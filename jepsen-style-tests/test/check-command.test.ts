@@ -29,7 +29,9 @@ function check(...files: readonly string[]): {
 }
 
 describe('--check', () => {
-  test('the Jepsen-style harness’s --check exits with 0 for a valid history, and with 1 for a history with a violation', () => {
+  test('the Jepsen-style harness’s --check exits with 0 for a valid history, and with 1 for a history with a violation', {
+    tags: 'thorough',
+  }, () => {
     expect(check(good).code).toBe(0);
     const { code, out } = check(good, bad);
     expect(code).toBe(1);

@@ -141,7 +141,7 @@ describe('minimum activity for a valid run', () => {
   });
 });
 
-test('the kill-client fault waits for a client process to start if none is running', async () => {
+test('the kill-client fault waits for a client process to start if none is running', { tags: 'thorough' }, async () => {
   const ending = new AbortController();
   const victim = { name: 'c5', pid: 1, killAndReplace: () => Promise.resolve() } as Partial<Victim> as Victim;
   let looks = 0;

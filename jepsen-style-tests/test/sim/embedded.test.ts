@@ -2,10 +2,12 @@ import { expect, test } from 'vitest';
 import { simulateEmbedded } from '../../src/sim/embedded/simulation.ts';
 import { expectSameRunTwice } from '../support/sim-claims.ts';
 
-test('a simulated rolling deploy and full restart of embedded instances passes, with the same trace on two runs', async () => {
+test('a simulated rolling deploy and full restart of embedded instances passes, with the same trace on two runs', {
+  tags: 'thorough',
+}, async () => {
   const faults = ['two concurrent inits', 'rolling deploy without surge', 'SIGTERM to all, disks kept'];
   await expectSameRunTwice(simulateEmbedded, { seed: 2, faults });
-}, 240_000);
+});
 
 test.for(['boot before DNS', 'the only voter is restored', 'a machine with two processes leaves'])(
   'simulated embedded instances pass the scenario "%s"',

@@ -8,11 +8,13 @@ import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
 const SEEDS = sampleSize(4);
 const ENDLESS = { wait: Number.POSITIVE_INFINITY };
 
-test(`randomly generated SDK programs from ${SEEDS} seeds violate no guarantee on a simulated cluster`, async () => {
+test(`randomly generated SDK programs from ${SEEDS} seeds violate no guarantee on a simulated cluster`, {
+  tags: 'thorough',
+}, async () => {
   const first = Math.abs(Number(process.env['FC_SEED']));
   for (let seed = first; seed < first + SEEDS; seed++)
     expect(await checkSeed(seed, { limitMs: 30_000 })).toBeUndefined();
-}, 240_000);
+});
 
 function withLock(name: string, workMs: number, options: object = {}, ...body: Step[]): Step {
   return { call: 'withLock', name, workMs, options, body };

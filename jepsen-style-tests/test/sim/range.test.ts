@@ -24,7 +24,9 @@ test.each<[string, Record<number, string[]>]>([
   },
 );
 
-test('the simulator prints the seeds that passed and exits with 130 if it is interrupted during a range of seeds', async () => {
+test('the simulator prints the seeds that passed and exits with 130 if it is interrupted during a range of seeds', {
+  tags: 'thorough',
+}, async () => {
   const simulator = spawn(process.execPath, [SIMULATOR, '--seeds', '1..2000'], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -36,4 +38,4 @@ test('the simulator prints the seeds that passed and exits with 130 if it is int
   const [code] = await once(simulator, 'close');
   expect(output).toMatch(/^seeds 1\.\.2000\n(no seed|seeds 1\.\.\d+) clean, interrupted\n$/);
   expect(code).toBe(130);
-}, 60_000);
+});

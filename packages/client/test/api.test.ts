@@ -533,7 +533,7 @@ describe('reads', () => {
     expect((await soon(world, client.list('x'))).map((row) => row.name)).toEqual([odd]);
   });
 
-  test('list() fetches more than 1,000 locks in several pages', async () => {
+  test('list() fetches more than 1,000 locks in several pages', { tags: 'thorough' }, async () => {
     const { world, cluster, client } = await connected();
     const locks = Promise.all(
       Array.from({ length: 1500 }, (_, index) => client.acquire(`n${String(index).padStart(5, '0')}`)),

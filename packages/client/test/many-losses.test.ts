@@ -19,7 +19,9 @@ test.each([10_000, 15_000, 60_000, 3_600_000])(
   },
 );
 
-test('the client gives up its session slightly earlier for each held lock whose `signal` was read, to leave time to abort it', async () => {
+test('the client gives up its session slightly earlier for each held lock whose `signal` was read, to leave time to abort it', {
+  tags: 'thorough',
+}, async () => {
   const { world, client } = await connected();
   const acquiring = Promise.all(Array.from({ length: 1000 }, (_, number) => client.acquire(`lock ${number}`)));
   await world.settle();

@@ -290,6 +290,7 @@ describe('a node that is cut off from the others', () => {
 describe('under random faults', () => {
   test.each(Array.from({ length: 40 }, (_, index) => index + 1))(
     "under random faults, a client's session epochs increase, its connections stay bounded, and it finds the leader (seed %i)",
+    { tags: 'thorough' },
     async (seed) => {
       const random = fixedRandom(seed * 7919);
       const { world, cluster, client } = await connected();

@@ -70,7 +70,9 @@ describe('the send window', () => {
     expect(cluster.sent('acquire')).toHaveLength(1);
   });
 
-  test('under random faults, every operation takes effect exactly once and every lock is released', async () => {
+  test('under random faults, every operation takes effect exactly once and every lock is released', {
+    tags: 'thorough',
+  }, async () => {
     const step = fc.constantFrom(
       'acquire',
       'acquire',
@@ -134,5 +136,5 @@ describe('the send window', () => {
       }),
       { numRuns: 150 },
     );
-  }, 240_000);
+  });
 });

@@ -199,7 +199,9 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
 describe.each(SERVERS)('in %s', (name) => {
   openShopIn(name);
 
-  test("the next lock holder passes fence.guard() once the database's idle timeout ends the transaction of a paused holder", async () => {
+  test("the next lock holder passes fence.guard() once the database's idle timeout ends the transaction of a paused holder", {
+    tags: 'thorough',
+  }, async () => {
     const { one, two } = shop;
     const limits = {
       PostgreSQL: "SET idle_in_transaction_session_timeout = '1s'",
@@ -217,7 +219,9 @@ describe.each(SERVERS)('in %s', (name) => {
     if (name === 'PostgreSQL') expect(isRetryable(failure)).toBe(true);
   });
 
-  test('fence.guard() throws a retryable FenceConflict if its wait for the database row lock times out', async () => {
+  test('fence.guard() throws a retryable FenceConflict if its wait for the database row lock times out', {
+    tags: 'thorough',
+  }, async () => {
     const { one, two } = shop;
     const isPostgresql = name === 'PostgreSQL';
     await one.begin('READ COMMITTED');

@@ -113,7 +113,9 @@ describe('over real WebSockets', () => {
     await client.close();
   });
 
-  test('connect() fails with the cause for a WebSocket server that is not lockd, a closed port, a node without TLS, and an invalid address', async () => {
+  test('connect() fails with the cause for a WebSocket server that is not lockd, a closed port, a node without TLS, and an invalid address', {
+    tags: 'thorough',
+  }, async () => {
     const { endpoint } = await listen(() => false);
     const expectFailure = (address: string, reason: RegExp): Promise<void> =>
       expect(connect({ endpoints: [address], connectTimeout: '4s' })).rejects.toMatchObject({
@@ -149,6 +151,7 @@ describe('over real WebSockets', () => {
   // Linux only: on other systems, 127.0.0.2 is not a loopback address.
   test.skipIf(process.platform !== 'linux').each(['before', 'after'])(
     "a client reaches a host name's second address if the node at the first one hangs %s the WebSocket upgrade",
+    { tags: 'thorough' },
     async (when) => {
       const port = Number(new URL((await listen()).endpoint).port);
       const verifyClient = (_: unknown, accept: (isAccepted: boolean) => void): void => {
@@ -171,6 +174,7 @@ describe('over real WebSockets', () => {
   // Only Linux makes a connection wait while the accept queue is full.
   test.skipIf(process.platform !== 'linux')(
     "a host name with several addresses is reached even if connecting takes longer than Node's per-address timeout",
+    { tags: 'thorough' },
     async () => {
       const node = spawn(process.execPath, ['--input-type=module', '-e', SLOW_NODE], { cwd: import.meta.dirname });
       const fillers: Socket[] = [];
@@ -214,10 +218,9 @@ describe('over real WebSockets', () => {
         node.kill('SIGKILL');
       }
     },
-    20_000,
   );
 
-  test('a connection closes even if the node never answers the close frame', async () => {
+  test('a connection closes even if the node never answers the close frame', { tags: 'thorough' }, async () => {
     const { endpoint } = await listen();
     const closed = new Promise<void>((resolve) => {
       const connection = webSocketTransport().open(endpoint, {
@@ -231,9 +234,11 @@ describe('over real WebSockets', () => {
       });
     });
     await closed;
-  }, 20_000);
+  });
 
-  test('an event listener does not count as holding a lock, even if its timer was set inside withLock', async () => {
+  test('an event listener does not count as holding a lock, even if its timer was set inside withLock', {
+    tags: 'thorough',
+  }, async () => {
     const { endpoint, received } = await listen();
     // This server acknowledges no renewals.
     const client = await connect({ endpoints: [endpoint], sessionTtl: '1s' });
@@ -254,7 +259,9 @@ describe('over real WebSockets', () => {
   });
 });
 
-test("with onDisconnect: 'release', the process can exit after close() leaves the connection open for an unfinished callback", async () => {
+test("with onDisconnect: 'release', the process can exit after close() leaves the connection open for an unfinished callback", {
+  tags: 'thorough',
+}, async () => {
   const { endpoint, received } = await listen();
   const program = `
     import { connect } from '@lockd/client';

@@ -156,7 +156,9 @@ describe('ClusterReader', () => {
     return reader;
   }
 
-  test('lockd dashboard discovers all nodes from one endpoint, and follows the new leader when that endpoint and DNS fail', async () => {
+  test('lockd dashboard discovers all nodes from one endpoint, and follows the new leader when that endpoint and DNS fail', {
+    tags: 'thorough',
+  }, async () => {
     const cluster = await startNodes(3);
     const { name, clientUrl } = await cluster.leader();
     const endpoints = vi.fn<() => string[] | Promise<never>>(() => [clientUrl]);
@@ -215,7 +217,9 @@ describe('lockd dashboard', () => {
     expect([await command.ended(), command.stderr]).toEqual([0, '']);
   });
 
-  test('lockd dashboard exits with the cause if no node responds, or its listen port is in use or invalid', async () => {
+  test('lockd dashboard exits with the cause if no node responds, or its listen port is in use or invalid', {
+    tags: 'thorough',
+  }, async () => {
     const { clientUrl } = await (await startNodes(1)).leader();
     const [free] = await freePorts(1);
     for (const [code, text, ...flags] of [

@@ -20,7 +20,9 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
     peer.close();
   });
 
-  test('lockd run, inspect, ls and release accept a lock name that starts with a dash if it follows --', async () => {
+  test('lockd run, inspect, ls and release accept a lock name that starts with a dash if it follows --', {
+    tags: 'thorough',
+  }, async () => {
     const commands = ['inspect "$2" "$3" -- -x', 'ls "$2" "$3" -- -', 'release --force "$2" "$3" -- -y'];
     const script = commands.map((command) => `"$0" "$1" ${command}`).join(' && ');
     const words = ['sh', '-c', script, process.execPath, LOCKD_BIN, ...endpoints];
@@ -35,7 +37,9 @@ describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => 
     ]);
   });
 
-  test('lockd member and transfer-leader accept a node name that starts with a dash if it follows --', async () => {
+  test('lockd member and transfer-leader accept a node name that starts with a dash if it follows --', {
+    tags: 'thorough',
+  }, async () => {
     const address = `127.0.0.1:${(peer.address() as AddressInfo).port}`;
     const commands = [['member', 'add', '--peer', address], ['member', 'promote'], ['transfer-leader']];
     for (const command of [...commands, ['member', 'remove'], ['member', 'replace']]) {

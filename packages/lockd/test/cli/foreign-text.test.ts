@@ -128,7 +128,7 @@ test.each([
 });
 
 describe('a server that is not a node', () => {
-  test("the CLI escapes terminal control sequences in a server's error message", async () => {
+  test("the CLI escapes terminal control sequences in a server's error message", { tags: 'thorough' }, async () => {
     const endpoints = await stranger(['error', 0, 0, 'LOCKD_UNAUTHORIZED', '\u001b]0;owned\u0007\nFORGED', 'x', false]);
     const settings = new Settings({ endpoints }, {});
     const status = await statusOf(settings);

@@ -64,7 +64,9 @@ afterEach(stopAll);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
-  test('lockd recover refuses to run if an old node responds at a peer address from the backup, or at an address in --endpoints', async () => {
+  test('lockd recover refuses to run if an old node responds at a peer address from the backup, or at an address in --endpoints', {
+    tags: 'thorough',
+  }, async () => {
     await startOld();
     const stderr = expect.stringContaining(`n1 at 127.0.0.1:${ports.n1} responds`) as string;
     expect(await recover('n2', 'refused', ['n2'])).toMatchObject({ code: 1, stderr });
@@ -83,6 +85,7 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
     ['ignores a proxy without a node behind it', () => createServer((socket) => socket.destroy()), 0],
   ])(
     'lockd recover checks whether nodes of the old cluster are still running, to prevent a split brain (case: it %s)',
+    { tags: 'thorough' },
     async (_, serverOf, code) => {
       const server = serverOf();
       await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));
@@ -125,7 +128,9 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
     expect(runs).toBe(1);
   });
 
-  test('if lockd recover is run on two machines of one cluster, one node serves and the other is quarantined', async () => {
+  test('if lockd recover is run on two machines of one cluster, one node serves and the other is quarantined', {
+    tags: 'thorough',
+  }, async () => {
     const members: Name[] = ['n1', 'n2', 'n3'];
     const initialCluster = listOf(...members);
     const empty = await start('n3', 'empty', { initialCluster });
@@ -154,7 +159,9 @@ describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
     expect((await lockd('verify', '--data-dir', at('recovered-n1'))).stdout).toContain('Quarantined');
   });
 
-  test('lockd status and member promote advise --join for the initial member once the added members can form a quorum without it', async () => {
+  test('lockd status and member promote advise --join for the initial member once the added members can form a quorum without it', {
+    tags: 'thorough',
+  }, async () => {
     const founder = await start('n1', 'grown-n1', { initialCluster: listOf('n1') });
     const ask = (...args: string[]): ReturnType<typeof lockd> => lockd(...args, '--endpoints', founder.clientUrl);
     const warning = 'Restart n1 with --join';

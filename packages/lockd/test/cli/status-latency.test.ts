@@ -29,7 +29,7 @@ async function delayingProxy(port: number, target: number, delay: { readonly ms:
   onTestFinished(() => void server.close());
 }
 
-test('lockd status distinguishes a slow disk from a slow network', async () => {
+test('lockd status distinguishes a slow disk from a slow network', { tags: 'thorough' }, async () => {
   const cluster = await TestNodes.start(3);
   onTestFinished(() => cluster.stop());
   onTestFinished(() => void vi.restoreAllMocks());
@@ -77,7 +77,7 @@ test('lockd status distinguishes a slow disk from a slow network', async () => {
   );
   const { nodes } = JSON.parse(await status('-o', 'json')) as ClusterStatus;
   expect(nodes[2]?.roundTripMs).toBeGreaterThan(nodes[2]?.syncMs as number);
-}, 60_000);
+});
 
 test('lockd status attributes a delayed event loop to the CPU, not to the disk or the network', () => {
   const nodes = [

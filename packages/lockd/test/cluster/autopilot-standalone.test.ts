@@ -65,6 +65,7 @@ test('--autopilot does not replace a member that is stopped and returns with its
 
 test.each(['n2', 'n3'])(
   'a member with an empty disk is not replaced automatically if the node named %s runs without --autopilot',
+  { tags: 'thorough' },
   async (without) => {
     const { time, startEmpty, voters, isRegistered } = await start(without);
     startEmpty('n3');

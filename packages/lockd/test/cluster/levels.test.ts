@@ -25,7 +25,9 @@ describe('the cluster level', () => {
     await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
   });
 
-  test('--cluster-level pins the feature level, finish-upgrade raises it, and a node that is still pinned is then refused', async () => {
+  test('--cluster-level pins the feature level, finish-upgrade raises it, and a node that is still pinned is then refused', {
+    tags: 'thorough',
+  }, async () => {
     cluster = await TestNodes.start(3, { clusterLevel: FIRST_LEVEL });
     const nodes = cluster;
     const client = await RawClient.connect((await nodes.leader()).clientUrl);
@@ -55,7 +57,7 @@ describe('the cluster level', () => {
     const reason = await until('a refusal', () => late.status().reason ?? undefined);
     expect(reason).toMatch(new RegExp(`the cluster is at level ${LATEST_LEVEL}.*start n3 without --cluster-level`));
     client.close();
-  }, 60_000);
+  });
 });
 
 describe('the recorded time of an upgrade', () => {

@@ -20,7 +20,9 @@ async function get(clientUrl: string, accept: string): Promise<Response> {
 describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }, () => {
   const browser = useBrowser();
 
-  test('the dashboard shows a login form if an auth token is required, and remembers the token until the user signs out', async () => {
+  test('the dashboard shows a login form if an auth token is required, and remembers the token until the user signs out', {
+    tags: 'thorough',
+  }, async () => {
     cluster = await TestNodes.start(1, { clientToken: 'planted-secret\n' });
     const { page, sockets, screenshot } = await browser.open(await cluster.leader());
     const signIn = async (token: string): Promise<void> => {
@@ -44,7 +46,9 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     await page.getByLabel('Auth token').waitFor();
   });
 
-  test('the dashboard’s history timeline draws concurrent holders of a semaphore in separate rows', async () => {
+  test('the dashboard’s history timeline draws concurrent holders of a semaphore in separate rows', {
+    tags: 'thorough',
+  }, async () => {
     cluster = await TestNodes.start(1);
     const node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl] });
@@ -60,7 +64,9 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     ]);
   });
 
-  test('the dashboard escapes HTML and invisible characters in lock names and metadata, and links to each lock', async () => {
+  test('the dashboard escapes HTML and invisible characters in lock names and metadata, and links to each lock', {
+    tags: 'thorough',
+  }, async () => {
     cluster = await TestNodes.start(1);
     const node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl], identity: false });

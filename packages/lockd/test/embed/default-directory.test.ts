@@ -154,7 +154,9 @@ describe("the directory of a port of 'this-machine'", () => {
     expect([start('systemd'), existsSync(at('nonexistent'))]).toEqual([at('systemd'), false]);
   });
 
-  test("with peers: 'this-machine', concurrent processes with different XDG_STATE_HOME and the CLI all use one data directory", async () => {
+  test("with peers: 'this-machine', concurrent processes with different XDG_STATE_HOME and the CLI all use one data directory", {
+    tags: 'thorough',
+  }, async () => {
     const NODE_OPTIONS = `--import=${new URL('account.mjs', import.meta.url).href}`;
     const port = await neighbouringPorts(1);
     const explicit = await startWorker({ peers: 'this-machine', port, dataDir: at('explicit') }, NODE_OPTIONS);

@@ -39,7 +39,9 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
     expect(lock.held).toBe(true);
   });
 
-  test('the CLI accepts dns:NAME for --endpoints and --peers, and reports a name that does not resolve', async () => {
+  test('the CLI accepts dns:NAME for --endpoints and --peers, and reports a name that does not resolve', {
+    tags: 'thorough',
+  }, async () => {
     server.records.set('locks.test', ['127.0.0.2']);
     const environment = { NODE_OPTIONS: server.nodeOptions, LOCKD_SECRET: secret };
     const runs = [
@@ -52,7 +54,9 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
     expect(runs[2]?.stderr).toMatch(/cannot resolve the endpoints: .*ENOTFOUND unknown.test/);
   });
 
-  test('a client connects to the second address of a host name if the server at the first accepts the connection and hangs', async () => {
+  test('a client connects to the second address of a host name if the server at the first accepts the connection and hangs', {
+    tags: 'thorough',
+  }, async () => {
     const hanging = createServer((socket) => cleanups.push(() => socket.destroy())).listen(port, '127.0.0.3');
     cleanups.push(() => hanging.close());
     await once(hanging, 'listening');

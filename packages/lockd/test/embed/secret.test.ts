@@ -39,7 +39,9 @@ async function statusCodeOf(url: string, options: RequestOptions): Promise<numbe
 }
 
 describe('a cluster with a secret', { timeout: 240_000 }, () => {
-  test('a node with a shared secret admits only peers and clients that have it, except for health probes and metrics', async () => {
+  test('a node with a shared secret admits only peers and clients that have it, except for health probes and metrics', {
+    tags: 'thorough',
+  }, async () => {
     const node = await (await start(1, { secret: OLD })).leader();
     const endpoints = [node.clientUrl];
     const own = secretTls([OLD]);
@@ -79,7 +81,9 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     for (const socket of [first, second]) socket.destroy();
   });
 
-  test('a cluster keeps granting locks while its shared secret is rotated in three rolling restarts', async () => {
+  test('a cluster keeps granting locks while its shared secret is rotated in three rolling restarts', {
+    tags: 'thorough',
+  }, async () => {
     const nodes = await start(3, { secret: OLD });
     let token = 0;
     for (const secret of [`${OLD},${NEW}`, [NEW, OLD], NEW]) {

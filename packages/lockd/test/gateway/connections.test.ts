@@ -85,7 +85,9 @@ describe('invalid messages of a client', () => {
     },
   );
 
-  test('an acquire with a lock name of 10 MiB gets a LOCKD_PROTOCOL error that states the frame size limit', async () => {
+  test('an acquire with a lock name of 10 MiB gets a LOCKD_PROTOCOL error that states the frame size limit', {
+    tags: 'thorough',
+  }, async () => {
     const client = await RawClient.connect(url);
     client.send(['acquire', 1, 1, 0, 'x'.repeat(10 * 1024 * 1024), 0, null, null]);
     const error = await client.next('error');
@@ -95,7 +97,9 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('a node closes a client connection that sends a frame of 20 MiB, and keeps serving others', async () => {
+  test('a node closes a client connection that sends a frame of 20 MiB, and keeps serving others', {
+    tags: 'thorough',
+  }, async () => {
     const client = await RawClient.connect(url);
     client.sendFrame('x'.repeat(20 * 1024 * 1024));
     await client.closed();
@@ -126,7 +130,9 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('a node keeps serving other clients after it has received randomly generated frames', async () => {
+  test('a node keeps serving other clients after it has received randomly generated frames', {
+    tags: 'thorough',
+  }, async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.oneof(

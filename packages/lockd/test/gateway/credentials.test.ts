@@ -209,7 +209,9 @@ describe('the auth tokens of a node', () => {
 });
 
 describe('the auth token of a cluster', () => {
-  test('the auth token of a cluster can be rotated without a restart and without losing a lock', async () => {
+  test('the auth token of a cluster can be rotated without a restart and without losing a lock', {
+    tags: 'thorough',
+  }, async () => {
     const nodes = write('nodes', 'old\n');
     const clients = write('clients', 'old\n');
     const cluster = await TestNodes.start(3, { clientTokenFiles: [nodes] });

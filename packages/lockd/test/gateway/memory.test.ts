@@ -103,6 +103,7 @@ describe('the memory budget, against a misbehaving client of the raw protocol', 
     ['set-limit', 'x'.repeat(500), 1],
   ])(
     'the lock table stays near its memory budget if clients never acknowledge the responses to the operation %s',
+    { tags: 'thorough' },
     (type, ...args) => {
       const { fixture, bystander, others, table } = full();
       table.raiseLevel(2, fixture.lastIndex, fixture.term);

@@ -481,7 +481,9 @@ describe('deadlines of grants and names', () => {
 });
 
 describe('large numbers of deadlines', () => {
-  test('the leader expires all unrenewed sessions out of 24,000, in batches of at most 1,000', () => {
+  test('the leader expires all unrenewed sessions out of 24,000, in batches of at most 1,000', {
+    tags: 'thorough',
+  }, () => {
     const fixture = new LeaseFixture();
     const leader = fixture.node(1000);
     leader.lead(1);
@@ -576,6 +578,7 @@ describe('large numbers of deadlines', () => {
     ],
   ])(
     'the leader frees the timers of cancelled waits from memory although 20,000 other timers (for %s) are running',
+    { tags: 'thorough' },
     (_what, add) => {
       const fixture = new LeaseFixture();
       const session = fixture.open(1);

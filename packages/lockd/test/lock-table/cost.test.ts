@@ -54,7 +54,9 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     expect(stepsOf(() => a.release(1))).toBeLessThan(30_000);
   });
 
-  test('waiting acquireAll requests trigger no deadlock search if their callers hold no locks', () => {
+  test('waiting acquireAll requests trigger no deadlock search if their callers hold no locks', {
+    tags: 'thorough',
+  }, () => {
     const { fixture, a, b } = start();
     a.acquireAll(namesOf('n', 64));
     for (let count = 0; count < 1000; count++) b.acquireAll(namesOf('n', 64), 60_000);
@@ -63,6 +65,7 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
 
   test.each(['detach', 'close'] as const)(
     'a session with 1,000 waiting acquireAll requests is disconnected or closed in linear time (case: %s)',
+    { tags: 'thorough' },
     (action) => {
       const { fixture, a, b, c } = start();
       const names = namesOf('n', 50);
@@ -79,7 +82,9 @@ describe.each([2, 3])('the cost of operations on many names at level %i', (level
     },
   );
 
-  test('a deadlock search over 400 re-entrant locks and 400 waits yields to the event loop between 10 and 100 times', () => {
+  test('a deadlock search over 400 re-entrant locks and 400 waits yields to the event loop between 10 and 100 times', {
+    tags: 'thorough',
+  }, () => {
     const { fixture, a, b } = start();
     b.acquire('busy');
     const holding = [a.acquire('tree').handle];

@@ -155,7 +155,9 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     );
   });
 
-  test('the lock table matches a reference model when three clients contend for two locks', () => {
+  test('the lock table matches a reference model when three clients contend for two locks', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(story, (steps) => run(level, steps)),
       { numRuns: sampleSize(500) },
@@ -195,7 +197,9 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     );
   });
 
-  test('the lock table matches a reference model for random sequences of up to 600 commands', () => {
+  test('the lock table matches a reference model for random sequences of up to 600 commands', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(script(600), (steps) => run(level, steps)),
       { numRuns: sampleSize(6) },

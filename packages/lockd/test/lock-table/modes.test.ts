@@ -304,7 +304,7 @@ describe('semaphores', () => {
     expect(a.acquireAll(['y', 'x'])).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
   });
 
-  test('a semaphore with 300 slots reuses released slots in ascending order', () => {
+  test('a semaphore with 300 slots reuses released slots in ascending order', { tags: 'thorough' }, () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     for (let i = 1; i <= 300; i++) expect(a.acquire('s', 0, { permits: 300 }).detail).toEqual({ slot: i });
@@ -430,7 +430,7 @@ describe('leases, hold times and completions', () => {
     expect(fixture.outcomeOf(a.id, 3).detail).toEqual({ slot: 1 });
   });
 
-  test('refusing a semaphore request does not scan the 999 permits that minHold reserves', () => {
+  test('refusing a semaphore request does not scan the 999 permits that minHold reserves', { tags: 'thorough' }, () => {
     const { fixture, a, b } = three();
     const rate = { permits: 1000, minHoldMs: 60_000 };
     for (let count = 0; count < 1000; count++) {
@@ -506,6 +506,7 @@ describe('inspection', () => {
     [5000, 'most'],
   ])(
     'an incremental lock listing returns the final state although its first %i locks are released while it runs',
+    { tags: 'thorough' },
     (gone) => {
       const fixture = new TableFixture();
       const a = fixture.open('a');
@@ -579,7 +580,9 @@ describe('inspection', () => {
     ]);
   });
 
-  test('a lock listing omits the metadata of further holders once the response would get too large', () => {
+  test('a lock listing omits the metadata of further holders once the response would get too large', {
+    tags: 'thorough',
+  }, () => {
     const fixture = new TableFixture();
     const a = fixture.open('a');
     const metadata = ['note', 'x'.repeat(4000)];

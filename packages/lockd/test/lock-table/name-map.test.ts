@@ -6,7 +6,9 @@ const MANY = 10_000;
 const entry = (number: number): { readonly name: string } => ({ name: `name/${number}` });
 
 describe('NameMap', () => {
-  test('NameMap finds, counts and deletes lock names before and after it is split into shards', () => {
+  test('NameMap finds, counts and deletes lock names before and after it is split into shards', {
+    tags: 'thorough',
+  }, () => {
     const names = new NameMap<{ readonly name: string }>();
     const entries = Array.from({ length: MANY }, (_, number) => entry(number));
     for (const [position, added] of entries.entries()) {

@@ -38,6 +38,7 @@ function visitsOf(read: () => unknown): number {
 
 test.each(['under another lock', 'under this lock', 'under no lock'])(
   'the cost of inspecting a lock does not grow with the number of waiting requests of its holder’s session (requests made %s)',
+  { tags: 'thorough' },
   (where) => {
     const [few, many] = [50, 3000].map((count) => {
       const [fixture, worker, other] = setUp();
@@ -105,7 +106,9 @@ test('a node answers fewer watches per main loop iteration if their responses ar
   expect(connection.all('result').length).toBeGreaterThan(1);
 });
 
-test('a lock listing whose first results are released while it runs scans again, still in bounded batches', () => {
+test('a lock listing whose first results are released while it runs scans again, still in bounded batches', {
+  tags: 'thorough',
+}, () => {
   const [fixture, client] = setUp();
   const handles: number[] = [];
   const nameOf = (place: number): string => String(place).padStart(5, '0');

@@ -8,7 +8,9 @@ test('the wall-clock time shown for a log entry is the first timestamp logged af
   expect([1, 9, 10, 19, 20].map((index) => notes.timeOf(index))).toEqual([5000, 5000, 9000, 9000, undefined]);
 });
 
-test('lock ages stay accurate to 6 % although fewer than 1,000 of 200,000 logged timestamps are kept', () => {
+test('lock ages stay accurate to 6 % although fewer than 1,000 of 200,000 logged timestamps are kept', {
+  tags: 'thorough',
+}, () => {
   const notes = new TimeNotes();
   const end = 200_000;
   for (let index = 1; index <= end; index++) notes.add(index, index * 5000);

@@ -60,7 +60,9 @@ describe('unref()', () => {
     expect(await outputOf({ endpoints: [url], credentials }, program)).toBe('');
   });
 
-  test('client.unref() lets the process exit while a server accepts connections and never responds', async () => {
+  test('client.unref() lets the process exit while a server accepts connections and never responds', {
+    tags: 'thorough',
+  }, async () => {
     const server = createTcpServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1');
     await once(server, 'listening');
     onTestFinished(() => void server.close());
@@ -84,7 +86,9 @@ test('client.schedule() keeps the process alive after the cluster has stopped', 
   expect((await running).stdout).toBe('connected\nalive\n');
 });
 
-test('a client with `background: true` and a wrong auth token emits a warning, and its calls fail with LOCKD_UNAUTHORIZED', async () => {
+test('a client with `background: true` and a wrong auth token emits a warning, and its calls fail with LOCKD_UNAUTHORIZED', {
+  tags: 'thorough',
+}, async () => {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   await using client = await connect({
     endpoints: [url],
@@ -110,7 +114,9 @@ test('the SDK opens its connections through the `agent` option', async () => {
 });
 
 describe('headers', () => {
-  test('the SDK sends custom HTTP headers from the `headers` option or from LOCKD_HEADER', async () => {
+  test('the SDK sends custom HTTP headers from the `headers` option or from LOCKD_HEADER', {
+    tags: 'thorough',
+  }, async () => {
     const { endpoint, seen } = await webServer(403);
     const connectTimeout = 4000;
     vi.stubEnv('LOCKD_ENDPOINTS', endpoint);

@@ -124,7 +124,9 @@ describe('frames and writes per operation, with the clock stopped', () => {
     expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(5);
   }, 240_000);
 
-  test('an operation through a follower completes without a timer, because the leader sends the commit index immediately', async () => {
+  test('an operation through a follower completes without a timer, because the leader sends the commit index immediately', {
+    tags: 'thorough',
+  }, async () => {
     const operations = 40;
     const follower = followers[0] as LockNode;
     const [{ client, session }] = (await sessions(1, 'afar', follower)) as [{ client: RawClient; session: number }];
@@ -145,9 +147,11 @@ describe('frames and writes per operation, with the clock stopped', () => {
     // Per operation, the client's follower forwards the command, and acknowledges the append and the commit.
     expect(counts.followers[0]?.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
     expect(counts.followers[1]?.peer_frames_sent).toBeLessThanOrEqual(operations + 4);
-  }, 240_000);
+  });
 
-  test('256 concurrent operations on eight connections are batched into a few writes and frames', async () => {
+  test('256 concurrent operations on eight connections are batched into a few writes and frames', {
+    tags: 'thorough',
+  }, async () => {
     const rounds = 10;
     const perClient = 32;
     const clients = await sessions(8, 'together');
@@ -183,5 +187,5 @@ describe('frames and writes per operation, with the clock stopped', () => {
       expect(follower.peer_frames_sent).toBeLessThanOrEqual(4 * rounds);
     }
     expect(counts.leader.peer_bytes_sent / operations / 2).toBeLessThanOrEqual(36);
-  }, 240_000);
+  });
 });

@@ -55,7 +55,7 @@ test('/metrics exports the size of the Raft log', async () => {
   }
 });
 
-test('a node that was removed from the cluster passes /livez and fails /readyz', async () => {
+test('a node that was removed from the cluster passes /livez and fails /readyz', { tags: 'thorough' }, async () => {
   const cluster = await TestNodes.start(3);
   try {
     const removed = await cluster.follower();

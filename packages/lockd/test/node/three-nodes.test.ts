@@ -109,7 +109,9 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.startNode(leader.name);
   });
 
-  test('a resent operation that was already applied is never reported as not applied, even without a quorum', async () => {
+  test('a resent operation that was already applied is never reported as not applied, even without a quorum', {
+    tags: 'thorough',
+  }, async () => {
     const leader = await cluster.leader();
     const others = [...cluster.nodes.keys()].filter((name) => name !== leader.name);
     const client = await RawClient.connect(leader.clientUrl);
@@ -130,7 +132,9 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.leader();
   });
 
-  test('without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied', async () => {
+  test('without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied', {
+    tags: 'thorough',
+  }, async () => {
     const leader = await cluster.leader();
     const others = [...cluster.nodes.keys()].filter((name) => name !== leader.name);
     const client = await RawClient.connect(leader.clientUrl);

@@ -31,6 +31,7 @@ test('msgpackr decodes any value that writeFrame encodes', () => {
 
 test.each([0, 15, 16, 31, 32, 255, 256, 65_535, 65_536, 100_000])(
   'msgpackr decodes buffers, strings and arrays of length %d that writeFrame() has encoded',
+  { tags: 'thorough' },
   (length) => {
     const sent = [
       Buffer.alloc(length, 7),

@@ -270,7 +270,9 @@ describe('a link between two nodes', () => {
     expect(a.heard).not.toContain('closed b');
   });
 
-  test('a node connects to a peer that has moved, although it was configured with only the peer’s old address', async () => {
+  test('a node connects to a peer that has moved, although it was configured with only the peer’s old address', {
+    tags: 'thorough',
+  }, async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -278,7 +280,9 @@ describe('a link between two nodes', () => {
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
   });
 
-  test('a node that advertises a wrong address logs a warning that its peer responds but cannot reach it', async () => {
+  test('a node that advertises a wrong address logs a warning that its peer responds but cannot reach it', {
+    tags: 'thorough',
+  }, async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -298,7 +302,9 @@ describe('a link between two nodes', () => {
     expect(a.heard).toContain('unreachable b');
   });
 
-  test('a working peer connection stays up when the node mistakenly dials the same address to reach a different member', async () => {
+  test('a working peer connection stays up when the node mistakenly dials the same address to reach a different member', {
+    tags: 'thorough',
+  }, async () => {
     const [portA, portC] = (await freePorts(2)) as [number, number];
     const [a, c] = [new End('a', { b: portC, c: portC }), new End('c', { a: portA, b: portA })];
     await a.start(portA);
@@ -309,7 +315,9 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...c.heard].filter((word) => /^(down|refused)/.test(word))).toEqual([]);
   });
 
-  test('a peer connection survives a long process pause, because pending messages are read before the idle check', async () => {
+  test('a peer connection survives a long process pause, because pending messages are read before the idle check', {
+    tags: 'thorough',
+  }, async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', { b: portB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -338,7 +346,9 @@ describe('a link between two nodes', () => {
     expect(a.heard).toEqual(before);
   });
 
-  test('a peer connection is closed as `malformed` after an invalid frame, and is then re-established', async () => {
+  test('a peer connection is closed as `malformed` after an invalid frame, and is then re-established', {
+    tags: 'thorough',
+  }, async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.send({
@@ -360,6 +370,7 @@ describe('the log of unreachable peers', () => {
 
   test.each(['a', 'c'])(
     'the node named %s logs a peer whose port is closed only once, with the connection error',
+    { tags: 'thorough' },
     async (name) => {
       const [own, nobody] = (await freePorts(2)) as [number, number];
       const end = new End(name, { b: nobody });
@@ -396,6 +407,7 @@ describe('a second process with a member’s data directory', () => {
     ['is dialled', 'c', 'b'],
   ])(
     'a second process that uses a copy of a member’s data directory is refused, and the member stays connected (the member %s)',
+    { tags: 'thorough' },
     async (_how, name, peer) => {
       const [portMember, portPeer, portCopy] = (await freePorts(3)) as [number, number, number];
       const member = start(name, { [peer]: portPeer }, 'first');
@@ -413,7 +425,9 @@ describe('a second process with a member’s data directory', () => {
     },
   );
 
-  test('a second process with a member’s data directory is accepted if the first process no longer responds', async () => {
+  test('a second process with a member’s data directory is accepted if the first process no longer responds', {
+    tags: 'thorough',
+  }, async () => {
     const [portPeer, portMember] = (await freePorts(2)) as [number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -428,7 +442,9 @@ describe('a second process with a member’s data directory', () => {
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
-  test('a node started on a copied data directory stays disconnected from its peers until one of them dials its new address', async () => {
+  test('a node started on a copied data directory stays disconnected from its peers until one of them dials its new address', {
+    tags: 'thorough',
+  }, async () => {
     const [portPeer, portMember, portCopy] = (await freePorts(3)) as [number, number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -480,7 +496,9 @@ describe('refused peers', () => {
 
   const hello = { type: 'hello', version: 1, name: 'z', instanceId: 'i', incarnation: 1 };
 
-  test('a member that was removed while offline is refused as `removed`, even if it normally waits to be dialed', async () => {
+  test('a member that was removed while offline is refused as `removed`, even if it normally waits to be dialed', {
+    tags: 'thorough',
+  }, async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', {}), new End('b', { a: portA })];
     a.removed.add('instance of b');

@@ -33,7 +33,9 @@ async function abortAfterLease(settings: object): Promise<number | undefined> {
   return abortedMs;
 }
 
-test('in a lockd outage, Redlock’s using() with the default retries aborts its signal about 2 s after the lock has expired', async () => {
+test('in a lockd outage, Redlock’s using() with the default retries aborts its signal about 2 s after the lock has expired', {
+  tags: 'thorough',
+}, async () => {
   const abortedMs = await abortAfterLease({});
   expect(abortedMs).toBeGreaterThan(1500);
   expect(abortedMs).toBeLessThan(2500);
@@ -43,7 +45,9 @@ test('in a lockd outage, Redlock’s using() with `retryCount: 0` aborts its sig
   expect(await abortAfterLease({ retryCount: 0 })).toBeLessThan(0);
 });
 
-test('in a lockd outage, Redlock’s using() with `retryCount: -1` never aborts its signal', async () => {
+test('in a lockd outage, Redlock’s using() with `retryCount: -1` never aborts its signal', {
+  tags: 'thorough',
+}, async () => {
   expect(await abortAfterLease({ retryCount: -1 })).toBeUndefined();
 });
 

@@ -129,7 +129,9 @@ test('dashboard requests, /metrics and status reveal nothing about locks that th
   expect(metrics).not.toMatch(/app:|billing/);
 });
 
-test('lockd history --prefix lists only the locks that the credential may see, and commands print a note if their output is filtered', async () => {
+test('lockd history --prefix lists only the locks that the credential may see, and commands print a note if their output is filtered', {
+  tags: 'thorough',
+}, async () => {
   const { cluster, client } = await setUp(1);
   const [billing, secret, oncall] = [await client('billing'), await client('secret'), await client('oncall')];
   const { clientUrl } = await cluster.leader();
@@ -162,7 +164,7 @@ test('lockd history --prefix lists only the locks that the credential may see, a
   expect((await run('viewer', 'history', 'app:billing:')).stderr).toContain('use lockd history --prefix app:billing:');
 });
 
-test('the access file’s rights and quotas are still enforced after a failover', async () => {
+test('the access file’s rights and quotas are still enforced after a failover', { tags: 'thorough' }, async () => {
   const { cluster, client } = await setUp(3);
   const billing = await client('billing');
   const lock = await billing.acquireAll(['app:billing:1', 'app:billing:2', 'app:billing:3']);
@@ -189,6 +191,7 @@ test('at cluster feature level 2, access rights are enforced, and the status war
 
 test.skipIf(!canSign)(
   'a certificate listed in the access file authenticates a client, except for a request from another web origin',
+  { tags: 'thorough' },
   async () => {
     const authority = new TestAuthority();
     onTestFinished(() => authority.remove());
@@ -218,7 +221,9 @@ test('a node refuses to start if its access file is invalid or missing, or is co
   ).rejects.toThrow(/secret/);
 });
 
-test('a running node applies access file changes: it accepts an added credential, survives an invalid file, and disconnects a removed credential', async () => {
+test('a running node applies access file changes: it accepts an added credential, survives an invalid file, and disconnects a removed credential', {
+  tags: 'thorough',
+}, async () => {
   const generated = await lockd('credential', 'billing', '--use', 'billing/', '--use', 'mail/', '--quota', '10');
   const [credentials = '', entry = ''] = generated.stdout.match(/(?<=^ {2}).+/gm) ?? [];
   const file = fileWith('{}');
@@ -264,4 +269,4 @@ test('a running node applies access file changes: it accepts an added credential
   expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ reason: 'session-expired' });
   for (const prefix of ['a/*', '--admin'])
     expect(await lockd('credential', 'a', '--force', prefix)).toMatchObject({ code: 64, stdout: '' });
-}, 240_000);
+});

@@ -146,7 +146,9 @@ test('a node proposes a session’s credential again if the log entry was lost i
   expect(fixture.node('n2').table.namesUsedBy('a')).toBe(1);
 });
 
-test('after each log entry, every credential’s quota usage equals its usage in a lock table restored from a snapshot', () => {
+test('after each log entry, every credential’s quota usage equals its usage in a lock table restored from a snapshot', {
+  tags: 'thorough',
+}, () => {
   let counted = 0;
   fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), (steps) => {

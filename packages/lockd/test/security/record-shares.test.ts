@@ -76,7 +76,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
       expect(kindOf(operate(search, 'acquire', `search/${lock}`, 0))).toBe('granted');
   });
 
-  test('two credentials that store many completed job keys leave room for a third', () => {
+  test('two credentials that store many completed job keys leave room for a third', { tags: 'thorough' }, () => {
     const fixture = fixtureAt(limit);
     const [billing, mail, search] = [fixture.client('billing'), fixture.client('mail'), fixture.client('search')];
     fill(billing, 'billing/webhook');
@@ -97,7 +97,9 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
-  test('the credential with the most stored completed jobs is still refused new jobs after the node has loaded a snapshot', () => {
+  test('the credential with the most stored completed jobs is still refused new jobs after the node has loaded a snapshot', {
+    tags: 'thorough',
+  }, () => {
     const fixture = fixtureAt(limit);
     const billing = fixture.client('billing');
     fill(billing, 'billing/webhook');
@@ -180,7 +182,9 @@ test('counting the stored completed jobs in small batches gives the exact total,
   expect([tally.recordsOf(0), tally.recordsOf(1)]).toEqual([10_000 - steps, 10_000 + steps]);
 });
 
-test('in random runs, a credential is never refused a job for having too many stored completed jobs while one with more is admitted', () => {
+test('in random runs, a credential is never refused a job for having too many stored completed jobs while one with more is admitted', {
+  tags: 'thorough',
+}, () => {
   const names = ['a/', 'a/b/', 'c/', ''];
   const file = fc
     .subarray(names)

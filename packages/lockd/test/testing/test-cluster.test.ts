@@ -150,7 +150,9 @@ describe('application code on a test cluster', () => {
     expect(again.token).toBeGreaterThan(lock.token);
   });
 
-  test('the wall clocks of a test cluster’s nodes keep running while the nodes are restarted', async () => {
+  test('the wall clocks of a test cluster’s nodes keep running while the nodes are restarted', {
+    tags: 'thorough',
+  }, async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const sinceOf = async (name: string): Promise<number> => {
@@ -257,14 +259,18 @@ describe('the virtual time of a test cluster', () => {
     await expect(start({ advanceTimers: 5 as never })).rejects.toThrow('`advanceTimers` must be a function');
   });
 
-  test('advanceUntil() rejects after five virtual minutes if its promise never settles', async () => {
+  test('advanceUntil() rejects after five virtual minutes if its promise never settles', {
+    tags: 'thorough',
+  }, async () => {
     const cluster = await start();
     await expect(cluster.advanceUntil(new Promise(() => {}))).rejects.toThrow('within five minutes');
   });
 });
 
 describe('close() of a client whose body ignores its signal', () => {
-  test('on a test cluster, close() resolves although a withLock() callback hangs, and the lock stays held until the session expires', async () => {
+  test('on a test cluster, close() resolves although a withLock() callback hangs, and the lock stays held until the session expires', {
+    tags: 'thorough',
+  }, async () => {
     vi.useFakeTimers();
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect({ onReleaseError: () => {} }), await cluster.connect()];
@@ -311,7 +317,9 @@ describe('the warning for a test that does not advance time', () => {
     return message;
   }
 
-  test('if a test never advances the test cluster’s clock, a warning names the awaited lock and the remedy', async () => {
+  test('if a test never advances the test cluster’s clock, a warning names the awaited lock and the remedy', {
+    tags: 'thorough',
+  }, async () => {
     const message = await warningOf(async (cluster) => {
       const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
       await mine.acquire('report');
@@ -322,7 +330,9 @@ describe('the warning for a test that does not advance time', () => {
     );
   });
 
-  test('the warning about a test cluster’s stopped clock names a pending sleep() or a missing leader as the cause', async () => {
+  test('the warning about a test cluster’s stopped clock names a pending sleep() or a missing leader as the cause', {
+    tags: 'thorough',
+  }, async () => {
     expect(await warningOf(async (cluster) => void cluster.sleep('1s'))).toMatch(/cluster\.sleep\(\) is pending/);
     await running?.close();
     const leaderless = warningOf(async (cluster) => {
@@ -405,6 +415,7 @@ describe('a seed', () => {
 
   test.each([1, 4, 5, 8])(
     'a test cluster with the seed %i starts at the latest feature level, and at the default date',
+    { tags: 'thorough' },
     async (seed) => {
       const cluster = await testCluster({ seed });
       const client = await cluster.connect();
@@ -414,7 +425,7 @@ describe('a seed', () => {
     },
   );
 
-  test('different seeds make a test cluster issue different fencing tokens', async () => {
+  test('different seeds make a test cluster issue different fencing tokens', { tags: 'thorough' }, async () => {
     const tokens = new Set<string>();
     for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) tokens.add(String(await story(seed)));
     expect(tokens.size).toBeGreaterThan(1);

@@ -357,6 +357,7 @@ describe("passing an option's default equals omitting it", () => {
 
   test.each(SITUATIONS)(
     'passing an SDK option’s default value gives the same result as omitting the option (situation: %s)',
+    { tags: 'thorough' },
     async (situation, surround) => {
       const scene = await open();
       sleep = (ms) => scene.cluster.sleep(ms);

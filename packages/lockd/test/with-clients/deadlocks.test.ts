@@ -37,7 +37,7 @@ test('a nested lock overtakes an acquireAll that is waiting for the caller’s o
   expect(await cluster.advanceUntil(code)).toBe('done');
 });
 
-test('sixty independent deadlocks are all broken within ten seconds', async () => {
+test('sixty independent deadlocks are all broken within ten seconds', { tags: 'thorough' }, async () => {
   const nested = (client: LockClient, first: string, second: string): Promise<string> =>
     client
       .withLock(first, () => cluster.sleep('1s').then(() => client.withLock(second, { wait: '9s' }, () => 'done')))

@@ -71,7 +71,9 @@ test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: fals
   },
 );
 
-test('a session that an operator is ending keeps its locks across a failover, until close() frees them subject to lockDelay', async () => {
+test('a session that an operator is ending keeps its locks across a failover, until close() frees them subject to lockDelay', {
+  tags: 'thorough',
+}, async () => {
   const { cluster, client, end, other } = await setUp(3);
   const victim = await client();
   const { session } = victim;
@@ -115,6 +117,7 @@ test('a cluster at feature level 2 refuses to end a session for an operator, and
 
 test.each(['before', 'during'])(
   'close({ drain }) waits for a lock from acquire() if an operator ends its session %s the drain',
+  { tags: 'thorough' },
   async (when) => {
     const { client, end, other } = await setUp(1);
     const victim = await client();

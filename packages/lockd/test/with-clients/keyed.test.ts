@@ -31,7 +31,9 @@ test('a sessionless lock from keyed.acquire() outlives its client, and another c
   expect((await other.acquire('doc')).token).toBeGreaterThan(lock.token);
 });
 
-test('a long wait in the sessionless keyed.acquire() keeps its connection, and keeps its position in the queue across a failover', async () => {
+test('a long wait in the sessionless keyed.acquire() keeps its connection, and keeps its position in the queue across a failover', {
+  tags: 'thorough',
+}, async () => {
   const first = await other.acquire('doc');
   const waiting = client.keyed.acquire('doc', { lease: '5s', wait: Number.POSITIVE_INFINITY });
   let disconnects = 0;

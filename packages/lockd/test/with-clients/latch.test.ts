@@ -73,7 +73,9 @@ test('acquireAll() locks and releases 1,000 names', async () => {
   expect(await other.tryAcquire('row:999')).toMatchObject({ ok: true });
 });
 
-test('latch.countDown() and unreserve() fail with a retryable error without a quorum, and a later countDown() succeeds', async () => {
+test('latch.countDown() and unreserve() fail with a retryable error without a quorum, and a later countDown() succeeds', {
+  tags: 'thorough',
+}, async () => {
   const client = await cluster.connect();
   const latch = client.latch('import:7', { count: 2 });
   await cluster.killLeader();

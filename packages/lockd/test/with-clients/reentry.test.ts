@@ -93,6 +93,7 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
 
   test.each([false, true])(
     'a lock is free at its release if it was held beyond the minHold of a re-entry (failover: %s)',
+    { tags: 'thorough' },
     async (hasFailover) => {
       const outer = await reenter();
       if (hasFailover) await cluster.killLeader();
@@ -102,7 +103,9 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
     },
   );
 
-  test('a lock stays reserved for the rest of a re-entry’s minHold if the outer lock is released sooner', async () => {
+  test('a lock stays reserved for the rest of a re-entry’s minHold if the outer lock is released sooner', {
+    tags: 'thorough',
+  }, async () => {
     const outer = await reenter();
     await cluster.advance('40s');
     await outer.release();

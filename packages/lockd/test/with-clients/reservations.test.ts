@@ -23,7 +23,7 @@ test('a cancelled wait leaves no minHold reservation, even if the cancel races w
   expect(await third.tryAcquire('report')).toMatchObject({ ok: true });
 });
 
-test('a minHold reservation ends on time although the leader is killed during it', async () => {
+test('a minHold reservation ends on time although the leader is killed during it', { tags: 'thorough' }, async () => {
   const [one, other] = [await cluster.connect(), await cluster.connect()];
   const period = { minHold: '110s' } as const;
   await cluster.advanceUntil(one.withLock('report', period, () => cluster.sleep('1s')));
@@ -36,7 +36,9 @@ test('a minHold reservation ends on time although the leader is killed during it
   expect(await other.tryAcquire('report', period)).toMatchObject({ ok: true });
 });
 
-test('the lease of a crashed client expires on time although the leader is restarted repeatedly', async () => {
+test('the lease of a crashed client expires on time although the leader is restarted repeatedly', {
+  tags: 'thorough',
+}, async () => {
   const [dead, waiter] = [await cluster.connect(), await cluster.connect()];
   // With a lock delay, the SDK does not release the lock at the end of the lease. This simulates a crashed process.
   await dead.acquire('x', { lease: '60s', lockDelay: 1 });

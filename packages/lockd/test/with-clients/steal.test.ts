@@ -25,7 +25,9 @@ function cuttable(): { readonly transport: Transport; cut: boolean } {
   return line;
 }
 
-test('if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed', async () => {
+test('if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed', {
+  tags: 'thorough',
+}, async () => {
   const cluster = await TestNodes.start(1);
   const endpoints = [(await cluster.leader()).clientUrl];
   const line = cuttable();

@@ -164,7 +164,9 @@ test('a watch of a client that connects in the background yields once the cluste
   expect(counts(values)).toEqual(['0 held, 0 waiting']);
 });
 
-test('a client’s 1,001st watch fails with LOCKD_LIMIT, while its other calls keep working', async () => {
+test('a client’s 1,001st watch fails with LOCKD_LIMIT, while its other calls keep working', {
+  tags: 'thorough',
+}, async () => {
   const controller = new AbortController();
   const watches = Array.from({ length: 1000 }, (_, n) => collect(client.watch(`n${n}`, { signal: controller.signal })));
   await cluster.advance('1s');

@@ -246,7 +246,7 @@ describe('disk faults', () => {
     expect(node.machine.texts).toEqual(['a']);
   });
 
-  test('a follower with a slow disk still takes snapshots under continuous load', async () => {
+  test('a follower with a slow disk still takes snapshots under continuous load', { tags: 'thorough' }, async () => {
     const cluster = new Cluster(
       { snapshotMinBytes: 3000, keepLogBytes: 500 },
       { delayMs: () => 1, syncDelayMs: () => 1 },
@@ -1028,7 +1028,9 @@ describe('snapshot transfer to a follower', () => {
     return { cluster, leader, behind };
   }
 
-  test('a snapshot transfer completes although a third of its chunks and replies are lost', async () => {
+  test('a snapshot transfer completes although a third of its chunks and replies are lost', {
+    tags: 'thorough',
+  }, async () => {
     const { cluster, leader, behind } = await withOneBehind();
     const random = seededRandom(7);
     let lost = 0;
@@ -1171,10 +1173,12 @@ describe('three nodes that are killed and lose power', () => {
     expect(totals.restores).toBeGreaterThan(SEEDS);
   });
 
-  test('nodes that crash and intermittently run out of disk space keep every committed entry, and converge', async () => {
+  test('nodes that crash and intermittently run out of disk space keep every committed entry, and converge', {
+    tags: 'thorough',
+  }, async () => {
     for (let seed = 1; seed <= sampleSize(5); seed++)
       expect(await torture(seed, { fillsDisks: true }), `seed ${seed}`).toBeUndefined();
-  }, 240_000);
+  });
 
   test('the randomized cluster crash test detects an injected bug: disks that acknowledge writes before syncing', {
     tags: 'thorough',

@@ -151,6 +151,7 @@ describe('a log whose first index is the bootstrap time', () => {
 describe('bootstrap under crashes, power failures, disk loss and partitions', () => {
   test.each(Array.from({ length: sampleSize(60) }, (_, seed) => seed + 1))(
     'a bootstrap under random faults never commits two commands at one index (seed %i)',
+    { tags: 'thorough' },
     async (seed) => {
       const below = seededRandom(seed * 104_729);
       const cluster: Cluster = new Cluster(

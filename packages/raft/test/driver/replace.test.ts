@@ -132,7 +132,9 @@ class Replacement {
 
 describe('replacing a lost member', () => {
   for (const victim of ['leader', 'follower', 'replacement', 'everybody'] as const) {
-    test(`a member replacement completes without data loss if ${victim === 'everybody' ? 'all nodes lose' : `the ${victim} loses`} power at any step`, async () => {
+    test(`a member replacement completes without data loss if ${victim === 'everybody' ? 'all nodes lose' : `the ${victim} loses`} power at any step`, {
+      tags: 'thorough',
+    }, async () => {
       const faultFree = new Replacement(0, victim);
       await faultFree.run();
       expect(faultFree.isDone).toBe(true);
@@ -149,7 +151,7 @@ describe('replacing a lost member', () => {
           expect(driver.status().configuration.voters).toEqual(IDS);
         }
       }
-    }, 60_000);
+    });
   }
 });
 

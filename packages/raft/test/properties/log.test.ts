@@ -89,7 +89,9 @@ function change(log: RaftLog, naive: NaiveLog, wanted: Step): void {
 }
 
 describe('the in-memory log', () => {
-  test('the Raft log matches an array model under any sequence of appends, truncations, compactions and resets', () => {
+  test('the Raft log matches an array model under any sequence of appends, truncations, compactions and resets', {
+    tags: 'thorough',
+  }, () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(40), (steps, maxBytes) => {
         const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);

@@ -93,7 +93,9 @@ describe('a change of configuration', () => {
     );
   });
 
-  test('a Raft configuration survives encoding and decoding, and malformed bytes are rejected', () => {
+  test('a Raft configuration survives encoding and decoding, and malformed bytes are rejected', {
+    tags: 'thorough',
+  }, () => {
     const ids = fc
       .uniqueArray(
         fc.string({ minLength: 1, maxLength: 255, unit: 'binary' }).filter((id) => id.length <= 255),

@@ -37,6 +37,7 @@ describe('a cluster under random faults', () => {
   });
 
   test('a cluster under random faults keeps Raft’s safety properties during membership changes', {
+    tags: 'thorough',
     timeout: 60_000 + SEEDS * 2_000,
   }, () => {
     const total = runSeeds(SEEDS, { changesMembers: true }, 8_000);

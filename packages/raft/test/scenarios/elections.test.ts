@@ -195,6 +195,7 @@ describe('fast failover when the link to the leader closes', () => {
 
   test.each([10, 80, 400])(
     'with a round trip of %i ms, followers replace a crashed leader in one term and two round trips',
+    { tags: 'thorough' },
     (roundTripMs) => {
       for (let seed = 1; seed <= 30; seed += 1) {
         const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e'], { seed });
@@ -274,7 +275,9 @@ describe('fast failover when the link to the leader closes', () => {
     }
   });
 
-  test('after the leader crashes, a follower with many unapplied entries campaigns later than the others', () => {
+  test('after the leader crashes, a follower with many unapplied entries campaigns later than the others', {
+    tags: 'thorough',
+  }, () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('c');
     cluster.slowApplies.add('a');

@@ -233,14 +233,16 @@ async function live(
 const SEEDS = Number(process.env['RAFT_DRIVER_SEEDS'] ?? 80);
 
 describe('a store whose disk loses power at random moments', () => {
-  test('after a power failure, the log store has every acknowledged write, and all or none of the interrupted one', async () => {
+  test('after a power failure, the log store has every acknowledged write, and all or none of the interrupted one', {
+    tags: 'thorough',
+  }, async () => {
     const changes = { acknowledged: 0, cut: 0, happened: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) expect(await live(seed, {}, changes), `seed ${seed}`).toBeUndefined();
     // Check that the test is not trivial: interrupted writes must often survive, and often be lost.
     expect(changes.acknowledged).toBeGreaterThan(SEEDS * 20);
     expect(changes.happened).toBeGreaterThan(SEEDS / 2);
     expect(changes.cut - changes.happened).toBeGreaterThan(SEEDS / 2);
-  }, 1_200_000);
+  });
 
   test('the randomized power failure test of the log store detects an injected bug: acknowledging writes before syncing', async () => {
     expect(await firstCaught({ acknowledgesBeforeSync: true })).toBeLessThan(50);

@@ -73,6 +73,7 @@ describe('environments in which embed() cannot run', () => {
     ['esm', 'bundle.mjs'],
   ] as const)(
     'embed() in a single-file bundle of the format %s fails with the advice to mark lockd as external',
+    { tags: 'thorough' },
     async (format, outfile) => {
       const entryPoints = [writeProgram()];
       await build({
@@ -90,7 +91,9 @@ describe('environments in which embed() cannot run', () => {
     },
   );
 
-  test('embed() in a webpack bundle, as ncc makes it, advises deploying node_modules/lockd, and then starts', async () => {
+  test('embed() in a webpack bundle, as ncc makes it, advises deploying node_modules/lockd, and then starts', {
+    tags: 'thorough',
+  }, async () => {
     await build({
       absWorkingDir: directory,
       entryPoints: [writeProgram(['this-machine'])],
@@ -112,6 +115,7 @@ describe('environments in which embed() cannot run', () => {
 
   test.each([[[]], [['--allow-fs-write=*']], [['--allow-fs-write=*', '--allow-worker']]])(
     'embed() under the Node.js permission model with the flags %j fails with an error that names that model',
+    { tags: 'thorough' },
     async (grants) => {
       const advice = expect.stringContaining('cannot run a node under the permission model');
       expect(await linesOf([PERMISSION, '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);

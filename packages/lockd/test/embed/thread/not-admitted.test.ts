@@ -4,7 +4,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createNode, type NodeConfiguration } from '../../../src/index.ts';
 import { configurations } from '../../support/embedded.ts';
 
-test('a client of an embedded node that is not yet a member gets an error that suggests lockd member add', async () => {
+test('a client of an embedded node that is not yet a member gets an error that suggests lockd member add', {
+  tags: 'thorough',
+}, async () => {
   const { members, remove } = await configurations(2, { electionTimeoutMs: 300, heartbeatMs: 50 });
   const [first, second] = members as [NodeConfiguration, NodeConfiguration];
   const seeds = new Map([...first.initialCluster].slice(0, 1));

@@ -27,7 +27,7 @@ function served(send: () => Promise<Reply>): Promise<Reply> {
 const waiters = (http: HttpClient, count: number) =>
   until(`${count} waiters`, async () => (await http.inspect('a')).body['waiterCount'] === count);
 
-test('a lock acquired over HTTP and its wait queue survive when the leader stops', async () => {
+test('a lock acquired over HTTP and its wait queue survive when the leader stops', { tags: 'thorough' }, async () => {
   const { nodes, http: leader } = await start(3);
   const { name } = await nodes.leader();
   const follower = new HttpClient((await nodes.follower()).clientUrl);
@@ -88,6 +88,7 @@ test('HTTP clients and SDK clients share the same locks, wait queues and fencing
 
 test.each([1, 2])(
   'at cluster feature level %i, HTTP lock requests get 501 with a hint to run finish-upgrade, and reads still work',
+  { tags: 'thorough' },
   async (clusterLevel) => {
     const { http } = await start(1, { clusterLevel, electionTimeoutMs: 150, heartbeatMs: 20 });
     for (const reply of await Promise.all([http.acquire('a', 'k'), http.extend('a', 'k'), http.release('a', 'k')]))
@@ -99,7 +100,9 @@ test.each([1, 2])(
   },
 );
 
-test('a node that has not been admitted to its cluster answers an HTTP acquire with 503 and that reason', async () => {
+test('a node that has not been admitted to its cluster answers an HTTP acquire with 503 and that reason', {
+  tags: 'thorough',
+}, async () => {
   const { nodes } = await start(2);
   await Promise.all(['n1', 'n2'].map((name) => nodes.stopNode(name)));
   const joining = await nodes.startNode('n1', { dataDir: nodes.dataDirOf('empty') });
@@ -127,6 +130,7 @@ test('a node with auth tokens requires one for every HTTP API call, and then acc
 
 test.skipIf(!canSign)(
   'a node with mTLS refuses an HTTP acquire without a client certificate signed by its CA',
+  { tags: 'thorough' },
   async () => {
     const [authority, stranger] = [new TestAuthority(), new TestAuthority()];
     onTestFinished(() => {

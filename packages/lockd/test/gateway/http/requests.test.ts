@@ -291,7 +291,9 @@ describe('a request', () => {
   const valid = { name: 'a', key: keyOf('k'), leaseMs: 1000 };
   const manyKeys = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, '']));
 
-  test('an HTTP request with a value that the OpenAPI file forbids gets 400 with the name of the field', async () => {
+  test('an HTTP request with a value that the OpenAPI file forbids gets 400 with the name of the field', {
+    tags: 'thorough',
+  }, async () => {
     const { fixture, leader } = await setUp();
     const wrong = {
       name: [undefined, null, '', 7, ['a'], 'x'.repeat(513)],
@@ -383,7 +385,9 @@ describe('a request', () => {
     expect(fixture.log).toEqual([]);
   });
 
-  test('an HTTP request whose body arrives too slowly gets 408, but an acquire that waits long for its lock does not', async () => {
+  test('an HTTP request whose body arrives too slowly gets 408, but an acquire that waits long for its lock does not', {
+    tags: 'thorough',
+  }, async () => {
     const { fixture, waiters, open, leader } = await setUp(400);
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'k', { waitMs: 9000 });
