@@ -9,9 +9,13 @@ const TOKEN = 9_007_199_254_740_000;
 const older: FencedLock = { name: 'seat', token: TOKEN };
 const newer: FencedLock = { name: 'seat', token: TOKEN + 1 };
 
+/** A server takes seconds to start, so `npm test` uses only SQLite. */
+const servers = process.env['QUICK_TESTS'] === '1' ? [] : SERVERS;
+
 const isMissing = MISSING.length > 0;
 test.skipIf(isMissing)(
   `fence.guard() is tested on all databases${isMissing ? `, but not on ${MISSING.join(' and ')}, which are not installed` : ''}`,
+  { tags: 'thorough' },
   () => {
     expect(MISSING).toEqual([]);
   },
@@ -36,7 +40,7 @@ function openShopIn(name: DatabaseName): void {
 const each = (names: readonly DatabaseName[]): { name: DatabaseName; level: string }[] =>
   names.flatMap((name) => levelsOf(name).map((level) => ({ name, level })));
 
-describe.each(each(['SQLite', ...SERVERS]))('in $name, $level', ({ name, level }) => {
+describe.each(each(['SQLite', ...servers]))('in $name, $level', ({ name, level }) => {
   openShopIn(name);
 
   test('fence.guard() rejects a former holder with StaleToken, and lets the current holder write repeatedly', async () => {
@@ -62,7 +66,7 @@ describe.each(each(['SQLite', ...SERVERS]))('in $name, $level', ({ name, level }
   });
 });
 
-describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
+describe.each(['SQLite', ...servers] as const)('in %s', (name) => {
   openShopIn(name);
 
   test('fence.guard() tracks fencing tokens separately for lock names that differ only in case, whitespace or encoding', async () => {
@@ -149,7 +153,7 @@ async function somebodyWaits(name: DatabaseName): Promise<void> {
   await observer.close();
 }
 
-describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
+describe.each(each(servers))('in $name, $level', ({ name, level }) => {
   openShopIn(name);
 
   test.each([
@@ -196,7 +200,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
   });
 });
 
-describe.each(SERVERS)('in %s', (name) => {
+describe.each(servers)('in %s', (name) => {
   openShopIn(name);
 
   test("the next lock holder passes fence.guard() once the database's idle timeout ends the transaction of a paused holder", {
@@ -260,7 +264,7 @@ describe.each(SERVERS)('in %s', (name) => {
   });
 });
 
-describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) => {
+describe.each(servers.filter((name) => name === 'PostgreSQL'))('in %s', (name) => {
   openShopIn(name);
 
   test('in PostgreSQL, fence.guard() uses a lock_timeout of 30 s if none is set, and restores the setting afterwards', async () => {
