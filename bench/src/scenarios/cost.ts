@@ -19,7 +19,7 @@ export interface CostOptions {
   readonly calls?: number;
 }
 
-const FULL = { calls: 350_000, repeats: 7, restMs: 30_000, idleMs: 60_000 };
+const FULL = { calls: 350_000, repeats: 15, restMs: 30_000, idleMs: 60_000 };
 const SHORT = { calls: 20_000, repeats: 3, restMs: 2000, idleMs: 8000 };
 type Plan = typeof FULL;
 
@@ -49,8 +49,12 @@ export function runCost(context: Context, { short, calls }: CostOptions): Promis
       context.log(`start: ${formatMillis(fresh)} ms, aged ${formatMillis(aged)} ms`);
     context.log('idle processes …');
     const notes: string[] = [];
-    const idle = [await measureIdle(context, released, plan), await measureIdle(context, current, plan)] as const;
-    const etcd = isLeftOut(context, etcdSystem, notes) ? undefined : await measureEtcd(context, plan);
+    // At the same time, so that the machine's noise affects all alike.
+    const [etcd, ...idle] = await Promise.all([
+      isLeftOut(context, etcdSystem, notes) ? undefined : measureEtcd(context, plan),
+      measureIdle(context, released, plan),
+      measureIdle(context, current, plan),
+    ]);
     const rows = [
       [
         `start after ${formatCount(plan.calls)} calls, × a new directory`,
