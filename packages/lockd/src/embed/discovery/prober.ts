@@ -18,6 +18,11 @@ import type { ControlOperation, Report } from './protocol.ts';
 const STEP_MS = 1000;
 /** A discovery call that takes longer than this is abandoned. */
 export const DISCOVERY_TIMEOUT_MS = 10_000;
+/** An unused connection stays open for this long, because each new connection costs a TLS handshake. */
+const IDLE_MS = 3000;
+/** Even an IP address can come to lead elsewhere while a connection lasts, by a new NAT rule. */
+const MAX_KEPT_MS = 120_000;
+const IP_URL = /\/\/(?:\[|[\d.]+:)/;
 const MAX_CALLERS = 8;
 
 /** Resolves to the client URLs of the instances. The answer may be stale, partial or empty. */
@@ -57,6 +62,14 @@ interface Answer {
   readonly commit: Commit | undefined;
 }
 
+interface Line {
+  readonly connection: ControlConnection;
+  readonly openedMs: number;
+  usedMs: number;
+  /** Whether the instance was dialed at its own IP address, and not through a name or a relay. */
+  isDirect: boolean;
+}
+
 export interface ProberDependencies extends Dialer {
   readonly discover: Discover;
   readonly random: Random;
@@ -69,7 +82,7 @@ export interface ProberDependencies extends Dialer {
 /** Queries the other instances for their status reports, and keeps this instance's control connections to them. */
 export class Prober {
   readonly #dependencies: ProberDependencies;
-  readonly #connections = new Map<string, { readonly connection: ControlConnection; usedMs: number }>();
+  readonly #connections = new Map<string, Line>();
   /** Reports that other instances have sent since the last probe, by their IDs. */
   readonly #callers = new Map<string, Report>();
   #found: readonly string[] = [];
@@ -129,7 +142,8 @@ export class Prober {
 
   async #query(client: string, caller: Report, readsCommit: boolean): Promise<Answer | Unreachable> {
     const { clock, accepts } = this.#dependencies;
-    const connection = this.#connectionTo(client);
+    const line = this.#lineTo(client);
+    const { connection } = line;
     const asked = Promise.all([connection.report({ caller }), readsCommit ? connection.commit() : undefined]);
     const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);
     if (answer === undefined) return { client, reason: 'no response', isRefused: false };
@@ -137,6 +151,7 @@ export class Prober {
     const [report, commit] = answer;
     if (accepts?.(report) === false)
       return { client, reason: 'another application has this address', isRefused: false };
+    line.isDirect = report.client === client && IP_URL.test(client);
     return { client, report, commit };
   }
 
@@ -148,25 +163,31 @@ export class Prober {
   /** Sends a request to one instance. Resolves to an `unreachable` refusal if it fails or takes more than a second. */
   async ask(client: string, op: ControlOperation, args: object): Promise<AdminAnswer> {
     const unreachable = (message: string): AdminAnswer => ({ ok: false, reason: 'unreachable', message });
-    const asked = this.#connectionTo(client).request(op, args);
+    const asked = this.#lineTo(client).connection.request(op, args);
     const answer = asked.catch((error: unknown) => unreachable((error as RequestFailure).message));
     return (await within(this.#dependencies.clock, STEP_MS, answer)) ?? unreachable('no response');
   }
 
-  #connectionTo(client: string): ControlConnection {
+  #lineTo(client: string): Line {
     const { clock, onLost } = this.#dependencies;
-    const kept = this.#connections.get(client)?.connection;
-    const connection =
-      kept?.isClosed === false ? kept : new ControlConnection(client, this.#dependencies, () => onLost(client));
-    this.#connections.set(client, { connection, usedMs: clock.nowMs() });
-    return connection;
+    const usedMs = clock.nowMs();
+    const kept = this.#connections.get(client);
+    if (kept?.connection.isClosed === false) return Object.assign(kept, { usedMs });
+    const connection = new ControlConnection(client, this.#dependencies, () => onLost(client));
+    const line = { connection, openedMs: usedMs, usedMs, isDirect: false };
+    this.#connections.set(client, line);
+    return line;
   }
 
-  /** Closes the connections that were not used for `idleMs`. */
-  closeIdle(idleMs: number): void {
-    const sinceMs = this.#dependencies.clock.nowMs() - idleMs;
-    for (const [client, { connection, usedMs }] of this.#connections) {
-      if (usedMs >= sinceMs) continue;
+  /**
+   * Closes unused connections. Direct ones may be unused for `keepDirectMs`. The others must be dialed again, because a
+   * name or a relay may lead to another cluster by now.
+   */
+  closeIdle(keepDirectMs: number = IDLE_MS): void {
+    const nowMs = this.#dependencies.clock.nowMs();
+    for (const [client, { connection, openedMs, usedMs, isDirect }] of this.#connections) {
+      const isKept = isDirect && nowMs - openedMs < MAX_KEPT_MS;
+      if (nowMs - usedMs <= (isKept ? keepDirectMs : IDLE_MS)) continue;
       connection.close();
       this.#connections.delete(client);
     }

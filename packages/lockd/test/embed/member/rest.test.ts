@@ -13,15 +13,20 @@ describe('the members of a healthy embedded cluster', () => {
     expect(rounds.mock.calls.length).toBeLessThanOrEqual(9);
   });
 
-  test('keep their connections to an instance that is not a member, which rarely measures its disk', async () => {
+  test.each([
+    ['keep their connection to a non-member at its own IP address', '10.0.0.9', 'wss://10.0.0.9:7101', 0],
+    ['dial a host name for each probe', 'old', 'wss://old:7101', 2],
+    ['dial a relay for each probe', '10.0.0.9', 'wss://10.0.0.8:7101', 2],
+  ])('%s', async (_, host, client, dials) => {
     const fleet = new Fleet();
     await fleet.cluster('a');
-    const { store } = await fleet.start('old', {}, { clusterLevel: 1 });
+    await fleet.start(host, {}, { client, clusterLevel: 1 });
     await fleet.time.pass(12_000);
-    const [dial, freeBytes] = [vi.spyOn(fleet.internet, 'dial'), vi.spyOn(store, 'freeBytes')];
+    const dial = vi.spyOn(fleet.internet, 'dial');
     await fleet.time.pass(20_000);
-    expect(dial).not.toHaveBeenCalled();
-    expect(freeBytes).toHaveBeenCalledTimes(2);
+    expect(dial).toHaveBeenCalledTimes(dials);
+    await fleet.time.pass(110_000, () => dial.mock.calls.length > 0);
+    expect(dial).toHaveBeenCalled();
   });
 
   test('count an outage from the loss of the leader, and tell the platform, however long they had rested', async () => {
@@ -58,4 +63,11 @@ describe('the members of a healthy embedded cluster', () => {
     await fleet.time.pass(3600);
     expect(dial.mock.calls.map(([, , address]) => address)).toContain('b:7101');
   });
+});
+
+test('an instance without a node measures a large disk every ten seconds', async () => {
+  const fleet = new Fleet();
+  const freeBytes = vi.spyOn((await fleet.start('a')).store, 'freeBytes');
+  await fleet.time.pass(25_000);
+  expect(freeBytes).toHaveBeenCalledTimes(2);
 });

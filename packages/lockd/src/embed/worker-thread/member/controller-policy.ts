@@ -25,11 +25,7 @@ export const TIMING = {
   startupProbeMs: 2000,
   /** Time between two checks of the node while something is unsettled. A change ends a longer wait within this time. */
   checkMs: 250,
-  /**
-   * An unused connection stays open for this long, because each new one costs a TLS handshake. A member with a leader
-   * keeps its few connections from one `watch` probe to the next.
-   */
-  keepConnectionMs: 3000,
+  /** A member with a leader keeps its few connections from one `watch` probe to the next. */
   keepWatchedMs: 15_000,
   /** An accepted join or leave request is repeated at this interval at first, and then less and less often. */
   minRepeatMs: 20,

@@ -432,7 +432,7 @@ export class Controller {
   async #round(): Promise<number> {
     await this.#member.maintain();
     void this.#member.measureDisk();
-    this.#prober.closeIdle(this.#member.hasLeader ? TIMING.keepWatchedMs : TIMING.keepConnectionMs);
+    this.#prober.closeIdle(this.#member.hasLeader ? TIMING.keepWatchedMs : undefined);
     if (this.#state.phase === 'stopped') return 0;
     this.#observe();
     const action = nextAction(this.#state, this.#view());
