@@ -261,6 +261,16 @@ describe('the default directory of an instance whose host has changed', () => {
     expect(await start({ host: 'c' })).toBeUndefined();
   });
 
+  test('after a change of `host`, an embedded instance reuses its directory although a neighbour is restarting', async () => {
+    leave('80-starting');
+    leave('80-a');
+    const clock = await import('../../src/support/clock.ts');
+    vi.spyOn(clock, 'pause').mockImplementation(async () =>
+      onTestFinished(await lockDirectory(join(at('80-starting'), 'lock'))),
+    );
+    expect(await start({ host: 'c' })).toBe('80-a');
+  });
+
   test('after a change of `host`, workers that start at the same time all reuse the same old data directory', async () => {
     leave('80-a');
     expect(await Promise.all([1, 2, 3, 4].map(() => start({ host: 'b' }, 20)))).toEqual(Array(4).fill('80-a'));
