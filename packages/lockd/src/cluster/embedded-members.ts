@@ -47,6 +47,10 @@ export class EmbeddedMembers implements Roster {
     this.autopilot = new Autopilot(dependencies, this);
   }
 
+  get hasApplicants(): boolean {
+    return this.#applicants.size > 0;
+  }
+
   /** Handles an instance's request to join. Returns undefined if this node is not the leader. */
   join(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver, levels, addresses } = this.#dependencies;

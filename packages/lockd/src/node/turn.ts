@@ -67,7 +67,8 @@ export function turn(node: NodeParts): void {
 /** Returns when a leader must take its next turn if nothing wakes it. */
 function nextTaskMs(node: NodeParts, nowMs: number): number {
   const { gateway, autopilot, downtime, timeKeeper, deadlocks, activity } = node;
-  if (gateway.hasBacklog || autopilot !== undefined) return nowMs;
+  const mayAddMember = node.embeddedMembers?.hasApplicants ?? autopilot !== undefined;
+  if (gateway.hasBacklog || mayAddMember) return nowMs;
   const recordMs = downtime?.dueMs(nowMs) ?? Number.POSITIVE_INFINITY;
   return Math.min(recordMs, timeKeeper.dueMs, deadlocks.dueMs, activity.history.dueMs);
 }

@@ -1,3 +1,4 @@
+import type { ManualDriver } from '@lockd/raft/node';
 import { describe, expect, test, vi } from 'vitest';
 import { Member } from '../../../src/embed/worker-thread/member/member.ts';
 import { Fleet } from './fleet.ts';
@@ -24,9 +25,9 @@ describe('the members of a healthy embedded cluster', () => {
     await fleet.time.pass(12_000);
     const dial = vi.spyOn(fleet.internet, 'dial');
     await fleet.time.pass(20_000);
-    expect(dial).toHaveBeenCalledTimes(dials);
-    await fleet.time.pass(110_000, () => dial.mock.calls.length > 0);
-    expect(dial).toHaveBeenCalled();
+    const probes = () => dial.mock.calls.filter(([, , address]) => address === `${host}:7101`).length;
+    expect(probes()).toBe(dials);
+    await fleet.until(() => probes() > 0, 110_000);
   });
 
   test('count an outage from the loss of the leader, and tell the platform, however long they had rested', async () => {
@@ -70,4 +71,14 @@ test('an instance without a node measures a large disk every ten seconds', async
   const freeBytes = vi.spyOn((await fleet.start('a')).store, 'freeBytes');
   await fleet.time.pass(25_000);
   expect(freeBytes).toHaveBeenCalledTimes(2);
+});
+
+test('the only instance rests, and still adds a second one at once', async () => {
+  const fleet = new Fleet();
+  const [a] = await fleet.cluster('a');
+  const turns = vi.spyOn(a.controller.service!.driver as ManualDriver, 'turn');
+  await fleet.time.pass(21_000);
+  expect(turns.mock.calls.length).toBeLessThan(10);
+  const b = await fleet.start('b');
+  await fleet.until(() => b.report().state === 'ready', 1000);
 });
