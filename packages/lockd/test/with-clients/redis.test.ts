@@ -256,3 +256,55 @@ test('during close({ drain }), only a running callback can acquire a Redis adapt
   expect([await redis.eval(RELEASE, 1, 'held', 'v'), await cluster.advanceUntil(body)]).toEqual([1, 1]);
   await cluster.advanceUntil(closed);
 });
+
+test('each command of the Redis adapter has the units and replies of Redis', async () => {
+  const commands = redisForLocks<Record<string, Command>>(client);
+  const send = (line: string) => commands[line.split(' ')[0]!]!(...line.split(' ').slice(1));
+  const about = (full: number) => expect.toSatisfy((value: number) => value > 0.9 * full && value <= full);
+  const dialogue = [
+    ['ttl a', -2],
+    ['pttl a', -2],
+    ['expire a 5', 0],
+    ['set a v EX 100 NX', 'OK'],
+    ['ttl a', about(100)],
+    ['pttl a', about(100_000)],
+    ['expire a 200', 1],
+    ['ttl a', about(200)],
+    ['pexpire a 300000', 1],
+    ['ttl a', about(300)],
+    ['set b w NX PX 50000', 'OK'],
+    ['ttl b', about(50)],
+    ['setnx b x', 0],
+    ['get b', 'w'],
+    ['exists a b c a', 3],
+    ['unlink a c', 1],
+    ['del a b', 1],
+    ['exists a b', 0],
+    ['ping', 'PONG'],
+    ['ping hello', 'hello'],
+  ] as const;
+  for (const [line, reply] of dialogue) expect([line, await send(line)]).toEqual([line, reply]);
+  const sha = await commands['script']!('load', RELEASE);
+  expect([await send(`script exists ${sha} 0`), await send(`evalsha ${sha} 1 a v`)]).toEqual([[1, 0], 0]);
+  expect([await send('script flush'), await send(`script exists ${sha}`)]).toEqual(['OK', [0]]);
+});
+
+test('the Redis adapter takes the calling conventions of ioredis and node-redis', async () => {
+  const any = redisForLocks(client);
+  any.defineCommand('counted', { lua: RELEASE, numberOfKeys: 1 });
+  any.defineCommand('uncounted', { lua: RELEASE });
+  const sha = await any.scriptLoad(RELEASE);
+  const releases = [
+    () => any.counted('a', 'v'),
+    () => any.uncounted(1, 'a', 'v'),
+    () => any.evalSha(sha, { keys: ['a'], arguments: ['v'] }),
+    () => any.sendCommand(['DEL', 'a']),
+    () => any.call('del', 'a'),
+    () => any.v4.DEL(['a']),
+  ];
+  for (const release of releases) {
+    expect(await any.set('a', 'v', { NX: true, EX: 100 })).toBe('OK');
+    expect(await any.ttl('a')).toBeGreaterThan(90);
+    expect(await release()).toBe(1);
+  }
+});
