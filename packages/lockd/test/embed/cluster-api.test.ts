@@ -95,3 +95,16 @@ test('init() passes its options on, and creates nothing with invalid ones', asyn
     { pauseMs: 172_800_000, force: true, replaces: 'old' },
   ]);
 });
+
+test.each(['the timer', 'settled()'])(
+  'a later outage is timed anew if %s has found the instance ready',
+  async (finder) => {
+    const { cluster, client, status, warningsAfter } = start({ state: 'ready' });
+    client.emit('suspect');
+    expect(await warningsAfter(finder === 'the timer' ? 10_000 : 5000)).toEqual([]);
+    if (finder === 'settled()') await cluster.settled();
+    status.state = 'pending';
+    client.emit('suspect');
+    expect([await warningsAfter(9999), await warningsAfter(1)]).toMatchObject([[], { length: 1 }]);
+  },
+);

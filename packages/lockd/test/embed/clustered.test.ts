@@ -194,6 +194,16 @@ describe('starting', () => {
     expect(machine.hosts).toEqual([OWN]);
   });
 
+  test('a guest keeps registering, and reports the exit of its host while it takes over', async () => {
+    const machine = new FakeMachine().withHostAt(OWN);
+    const instance = await machine.embed();
+    expect(await machine.world.rates(2)).toEqual({ queries: 2, dials: 0 });
+    machine.startInstance.mockReturnValue(new Promise(() => {}));
+    machine.world.remove(OWN);
+    const [status] = await Promise.all([instance.status(clientWith()), machine.world.pass(2000)]);
+    expect(status).toMatchObject({ state: 'pending', reason: including('does not respond') });
+  });
+
   test('an idle host sets no timer, and restarts a thread that has crashed', async () => {
     const machine = new FakeMachine();
     await machine.embed();
@@ -233,6 +243,7 @@ describe('the address', () => {
     expect(handler.onClose).toHaveBeenCalledWith(including('cannot find its own address (EAI_AGAIN vm1)'));
     transport.open(endpoint, handler);
     expect(machine.hosted.connect).toHaveBeenCalledWith(handler);
+    expect(machine.sockets.open).not.toHaveBeenCalled();
   });
 
   test('two listed addresses of this machine are rejected', async () => {
@@ -258,6 +269,36 @@ describe('the address', () => {
     expect(machine.clock.timers.size).toBe(0);
   });
 
+  test('a lookup that hangs delays embed() by 5 s, and is reported', async () => {
+    const machine = new FakeMachine();
+    machine.resolver.addressesOf.mockReturnValue(new Promise(() => {}));
+    const [instance] = await Promise.all([machine.embed(), machine.world.pass(5000)]);
+    expect(instance.target.transport.diagnose?.()).toContain('discovery timed out');
+  });
+
+  test('an instance moves once its DNS name returns more than loopback, even if it does not stop cleanly', async () => {
+    const machine = new FakeMachine();
+    machine.names = { shop: '127.0.1.1' };
+    await machine.embed({ peers: 'dns:shop' });
+    machine.hosted.stop.mockRejectedValue(new Error('EIO'));
+    machine.names = { shop: OWN };
+    await machine.world.pass(1000);
+    expect(machine.hosts).toEqual(['127.0.1.1', OWN]);
+  });
+
+  test("another port at the machine's own name stays in the list of peers", async () => {
+    const machine = new FakeMachine();
+    machine.names['vm1'] = '127.0.1.1';
+    await machine.embed({ peers: 'vm1,vm1:7102,vm2' });
+    expect(machine.startInstance.mock.lastCall?.[0].fixedPeers).toContain('wss://vm1:7102');
+  });
+
+  test('an instance at the chosen address is preferred to the recorded address', async () => {
+    const machine = new FakeMachine().withHostAt(OWN);
+    machine.directoryId = `id@${SECOND} 1 2`;
+    expect((await machine.embed()).target.transport.defaults?.endpoints).toEqual([clientOf(OWN)]);
+  });
+
   test('a list of loopback addresses is not checked again', async () => {
     const machine = new FakeMachine();
     await machine.embed({ peers: '127.0.1.1' });
@@ -276,6 +317,7 @@ describe('the address', () => {
     const instance = await machine.embed(options);
     await machine.world.pass(2000);
     expect(machine.hosts).toEqual(hosts);
+    expect(machine.world.closed.has(clientOf(host))).toBe(!isSame);
     expect(instance.target.transport.defaults?.endpoints).toEqual([clientOf(hosts[0] ?? host)]);
   });
 
@@ -321,6 +363,12 @@ describe('status', () => {
     expect(await instance.status(clientWith(client), isStateOnly)).toMatchObject(expected);
   });
 
+  test("a client's errors do not blame an instance that is joining a cluster with a leader", async () => {
+    const machine = new FakeMachine();
+    machine.report = { ...READY, ...joining };
+    expect((await machine.embed()).target.transport.diagnose?.()).toBeUndefined();
+  });
+
   test("a client that dials again learns that the instance's thread is frozen", async () => {
     const machine = new FakeMachine();
     const { transport } = (await machine.embed()).target;
@@ -333,6 +381,7 @@ describe('status', () => {
 
   test.each([
     [READY, 250],
+    [{ ...READY, ...joining }, 250],
     [undefined, 10_000],
   ])('init() waits up to 10 s until the own instance has found the cluster (%#)', async (found, ms) => {
     const machine = new FakeMachine();

@@ -118,3 +118,65 @@ test("stopping a process's attempts to host the embedded node waits for a start 
   await election.findOrHost(absent());
   expect(election.server).toBeUndefined();
 });
+
+test.each(['another process has just started one', 'it has just been stopped'])(
+  'the winner starts no node if %s',
+  async (why) => {
+    const election = electionWith(async () => 'server');
+    const probe = absent()
+      .mockResolvedValueOnce(false)
+      .mockImplementationOnce(async () => {
+        if (why.startsWith('another')) return true;
+        await election.stop();
+        return false;
+      });
+    await election.findOrHost(probe);
+    expect([election.server, fs.readdirSync(dataDir)]).toEqual([undefined, []]);
+  },
+);
+
+/** Runs an election whose probes find no node at these times, and one afterwards. Returns the server that it started. */
+async function attemptsAt(election: HostElection<string>, timesMs: number[], onProbe = () => {}) {
+  await election.findOrHost(async () => {
+    const [atMs] = timesMs.splice(0, 1);
+    nowMs = atMs ?? nowMs;
+    onProbe();
+    return atMs === undefined;
+  });
+  return election.server;
+}
+
+test.each([
+  ['ESRCH', 'server'],
+  ['EPERM', undefined],
+])('only the marker of a dead process is removed at once (%s)', async (code, server) => {
+  writeFileSync(marker, '4321');
+  vi.spyOn(process, 'kill').mockImplementation(() => {
+    throw Object.assign(new Error(code), { code });
+  });
+  expect(
+    await attemptsAt(
+      electionWith(async () => 'server'),
+      [0, 0, 0],
+    ),
+  ).toBe(server);
+});
+
+test('each start by another process gets its own timeout', async () => {
+  const election = electionWith(async () => 'server');
+  await attemptsAt(election, [0], () => writeFileSync(marker, String(process.ppid)));
+  await attemptsAt(election, [10_000]);
+  expect(existsSync(marker)).toBe(true);
+  await attemptsAt(election, [20_000, 30_000], () => {
+    if (nowMs === 30_000 && existsSync(marker)) writeFileSync(marker, String(process.pid));
+  });
+  expect(existsSync(marker)).toBe(true);
+});
+
+test('a node that fails right after its start is not restarted within a second', async () => {
+  const election = electionWith(async () => 'server');
+  await election.findOrHost(absent());
+  election.resign();
+  expect(await attemptsAt(election, [999, 999])).toBeUndefined();
+  expect(await attemptsAt(election, [1000, 1000])).toBe('server');
+});

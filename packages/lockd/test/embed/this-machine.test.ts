@@ -1,11 +1,12 @@
 import { once } from 'node:events';
-import { mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import fs, { mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
+import os from 'node:os';
 import { join } from 'node:path';
 import type { Connection, LockClient, NodeStatus } from '@lockd/client';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ensureIdentity, readIdentity } from '../../src/embed/app-thread/directory.ts';
+import { defaultDataDir, ensureIdentity, readIdentity } from '../../src/embed/app-thread/directory.ts';
 import { refuseOrchestrator, warnOfOtherApplication } from '../../src/embed/app-thread/one-machine/local-checks.ts';
 import { ThisMachine } from '../../src/embed/app-thread/one-machine/this-machine.ts';
 import { parseOptions } from '../../src/embed/app-thread/options.ts';
@@ -15,7 +16,7 @@ import { logDirectory } from '../../src/storage/data-directory.ts';
 import { NodeStartError } from '../../src/storage/node-error.ts';
 import { NodeConnection } from '../../src/support/node-connection.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { including, processWarnings, temporaryDirectory } from './helpers.ts';
+import { including, processWarnings, replaceBuiltin, temporaryDirectory } from './helpers.ts';
 
 /** A real data directory and port, with a fake node. */
 async function machine() {
@@ -118,6 +119,24 @@ describe('starting', () => {
     },
   );
 
+  test('a node that does not know its cluster ID yet leaves the recorded one alone', async () => {
+    const { start, listen, askNode, statusWith, dataDir, identity, calls } = await machine();
+    await listen();
+    askNode.mockResolvedValue({ isReachable: true, status: statusWith({ clusterId: null }) } as never);
+    await start();
+    expect([readIdentity(dataDir), calls]).toEqual([identity, []]);
+  });
+
+  test('a late dial does not restart a stopped node', async () => {
+    const { start, clock, calls, dial } = await machine();
+    const instance = await start();
+    await instance.stop();
+    clock.advance(1000);
+    dial(instance).close();
+    await until('the close', () => calls.includes('the connection was closed'));
+    expect(calls).toEqual(['start', 'trim', 'stop', 'the connection was closed']);
+  });
+
   test('a standalone node on the port is a conflict', async () => {
     const { start, listen, askNode, statusWith, startNode } = await machine();
     await listen();
@@ -196,6 +215,7 @@ describe('status', () => {
     [{ isReachable: true }, { clusterId: 'other' }, /another cluster ID/],
     [{ isReachable: true }, refusal('disk-full'), /^refused$/],
     [{ isReachable: true }, {}, /^late/],
+    [{ isReachable: true }, { clusterId: null }, /^late/],
   ])('comes from the node directly if the client gets no answer (%j, %j)', async (answer, node, reason) => {
     const { start, statusWith, clock, askNode } = await machine();
     const instance = await start();
@@ -231,6 +251,12 @@ describe('mistakes', () => {
     [['ECS_CONTAINER_METADATA_URI_V4'], true],
     [['RENDER', 'KUBERNETES_SERVICE_HOST'], true],
     [['FLY_MACHINE_ID'], false],
+    [['RAILWAY_REPLICA_ID'], false],
+    [['VERCEL_REGION'], false],
+    [['AWS_LAMBDA_FUNCTION_NAME'], false],
+    [['WEBSITE_INSTANCE_ID'], false],
+    [['CONTAINER_APP_REPLICA_NAME'], false],
+    [['CLOUD_RUN_JOB'], false],
     [['container'], false],
   ])('a platform with %j causes a warning (needs `dataDir`: %s)', async (variables, isRefused) => {
     const { start, warnings, dataDir } = await machine();
@@ -254,3 +280,31 @@ describe('mistakes', () => {
     expect(warnings).toEqual([expect.stringMatching(/^"blog" .* with "shop"/)]);
   });
 });
+
+test('a process that loses the race for a new directory takes the identity of the winner', () => {
+  const dataDir = temporaryDirectory();
+  replaceBuiltin(fs, 'fsyncSync', () => {
+    for (const name of ['token', 'cluster-id']) writeFileSync(join(dataDir, name), 'theirs');
+  });
+  expect(ensureIdentity(dataDir)).toEqual({ token: 'theirs', clusterId: 'theirs' });
+  expect(fs.readdirSync(dataDir)).toEqual(['cluster-id', 'token']);
+});
+
+test.each([
+  ['linux', '.local/state'],
+  ['darwin', 'Library/Application Support'],
+  ['win32', 'AppData/Local'],
+] as const)(
+  'the default directory on %s is in ~/%s, and never depends on the working directory',
+  (platform, folder) => {
+    vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+    replaceBuiltin(os, 'userInfo', () => ({ homedir: '/account' }));
+    vi.stubEnv('XDG_STATE_HOME', 'relative');
+    const directories = ['/given', 'relative'].map((home) => {
+      vi.stubEnv('HOME', home);
+      return defaultDataDir({ type: 'this-machine' }, 1);
+    });
+    vi.restoreAllMocks();
+    expect(directories).toEqual(['/given', '/account'].map((home) => join(home, folder, 'lockd/this-machine-1')));
+  },
+);

@@ -118,6 +118,16 @@ describe('the state of an instance without a leader', () => {
     ],
     ['a connection timeout', '-', probeOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
     ['an empty discovery result', '-', probeOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
+    ['a lost quorum after leaving', '-', probeOf('- x'), { phase: 'left' as const }, 'no-quorum', /--replaces x$/],
+    [
+      'a lost quorum beside local faults',
+      '-',
+      probeOf('- x', failing(false)),
+      { diskShortage: '1 MiB', storeFailure: 'EIO', portProblem: 'closed' },
+      'no-quorum',
+      /no leader; a:1 \(why\)/,
+    ],
+    ['a silent leader', '-', probeOf('- x*'), { askFailure: ' at b' }, 'pending', /does not respond at b$/],
     ['a lost quorum', '-', probeOf('- x'), {}, 'no-quorum', /dns:shop --replaces x$/],
     [
       'a restart while another machine does not respond',
@@ -164,6 +174,9 @@ describe('the state of an instance without a leader', () => {
 test.each<[Partial<Situation>, string, RegExp]>([
   [{ joinStatus: 'caught-up' }, 'ready', /^$/],
   [{ joinStatus: 'full' }, 'ready', /^$/],
+  [{ joinStatus: 'caught-up', phase: 'stopped' }, 'pending', /shutting down/],
+  [{ joinStatus: 'unsupported-level' }, 'pending', /Deploy a later version/],
+  [{ joinStatus: 'member', nodeProblem: 'behind' }, 'pending', /joining the cluster \(behind\)/],
   [{ joinStatus: 'caught-up', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
   [{ joinStatus: 'removed', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
   [{ joinStatus: 'waiting', portProblem: 'no response' }, 'pending', /peer port at a:101 \(no response\)/],

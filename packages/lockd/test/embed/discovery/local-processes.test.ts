@@ -42,6 +42,13 @@ describe('the instance of several local processes', () => {
     expect(controller.isLeaving).toBe(true);
   });
 
+  test('an embedded instance stays for its host when its only guest leaves, and forgets a guest whose directory changes', () => {
+    const { controller, processes, register } = setUp();
+    expect([register(guest, true)['phase'], controller.isLeaving]).toEqual(['staying', false]);
+    register(guest, true, 'other');
+    expect(processes.count).toBe(1);
+  });
+
   test('an embedded instance refuses to register a process that has a different data directory', () => {
     const { processes, register } = setUp();
     expect(register(guest, false, 'other')).toMatchObject({ ok: false });

@@ -5,7 +5,7 @@ import type { FrameSocket } from '../../../src/support/frame-socket.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 function fixture() {
-  const clock = new FakeClock();
+  const clock = new FakeClock(1000);
   const sockets: (EventEmitter & { terminate: () => void })[] = [];
   const checks = new PeerPortChecks(clock, () => {
     sockets.push(Object.assign(new EventEmitter(), { terminate: vi.fn<() => void>() }));
@@ -19,10 +19,12 @@ test("the leader treats a joining instance's peer port as reachable after one su
   expect([checks.check('a:1'), checks.check('a:1')]).toEqual([{ isReached: false }, { isReached: false }]);
   sockets[0]?.emit('open');
   sockets[0]?.emit('close');
+  clock.advance(500);
+  expect(clock.timers.size).toBe(0);
   expect(checks.check('a:1')).toEqual({ isReached: true });
   expect(sockets).toHaveLength(1);
   expect(sockets[0]?.terminate).toHaveBeenCalled();
-  clock.advance(2000);
+  clock.advance(1500);
   expect(checks.check('a:1')).toEqual({ isReached: false });
 });
 
@@ -71,4 +73,12 @@ test('the leader keeps the peer port checks of at most 256 joining instances', (
     sockets.at(-1)?.emit('open');
   }
   expect(sockets).toHaveLength(256);
+});
+
+test('a peer port is not reachable if its connection closes before it opens, or if it cannot be dialed', () => {
+  const { clock, sockets, checks } = fixture();
+  const both = [checks, new PeerPortChecks(clock, () => expect.unreachable('invalid address'))];
+  for (const each of both) each.check('a:1');
+  sockets[0]?.emit('close');
+  expect(both.map((each) => each.check('a:1').portProblem).join()).toMatch(/was closed.*invalid address/);
 });

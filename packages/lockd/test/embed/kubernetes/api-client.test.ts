@@ -101,6 +101,8 @@ describe.skipIf(!canSign)('ApiClient', () => {
   it.each<[string, Reply]>([
     ['is not a list', (response) => response.end('{}')],
     ['is cut off', (response) => response.write(listText([]).slice(0, -3), () => response.destroy())],
+    ['has no items', (response) => response.end(listText([]).replace('items', 'other'))],
+    ['lists something else', (response) => response.end(listText([]).replace('PodList', 'NodeList'))],
     ['has an unreadable pod', page([{}])],
     ['is a redirect', failure(302, { location: '/' })],
   ])('the Kubernetes client rejects an invalid pod list response (one that %s)', async (_, reply) => {
@@ -222,10 +224,77 @@ describe.skipIf(!canSign)('ApiClient', () => {
         object('sidecar', init('Always')),
         object('one-of-two', containers(waiting, running)),
         object('crash-loop', containers({ ...waiting, lastState: { terminated: {} } })),
+        object('running', { status: { phase: 'Running' } }),
+        object('exited', containers({ state: { terminated: {} } })),
+        object('created', containers({ ...waiting, containerID: 'id' })),
         object('rebooted', containers({ ...waiting, restartCount: 1 })),
       ]),
     );
     const started = (await api.list({})).filter(({ hasStarted }) => hasStarted);
-    expect(names(started)).toEqual(['sidecar', 'one-of-two', 'crash-loop', 'rebooted']);
+    expect(names(started)).toEqual(['sidecar', 'one-of-two', 'crash-loop', 'running', 'exited', 'created', 'rebooted']);
+  });
+
+  it("the Kubernetes client reads a pod's fields, and does not count a pod on a silent machine as ended", async () => {
+    const metadata = {
+      name: 'a',
+      uid: 'u',
+      labels: { app: 'shop' },
+      creationTimestamp: '2026-01-01T00:00:00Z',
+      deletionTimestamp: null,
+    };
+    const { api, requests } = await serve(
+      page([
+        { metadata, spec: { nodeName: 'n', terminationGracePeriodSeconds: 0 }, status: { podIP: '192.0.2.1' } },
+        ...['Unknown', 'Succeeded', 'Failed'].map((phase) => object(phase, { status: { phase, podIP: '' } })),
+      ]),
+    );
+    expect(await api.list({})).toMatchObject([
+      {
+        ip: '192.0.2.1',
+        node: 'n',
+        labels: metadata.labels,
+        createdMs: Date.UTC(2026, 0),
+        isTerminating: false,
+        gracePeriodSeconds: 0,
+      },
+      { hasEnded: false, ip: undefined, gracePeriodSeconds: 30 },
+      { hasEnded: true },
+      { hasEnded: true },
+    ]);
+    expect(requests[0]?.query['fieldSelector']).toBe('status.phase!=Succeeded,status.phase!=Failed');
+  });
+
+  it('the Kubernetes client doubles its delay after each failure until a success, and caps Retry-After', async () => {
+    const { api, clock, requests } = await serve(
+      failure(500),
+      failure(429, { 'retry-after': '3600' }),
+      failure(500),
+      page([]),
+      failure(500),
+      page([]),
+    );
+    const list = () => api.list({}).catch(() => {});
+    for (const delayMs of [125, 60_000, 500, 125]) {
+      await list();
+      requests.length = 0;
+      clock.advance(delayMs - 1);
+      await list();
+      expect(requests).toHaveLength(0);
+      clock.advance(1);
+      await list();
+      expect(requests).toHaveLength(1);
+    }
+    expect(clock.timers.size).toBe(0);
+  });
+
+  it('a forbidden watch names the missing role, and an aborted one ends without an error', async () => {
+    const { api, clock } = await serve(page([]), failure(403), page([]));
+    const watching = new AbortController();
+    await expect(api.watch('a', () => {}, watching.signal)).rejects.toMatchObject({
+      name: 'ConfigurationError',
+      message: expect.stringContaining('--serviceaccount=shop:web'),
+    });
+    clock.advance(5000);
+    await api.watch('a', () => watching.abort(), watching.signal);
   });
 });

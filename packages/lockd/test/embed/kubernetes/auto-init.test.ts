@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { familyOf, type InitRequest, initCluster } from '../../../src/embed/discovery/init.ts';
 import type { Report } from '../../../src/embed/discovery/protocol.ts';
-import { watchOwnPod } from '../../../src/embed/kubernetes/own-pod.ts';
+import { findOwnPod, watchOwnPod } from '../../../src/embed/kubernetes/own-pod.ts';
 import type { Pod, PodApi } from '../../../src/embed/kubernetes/pod.ts';
 import { describeObstacles } from '../../../src/embed/worker-thread/pod/auto-init.ts';
 import type { Plan } from '../../../src/embed/worker-thread/pod/conditions.ts';
@@ -289,4 +289,68 @@ it('the automatic replacement of a lost cluster continues if the only surviving 
   world.remove('b');
   await world.pass(57_000);
   expect(world.bootstrap).toMatchObject({ client: clientOf('a'), args: { above: 200, origin: { recoveredIndex: 0 } } });
+});
+
+it.each<[Partial<Pod>, string]>([
+  [{ uid: 'other' }, 'no longer lists'],
+  [{ hasEnded: true }, 'no longer lists'],
+  [{ labels: { app: 'blog' } }, 'its labels: app=blog'],
+  [{ labels: {} }, 'its labels: none'],
+  [{ hasStarted: false }, 'as started yet'],
+  [{ ip: undefined }, 'as started yet'],
+])('an instance does not start in a pod that the others would overlook (%o)', async (more, message) => {
+  const world = new World();
+  world.add(report('a'), more);
+  await expect(findOwnPod({ list: world.list, watch: async () => {} }, SELF)).rejects.toThrow(message);
+});
+
+it('the watch of a pod backs off up to 8 s until one has lasted, and its end by stop() is no deletion', async () => {
+  const [world, stopping] = [new World(), new AbortController()];
+  const delays: number[] = [];
+  const reasons: unknown[] = [];
+  const watch: PodApi['watch'] = async (_, onPod) => {
+    if (delays.length < 6) return;
+    if (delays.length === 7) stopping.abort();
+    onPod(pod('a', { hasEnded: true }), false);
+    await new Promise<void>((end) => world.clock.after(5000, end));
+  };
+  const isDeleted = watchOwnPod(
+    {
+      api: { watch, list: world.list },
+      self: SELF,
+      clock: world.clock,
+      random: (boundMs) => delays.push(boundMs),
+      onProblem() {},
+      onRead: (reason) => reasons.push(reason),
+    },
+    stopping.signal,
+  );
+  await world.pass(13_000);
+  expect(delays).toEqual([500, 1000, 2000, 4000, 8000, 8000, 500]);
+  expect([await isDeleted, reasons]).toEqual([false, ['its pod is being deleted']]);
+});
+
+it('pods stop no node if one of them finds a leader just as its reservation is confirmed', async () => {
+  const world = new World(voter('a', 5000));
+  let reservations = 0;
+  world.onRequest = (op) =>
+    op === 'reserve' && ++reservations === 2 ? { ok: true, ...voter('a', 0, { leader: clientOf('x') }) } : undefined;
+  await world.start(REPLACEMENT).pass(250);
+  expect([world.outcome, world.clientsOf('quarantine')]).toEqual(['the cluster has a leader', []]);
+});
+
+it('a pod creates no cluster if its own reservation ends during the last step', async () => {
+  const world = await new World(report('a')).start(CREATION).pass(3000);
+  world.add(report('b', { index: 1 }));
+  world.onRequest = (op) => void (op === 'quarantine' && world.sockets.get(clientOf('a'))?.emit('close'));
+  await world.pass(PAUSE_MS);
+  expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining('reservation has ended'), undefined]);
+});
+
+it('a pod that has not started does not delay a new cluster, and connections to other pods are closed', async () => {
+  const world = new World(report('a'));
+  world.pods.set('b', pod('b', { hasStarted: false, ip: undefined }));
+  world.add(report('x'), { labels: {} });
+  expect((await world.start(CREATION).pass(PAUSE_MS)).outcome).toBe('done');
+  expect(world.closed).toContain(clientOf('x'));
 });

@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Origin } from '../../../src/embed/discovery/protocol.ts';
+import type { Origin, Report } from '../../../src/embed/discovery/protocol.ts';
 import type { Pod, PodApi, PodListener } from '../../../src/embed/kubernetes/pod.ts';
+import { Controller } from '../../../src/embed/worker-thread/member/controller.ts';
 import { declareInstanceMetrics } from '../../../src/embed/worker-thread/member/instance-metrics.ts';
 import { openPodController } from '../../../src/embed/worker-thread/pod/pod-platform.ts';
 import { MetricsRegistry } from '../../../src/metrics/registry.ts';
@@ -226,13 +227,34 @@ describe('the turn to create a cluster', () => {
     expect(controller.report().reason).toContain('cluster old has no leader: unless it elects one soon');
   });
 
-  it('ends when the instance stops', async () => {
+  it('ends when the instance stops, which does not count as a deletion', async () => {
     const world = new World(report('a'));
-    const { controller } = await startInstance(world);
+    const { controller, printed } = await startInstance(world);
     await world.pass(3000);
     await controller.stop();
     await world.pass(15_000);
-    expect([world.bootstrap, world.clock.timers.size]).toEqual([undefined, 0]);
+    expect([world.bootstrap, world.clock.timers.size, printed]).toEqual([undefined, 0, []]);
+  });
+
+  it('reserves nothing if the instance stops while its attempt lists the pods', async () => {
+    const world = new World(report('a'));
+    const { controller } = await startInstance(world);
+    world.onList = () => void (controller.report().pod?.isInitializing && controller.stop());
+    await world.pass(3000);
+    expect(world.clientsOf('reserve')).toEqual([]);
+  });
+
+  it('names a pod that starts during the attempt and does not respond', async () => {
+    const world = new World(report('a'));
+    const { controller } = await startInstance(world);
+    await world.pass(3000);
+    world.pods.set('b', pod('b'));
+    await world.pass(6000);
+    expect(controller.report().pod?.finding).toEqual({
+      type: 'initializing',
+      reason: including('b does not respond'),
+      blockers: expect.any(String),
+    });
   });
 
   it('is taken again after an interruption, with the missing voters that the stopped nodes no longer report', async () => {
@@ -359,6 +381,7 @@ it.each<[Partial<Origin>, string]>([
 it.each([
   ['runs version 0.4', { reason: 'theirs' }, {}, 'oldest reports: theirs'],
   ['has not checked yet', { reason: 'theirs', isAddressProven: true }, {}, 'of the second'],
+  ['runs version 0.4 in another pod', { reason: 'theirs' }, { uid: 'other' }, 'of the second'],
   ['is leaving', { isLeaving: true }, { finding: { type: 'blocked', reason: 'theirs' } }, 'of the second'],
   ['has lost its address', {}, { uid: 'other', finding: { type: 'blocked', reason: 'theirs' } }, 'of the second'],
 ] as const)('whose finding a pod in a large fleet adopts if the oldest %s', async (_, more, ofPod, reason) => {
@@ -370,4 +393,161 @@ it.each([
   const { controller } = await startInstance(world);
   await world.pass(13_000);
   expect(controller.report().reason).toBe(reason);
+});
+
+describe('the platform of a scripted instance', () => {
+  const LED = voter('a', 0, { leader: clientOf('a') });
+
+  /** Runs only the platform of pod `a`. `become` changes the instance's report, and announces it as a controller does. */
+  async function startPlatform(world: World) {
+    const open = vi.spyOn(Controller, 'open').mockResolvedValue({ run() {}, stop() {} } as never);
+    const { printed } = await startInstance(world);
+    const { platform = expect.unreachable(), discover } = open.mock.lastCall?.[0] ?? expect.unreachable();
+    const own = () => world.reports.get(clientOf('a')) as Report;
+    platform.start({ report: own, updateLeaving() {}, async retire() {} });
+    await world.pass(0);
+    const become = (next: Report, forMs: number) => {
+      world.reports.set(clientOf('a'), next);
+      platform.follow(next.leader === null ? undefined : next.cluster?.id);
+      return world.pass(forMs);
+    };
+    return { printed, discover, become, amended: () => platform.amend(own()) };
+  }
+
+  it('rests without a timer while there is a leader, and resumes each time that it is lost', async () => {
+    const world = new World(LED);
+    world.pods.set('b', pod('b'));
+    const { become, amended } = await startPlatform(world);
+    for (let outage = 0; outage < 2; outage++) {
+      await become(LED, 1000);
+      expect(world.clock.timers.size).toBe(0);
+      await become(voter('a', 0), 250);
+      expect(amended().pod?.finding).toBeUndefined();
+      await become(voter('a', 60_000), 250);
+      expect(amended().pod?.finding?.type).toBe('blocked');
+    }
+  });
+
+  it('warns if the cluster is replaced while it rests, and then rests again', async () => {
+    const world = new World(LED);
+    const { become, printed } = await startPlatform(world);
+    const origin: Origin = { kind: 'replaced', atMs: 0, recoveredIndex: 0, missingVoters: [] };
+    await become({ ...LED, cluster: { ...OLD, id: 'new', origin } }, 0);
+    expect([printed, world.clock.timers.size]).toEqual([[including('No log survived')], 0]);
+  });
+
+  it('waits for the older pod again in a second outage', async () => {
+    const world = new World(report('older'));
+    world.add(voter('a', 60_000), { createdMs: 1 });
+    const { become } = await startPlatform(world);
+    await world.pass(4000);
+    await become(LED, 3000);
+    await become(voter('a', 60_000), 4000);
+    expect(world.clientsOf('reserve')).toEqual([]);
+    await world.pass(3000);
+    expect(world.clientsOf('reserve')).toHaveLength(2);
+  });
+
+  it('forgets the pods outside the selector once there is a leader', async () => {
+    const world = new World(report('a'));
+    world.add(voter('x', 0), { labels: {} });
+    const { become, discover } = await startPlatform(world);
+    await world.pass(1000);
+    expect(await discover()).toContain(clientOf('x'));
+    await become(LED, 250);
+    expect(await discover()).toEqual([clientOf('a')]);
+  });
+
+  it('in a large fleet, drops the attempt of a silent oldest pod, and asks that pod first in the next outage', async () => {
+    const oldest = report('oldest', {}, { finding: { type: 'initializing', reason: 'of the oldest' } });
+    const world = new World(oldest, report('second', {}, { finding: { type: 'blocked', reason: 'of the second' } }));
+    for (const name of 'abcdefghi') world.add(voter(name, 60_000), { createdMs: 1 });
+    const { become, discover, amended } = await startPlatform(world);
+    const reasonAfter = (ms: number) => become(voter('a', 60_000), ms).then(() => amended().reason);
+    await discover();
+    expect(await reasonAfter(1000)).toBe('of the oldest');
+    world.reports.delete(oldest.client);
+    expect([await reasonAfter(5000), await reasonAfter(5000)]).toEqual([
+      including('waiting for oldest'),
+      'of the second',
+    ]);
+    world.add(oldest);
+    await become(LED, 5000);
+    expect(await reasonAfter(250)).toBe('of the oldest');
+  });
+
+  it.each([
+    [false, 'blocked'],
+    [true, 'initializing'],
+  ])(
+    'beside a pod that refuses connections (another is initializing: %s), its finding is "%s"',
+    async (isInitializing, type) => {
+      const world = new World(report('a'), report('c', {}, { isInitializing }));
+      world.pods.set('b', pod('b'));
+      const { amended } = await startPlatform(world);
+      await world.pass(1000);
+      expect(amended().pod?.finding?.type).toBe(type);
+    },
+  );
+
+  it('finds no fault if another pod has a leader', async () => {
+    const world = new World(report('a'), voter('b', 0, { leader: clientOf('b') }));
+    const { amended } = await startPlatform(world);
+    await world.pass(2000);
+    expect(amended().pod?.finding).toBeUndefined();
+  });
+
+  it.each([
+    ['has a leader', LED, 30_000],
+    ['is a member without a leader', voter('a', 0), 2000],
+    ['is a client that has had no leader for 3 s', voter('a', 3000, { name: null }), 2000],
+    ['has no cluster', report('a'), 2000],
+  ])('lists the pods again, and reports a failure while it lasts, if the instance %s', async (_, own, intervalMs) => {
+    const world = new World(own);
+    const { discover } = await startPlatform(world);
+    const discoverAfter = async (ms: number) => {
+      world.clock.freeze(ms);
+      await Promise.allSettled([discover(), world.pass(0)]);
+      return discover().catch(String);
+    };
+    await discover();
+    world.onList = () => expect.unreachable('no API');
+    expect([await discoverAfter(intervalMs - 1), await discoverAfter(1)]).toEqual([[own.client], including('no API')]);
+    world.onList = () => {};
+    expect(await discoverAfter(intervalMs)).toEqual([own.client]);
+  });
+
+  it('checks every second as the oldest pod, and reports a failing API although nothing else blocks it', async () => {
+    const world = new World(voter('a', 6000), voter('b', 6000));
+    const { amended } = await startPlatform(world);
+    await world.pass(1000);
+    expect((await world.rates(4)).queries).toBe(2);
+    world.onList = () => expect.unreachable('no API');
+    await world.pass(1000);
+    expect(amended().pod?.finding).toMatchObject({ type: 'failed', reason: including('no leader: the pods cannot') });
+  });
+
+  it.each([
+    ['another pod has a cluster', voter('c', 60_000), {}],
+    ['it is leaving', report('c'), { isLeaving: true }],
+  ])('does not pass as uninitialized beside a stuck terminating pod if %s', async (_, other, more) => {
+    const world = new World(report('a', { leaderlessMs: 60_000, ...more }), other);
+    world.pods.set('b', pod('b', { isTerminating: true }));
+    world.silent.add(clientOf('b'));
+    const { amended } = await startPlatform(world);
+    await world.pass(12_000);
+    expect(amended()).toMatchObject({ state: 'pending', pod: { finding: { reason: including('b ') } } });
+  });
+
+  it('records the voters that are missing when it starts its attempt, not when the outage began', async () => {
+    const world = new World(voter('a', 6000), voter('b', 6000));
+    world.summaries.set(clientOf('a'), { pauseMs: 1 });
+    await startPlatform(world);
+    await world.pass(1000);
+    world.remove('b');
+    await world.pass(9000);
+    expect(world.bootstrap?.args['origin']).toMatchObject({
+      missingVoters: [{ client: clientOf('b') }, { client: clientOf('c') }],
+    });
+  });
 });

@@ -1,8 +1,11 @@
 import { PROTOCOL_VERSION } from '@lockd/client/protocol';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { Prober } from '../../../src/embed/discovery/prober.ts';
 import { isVoter } from '../../../src/embed/discovery/protocol.ts';
 import { HAS_LEFT } from '../../../src/embed/worker-thread/member/diagnosis.ts';
-import { including } from '../helpers.ts';
+import { Member } from '../../../src/embed/worker-thread/member/member.ts';
+import { NodeService } from '../../../src/node/node-service.ts';
+import { hasEnded, including } from '../helpers.ts';
 import { clientOf } from '../kubernetes/examples.ts';
 import { Fleet, type Instance } from './fleet.ts';
 
@@ -80,7 +83,12 @@ describe('joining', () => {
     expect(b.report()).toMatchObject({ ...shared, log: { ...log, isSoleVoter: false, isServing: false } });
     expect(members).toMatchObject([{ role: 'voter' }, { role: 'learner', client: clientOf('b') }]);
     expect(a.report().warnings).toEqual([including('voter')]);
-    expect(b.controller.status()).toMatchObject({ leader: name, clusterId: idOf(a), succession: undefined });
+    expect(b.controller.status()).toMatchObject({
+      name: b.report().name,
+      leader: name,
+      clusterId: idOf(a),
+      succession: undefined,
+    });
     expect(gaugesOf(b)).toEqual([
       'state{state="ready"}',
       'has_leader',
@@ -103,6 +111,27 @@ describe('joining', () => {
     });
     for (const wrong of [{ name: '' }, { client: 'x' }, { level: -1 }, { lastIndex: '1' }])
       expect(await fleet.ask('a', 'join', { ...request, ...wrong })).toMatchObject({ reason: 'invalid' });
+  });
+
+  test("the leader learns a member's directory, log and failure domain, and that its own address works", async () => {
+    const [a] = await fleet.cluster('a');
+    const join = vi.spyOn(a.controller.service?.seats ?? expect.unreachable(), 'join');
+    const request = { name: 'x', client: clientOf('x'), level: 3, directory: 'd', lastIndex: 7, failureDomain: 'z/m' };
+    await fleet.ask('a', 'join', { clusterId: idOf(a), ...request });
+    expect(join).toHaveBeenCalledWith({ ...request, peer: 'x:7201', isUnreached: false });
+    expect(a.report().isAddressProven).toBe(true);
+    await fleet.start('b');
+    await fleet.until(() => join.mock.calls.some(([{ failureDomain }]) => failureDomain === 'b'));
+  });
+
+  test('a founder that cannot dial its own address becomes ready, and records how its cluster began', async () => {
+    const a = await fleet.start('a', {}, { client: clientOf('nat') });
+    const origin = { kind: 'created', atMs: 1, recoveredIndex: 0, missingVoters: [] };
+    const init = fleet.control('a');
+    await fleet.finish(Promise.all([init.request('reserve'), init.request('bootstrap', { origin, above: 4e15 })]));
+    init.close();
+    await fleet.ready(a);
+    expect(a.report().cluster).toMatchObject({ origin, firstIndex: expect.toSatisfy((first) => first > 4e15) });
   });
 
   test('an instance does not join while lockd init has reserved it', async () => {
@@ -160,6 +189,7 @@ describe('leaving', () => {
     const [a, b] = await fleet.cluster('a', 'b');
     await fleet.finish(a.controller.leave(10_000), 3000);
     expect(a.changes).toEqual(['create', 'remember', 'discard']);
+    expect(await hasEnded(a.controller.leave(10_000))).toBe(true);
     await fleet.time.pass(1100);
     const { term, index, name } = b.report();
     expect(a.report()).toMatchObject({
@@ -341,6 +371,30 @@ describe('copied data directories', () => {
     expect([a.changes, a.report().members.length]).toEqual([['create'], 3]);
   });
 
+  test.each([false, true])(
+    'a copy reports that it is one, even on a full disk (restarted: %s)',
+    async (isRestarted) => {
+      const [a] = await fleet.cluster('a');
+      a.kill();
+      const copy = await fleet.start('b', fleet.copy(a.volume, isRestarted ? 'clone' : 'files'));
+      vi.spyOn(copy.store, 'markCopy').mockRejectedValue(new Error('ENOSPC'));
+      vi.spyOn(copy.store, 'isCopy').mockResolvedValue(isRestarted);
+      await fleet.ready(copy);
+      expect(copy.report().log?.isCopy).toBe(true);
+    },
+  );
+
+  test('a voter waits up to 2 s for a twin that has not opened its log yet', async () => {
+    const [old] = await fleet.cluster('a');
+    const twin = { ...old.report(), client: clientOf('b'), leader: null, log: null };
+    old.kill();
+    vi.spyOn((await fleet.start('b')).controller, 'report').mockReturnValue(twin);
+    const a = await fleet.start('a', old.volume);
+    await fleet.time.pass(1900);
+    expect([a.controller.service, a.report().term]).toEqual([undefined, twin.term]);
+    await fleet.until(() => a.controller.service !== undefined, 400);
+  });
+
   test('a member gives up its data only for its own leader and cluster', async () => {
     const [a, b] = await fleet.cluster('a', 'b');
     for (const wrong of [{ leader: clientOf('x') }, { leader: undefined }, { clusterId: 'other' }])
@@ -363,4 +417,69 @@ describe('copied data directories', () => {
     expect(restored.report()).toMatchObject({ leader: null, reason: including('its only voter does not start') });
     expect([restored.changes, b.changes]).toEqual([[], ['create']]);
   });
+});
+
+describe("a member's data", () => {
+  test.each([
+    ['nothing has changed', {}, ['create', 'remember', 'discard']],
+    ['its log has grown', { lastIndex: 1e15 }, ['create']],
+    ['its node was replaced', { name: 'other' }, ['create']],
+  ])('is deleted only if the answer "removed" is still current (%s)', async (_, change, changes) => {
+    const [, b] = await fleet.cluster('a', 'b');
+    await fleet.time.pass(500);
+    const identity = vi.spyOn(Member.prototype, 'identity');
+    vi.spyOn(Prober.prototype, 'ask')
+      .mockReturnValue(new Promise(() => {}))
+      .mockImplementationOnce(async () => {
+        identity.mockReturnValueOnce({ ...identity.mock.results.at(-1)?.value, ...change });
+        return { ok: true, seat: 'removed', term: 1, index: 1, members: [] };
+      });
+    b.controller.setLeaving(true);
+    await fleet.time.pass(300);
+    expect(b.changes).toEqual(changes);
+  });
+
+  test('is replaced if it is damaged, but not again within 30 s, because the disk may be at fault', async () => {
+    const [, old] = await fleet.cluster('a', 'b');
+    old.kill();
+    const b = await fleet.start('b', old.volume);
+    vi.spyOn(b.store, 'openLog').mockImplementation(() => {
+      throw new Error('EIO');
+    });
+    await fleet.until(() => b.changes.includes('create'));
+    await fleet.time.pass(10_000);
+    expect([b.changes, b.report().reason]).toEqual([['create'], including('cannot be used: EIO')]);
+  });
+});
+
+test('an instance whose node is cut off redirects clients to the leader that still answers it', async () => {
+  const [a, old] = await fleet.cluster('a', 'b');
+  old.kill();
+  for (const host of 'ab') fleet.blockedPeerPorts.add(host);
+  const b = await fleet.start('b', old.volume);
+  await fleet.time.pass(500);
+  expect(b.report()).toMatchObject({ state: 'pending', log: { hasLeader: false }, term: a.report().term });
+  expect(await fleet.send('b', hello())).toMatchObject([['welcome', { leader: { name: a.report().name } }]]);
+});
+
+test("only a joining instance keeps a peer's connection until its slow disk has started the node", async () => {
+  await fleet.cluster('a');
+  const b = await fleet.start('b');
+  const create = b.store.create.bind(b.store);
+  b.store.create = (record) => new Promise<void>((end) => b.process.clock.after(200, end)).then(() => create(record));
+  const passOn = vi.spyOn(NodeService.prototype, 'acceptPeer');
+  const socket = {
+    readyState: 1,
+    bufferedAmount: 0,
+    on() {},
+    pause() {},
+    send() {},
+    terminate() {},
+    close: vi.fn<() => void>(),
+  };
+  b.controller.acceptPeer(socket);
+  expect(socket.close).toHaveBeenCalledOnce();
+  await fleet.time.pass(150);
+  b.controller.acceptPeer(socket);
+  await fleet.until(() => passOn.mock.calls.some(([passed]) => Object.is(passed, socket)), 200);
 });

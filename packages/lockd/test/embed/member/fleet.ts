@@ -62,7 +62,7 @@ export class Fleet {
     const changes: string[] = [];
     const errors: string[] = [];
     const store = this.#mount(volume, party.process, changes);
-    const controller = await Controller.open({
+    const environment: ControllerEnvironment = {
       client: clientOf(host),
       store,
       dial,
@@ -81,7 +81,8 @@ export class Fleet {
         pid: 1,
       },
       ...more,
-    });
+    };
+    const controller = await Controller.open(environment);
     const listening = { ...party, choose: (offered: readonly string[]) => offered[0] ?? '' };
     this.internet.listen(`${host}:7201`, { ...listening, onSocket: (socket) => controller.acceptPeer(socket) });
     this.internet.listen(`${host}:7101`, {
@@ -96,7 +97,17 @@ export class Fleet {
       this.internet.ended(party.process, 'closed');
       this.listed.delete(host);
     };
-    return { controller, volume, store, changes, errors, kill, report: () => controller.report() };
+    return {
+      controller,
+      environment,
+      volume,
+      store,
+      changes,
+      errors,
+      kill,
+      process: party.process,
+      report: () => controller.report(),
+    };
   }
 
   /** Copies a member's files. A node cannot tell a `clone` of the whole disk from the original. */

@@ -1,10 +1,11 @@
-import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, promises, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { lockDirectory } from '@lockd/raft/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemberDirectory } from '../../../src/embed/worker-thread/member/member-directory.ts';
 import { realClock } from '../../../src/support/clock.ts';
+import { replaceBuiltin } from '../helpers.ts';
 
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
 let dataDir: string;
@@ -64,4 +65,60 @@ test('the data directory lock admits only one holder, and can still be taken aft
   await unlock();
   writeFileSync(join(dataDir, 'log', 'CURRENT'), '');
   await (await lockDirectory(dataDir))();
+});
+
+test('the remains of interrupted changes never replace the member directory, or get into a new one', async () => {
+  for (const suffix of ['next', 'trash']) cpSync(store.path, `${store.path}.${suffix}`, { recursive: true });
+  expect([await store.read(), readdirSync(dataDir)]).toEqual([{ name: 'old', cluster }, ['member']]);
+  await store.markCopy();
+  renameSync(store.path, `${store.path}.next`);
+  await store.create({ name: 'new', cluster });
+  expect(await store.isCopy()).toBe(false);
+});
+
+test('a first member directory whose log was not completed is not used', async () => {
+  await store.discard();
+  await expect(store.create({ name: 'new', cluster }, () => Promise.reject(new Error('full')))).rejects.toThrow('full');
+  await store.discard();
+  expect(await store.read()).toBeUndefined();
+});
+
+test('the directory that was last set aside is kept until another one takes its place', async () => {
+  await store.create({ name: 'new', cluster });
+  await store.setAside();
+  await store.setAside();
+  renameSync(`${store.path}.previous`, store.path);
+  expect(await store.read()).toMatchObject({ name: 'new' });
+});
+
+test.each([undefined, { name: '', cluster }, { name: 'a', cluster: {} }])(
+  'the member record %j is refused',
+  async (record) => {
+    const file = join(store.path, 'member.json');
+    if (record === undefined) rmSync(file);
+    else writeFileSync(file, JSON.stringify(record));
+    await expect(store.read()).rejects.toThrow('missing or corrupt');
+  },
+);
+
+test('each record, rename and mark is synced, so that it survives a power failure', async () => {
+  const { open } = promises;
+  const synced: string[] = [];
+  replaceBuiltin(promises, 'open', async (path: string, flags: string) =>
+    Object.assign(await open(path, flags), {
+      sync: async () => void synced.push(path === dataDir ? '.' : basename(path)),
+    }),
+  );
+  await store.create({ name: 'new', cluster });
+  expect(synced.splice(0)).toEqual(['member.json.tmp', 'member.next', '.', '.']);
+  await store.markCopy();
+  await store.writeCluster(cluster);
+  await store.discard();
+  expect(synced).toEqual(['member', 'cluster.json.tmp', '.', '.']);
+  expect(readdirSync(dataDir)).toEqual(['cluster.json', 'member.previous']);
+});
+
+test('free space excludes the blocks that are reserved for root', async () => {
+  replaceBuiltin(promises, 'statfs', async () => ({ bavail: 2, bfree: 3, bsize: 512 }));
+  expect(await store.freeBytes()).toBe(1024);
 });

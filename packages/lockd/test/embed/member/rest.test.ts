@@ -1,7 +1,16 @@
 import type { ManualDriver } from '@lockd/raft/node';
 import { describe, expect, test, vi } from 'vitest';
+import { Controller } from '../../../src/embed/worker-thread/member/controller.ts';
 import { Member } from '../../../src/embed/worker-thread/member/member.ts';
+import { Pause } from '../../../src/embed/worker-thread/member/pause.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { clientOf, report } from '../kubernetes/examples.ts';
 import { Fleet } from './fleet.ts';
+
+function fakePlatform() {
+  const follow = vi.fn<(id: string | undefined) => void>();
+  return { start() {}, stop() {}, follow, isLeaving: false, amend: <T>(own: T) => own, accepts: () => true };
+}
 
 describe('the members of a healthy embedded cluster', () => {
   test('run their controllers only for the probe every ten seconds', async () => {
@@ -32,15 +41,8 @@ describe('the members of a healthy embedded cluster', () => {
 
   test('count an outage from the loss of the leader, and tell the platform, however long they had rested', async () => {
     const fleet = new Fleet();
-    const follow = vi.fn<(id: string | undefined) => void>();
-    const platform = {
-      start() {},
-      stop() {},
-      follow,
-      isLeaving: false,
-      amend: <T>(own: T) => own,
-      accepts: () => true,
-    };
+    const platform = fakePlatform();
+    const { follow } = platform;
     const [a] = await fleet.cluster('a');
     const b = await fleet.start('b', {}, { platform });
     await fleet.ready(b);
@@ -81,4 +83,99 @@ test('the only instance rests, and still adds a second one at once', async () =>
   expect(turns.mock.calls.length).toBeLessThan(10);
   const b = await fleet.start('b');
   await fleet.until(() => b.report().state === 'ready', 1000);
+});
+
+describe('a resting member reacts within 250 ms', () => {
+  async function resting() {
+    const [fleet, platform] = [new Fleet(), fakePlatform()];
+    const a = await fleet.start('a', {}, { platform });
+    await fleet.init();
+    await fleet.ready(a);
+    await fleet.time.pass(1500);
+    platform.follow.mockClear();
+    await fleet.time.pass(600);
+    expect(platform.follow).not.toHaveBeenCalled();
+    return { fleet, a, follow: platform.follow };
+  }
+
+  test('to a caller whose cluster has replaced its own', async () => {
+    const { fleet, a, follow } = await resting();
+    const old = a.report().cluster ?? expect.unreachable();
+    const cluster = { ...old, id: 'new', replaces: old.id, firstIndex: old.firstIndex + 1000 };
+    const successor = report('x', { cluster, leader: clientOf('x') });
+    for (const caller of [report('x'), { ...successor, client: 'x' }, { ...successor, id: undefined }])
+      await fleet.ask('a', 'report', { caller });
+    await fleet.time.pass(300);
+    expect(follow).not.toHaveBeenCalled();
+    await fleet.ask('a', 'report', { caller: successor });
+    await fleet.until(() => a.controller.status().role === 'quarantined', 250);
+  });
+
+  test('to a caller that runs as the same member, with a longer log', async () => {
+    const { fleet, a } = await resting();
+    const own = a.report();
+    const caller = { ...own, id: 'twin', client: clientOf('x'), log: { ...own.log, index: own.index + 1 } };
+    await fleet.ask('a', 'report', { caller });
+    await fleet.until(() => a.changes.includes('set aside'), 250);
+    expect(a.report()).toMatchObject({ leader: null, name: null, cluster: own.cluster, isRemembered: false });
+  });
+
+  test('to the end of a reservation by lockd init', async () => {
+    const { fleet, follow } = await resting();
+    const init = fleet.control('a');
+    await fleet.finish(init.request('reserve'));
+    init.close();
+    await fleet.time.pass(250);
+    expect(follow).toHaveBeenCalled();
+  });
+
+  test('to the end of a stall', async () => {
+    const { fleet, a, follow } = await resting();
+    a.process.stall(3_000_000);
+    await fleet.time.pass(3250);
+    expect(follow).toHaveBeenCalled();
+  });
+
+  test('to the failure of its node, which it starts again on the same data after 5 s', async () => {
+    const { fleet, a, follow } = await resting();
+    a.volume.member?.disk.failNext('batch');
+    await fleet.ask('a', 'join', { clusterId: a.report().cluster?.id, name: 'x', client: clientOf('x'), level: 3 });
+    await fleet.until(() => a.controller.service === undefined, 250);
+    await fleet.time.pass(4700);
+    expect([a.controller.status().role, follow.mock.lastCall]).toEqual(['damaged', [undefined]]);
+    await fleet.until(() => a.report().state === 'ready', 3000);
+    expect(a.changes).toEqual(['create']);
+  });
+
+  test('to leave() and stop()', async () => {
+    const fleet = new Fleet();
+    const run = vi.spyOn(Controller.prototype, 'run');
+    const [a, b] = await fleet.cluster('a', 'b');
+    await fleet.time.pass(2000);
+    await fleet.finish(b.controller.leave(10_000), 250);
+    await fleet.time.pass(2000);
+    await fleet.finish(Promise.all([a.controller.stop(), run.mock.results[0]?.value]), 250);
+  });
+});
+
+test.each<[string, number]>([
+  ['wait', 10_000],
+  ['wait 300 wake', 300],
+  ['wait 300 shorten', 500],
+  ['wait 300 shorten 100 shorten', 500],
+  ['wait 300 shorten 100 wake shorten', 400],
+  ['shorten wait', 250],
+  ['wake shorten wait', 20],
+  ['wake wait 20 wait', 10_020],
+  ['wait 10000 wake wait', 10_020],
+])('a rest of 10 s misses no wake-up: after "%s", it ends at %i ms', async (steps, endMs) => {
+  const clock = new FakeClock(70);
+  const pause = new Pause(clock);
+  for (const step of steps.split(' ')) {
+    if (step === 'wait') void pause.wait(10_000);
+    else if (step === 'wake' || step === 'shorten') pause[step]();
+    else clock.advance(Number(step));
+    await new Promise(setImmediate);
+  }
+  expect([...clock.timers].map(({ dueMs }) => dueMs - 70)).toEqual([endMs]);
 });

@@ -1,6 +1,6 @@
 /** A real `Controller` without data searches for a leader among scripted instances, on a fake clock. */
 import { EventEmitter } from 'node:events';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { SUBPROTOCOL_CONTROL } from '../../../src/embed/discovery/protocol.ts';
 import { Controller, type ControllerEnvironment } from '../../../src/embed/worker-thread/member/controller.ts';
 import { clientOf, OLD, report, voter, voterIn } from '../kubernetes/examples.ts';
@@ -142,4 +142,37 @@ describe('an instance among 300 without a leader', () => {
       expect(controller.report().reason).not.toContain('no cluster exists');
     }
   });
+});
+
+test('an instance asks a leader as soon as it finds one, searches when it loses it, and hangs up when it stops', async () => {
+  const world = new World(report('a'), leaderAt('b'));
+  world.onRequest = (op) => (op === 'join' ? { ok: true, seat: 'full', term: 1, index: 1, members: [] } : undefined);
+  const dial = vi.fn<World['dial']>(world.dial);
+  const { controller } = await start(world, { dial });
+  await world.pass(1500);
+  world.remove('b');
+  world.add(leaderAt('c'));
+  for (const { value: socket } of dial.mock.results) socket.emit('close');
+  for (let passedMs = 0; passedMs < 200; passedMs += 10) {
+    world.clock.advance(10);
+    await world.pass(0);
+  }
+  expect(controller.report().leader).toBe(clientOf('c'));
+  await controller.stop();
+  expect(world.closed).toContain(clientOf('c'));
+});
+
+test('an instance closes the connections of its search once it has a leader', async () => {
+  const world = new World(report('a'), leaderAt('b'), report('c'));
+  world.onRequest = (op) => (op === 'join' ? { ok: true, seat: 'full', term: 1, index: 1, members: [] } : undefined);
+  await start(world);
+  await world.pass(5000);
+  expect([...world.closed]).toEqual([clientOf('c')]);
+});
+
+test('an instance without data passes on which cluster it has seen', async () => {
+  const world = new World(report('a'), voter('b', 60_000));
+  const { controller } = await start(world);
+  await world.pass(1000);
+  expect(controller.report()).toMatchObject({ state: 'no-quorum', cluster: null, lastFound: OLD });
 });
