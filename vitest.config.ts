@@ -11,7 +11,7 @@ const isolated = [
   'bench/test/scratch.test.ts',
   'packages/client/test/{api,clock,contexts,instanceof,known-options,older-copy,web-locks}.test.ts',
   'packages/lockd/test/cli/{backup,guarded-command,reservations,why-blockers}.test.ts',
-  'packages/lockd/test/embed/{default-directory,exit-warning,options,process-state,thread/settings}.test.ts',
+  'packages/lockd/test/embed/{default-directory,exit-warning,options,thread/settings}.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
   'packages/lockd/test/testing/{scheduler-recipes,test-cluster}.test.ts',
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',

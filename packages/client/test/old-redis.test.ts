@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest';
 import { type Evaluate, OldRedis } from '../src/redis/old-redis.ts';
-import type { Port } from '../src/redis/port.ts';
 
 const KEYS = { keys: ['a'], database: 2 };
 
@@ -8,7 +7,11 @@ function answering(reply: unknown) {
   const time = { ageMs: 0 };
   const evaluate = vi.fn<Evaluate>(async () => reply);
   const port = { stopwatch: () => () => time.ageMs, within: (_ms: number, work: unknown) => work };
-  return { time, sent: () => evaluate.mock.calls.map(([, , args]) => args), old: new OldRedis(evaluate, port as Port) };
+  return {
+    time,
+    sent: () => evaluate.mock.calls.map(([, , args]) => args),
+    old: new OldRedis(evaluate, port as never),
+  };
 }
 
 test('an extend or release in Redis is valid only until the end of the lease, and is not sent after it', async () => {

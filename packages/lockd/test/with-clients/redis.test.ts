@@ -284,7 +284,7 @@ test('each command of the Redis adapter has the units and replies of Redis', asy
     ['ping hello', 'hello'],
   ] as const;
   for (const [line, reply] of dialogue) expect([line, await send(line)]).toEqual([line, reply]);
-  const sha = await commands['script']!('load', RELEASE);
+  const sha = String(await commands['script']!('load', RELEASE));
   expect([await send(`script exists ${sha} 0`), await send(`evalsha ${sha} 1 a v`)]).toEqual([[1, 0], 0]);
   expect([await send('script flush'), await send(`script exists ${sha}`)]).toEqual(['OK', [0]]);
 });
