@@ -146,3 +146,15 @@ test('acquire() with `wait: Infinity` rejects with LOCKD_CLOSED if close() is ca
   await world.advance(20_000);
   expect(waiting.error).toMatchObject({ code: 'LOCKD_CLOSED' });
 });
+
+test('each repetition of a keyed acquire asks only for the rest of its wait', async () => {
+  const { world, cluster, client } = await connected();
+  cluster.occupy('a');
+  outcome(client.keyed.acquire('a', { lease: '1m', wait: '10s' }));
+  for (let round = 0; round < 3; round++) {
+    await world.advance(2000);
+    cluster.breakConnections();
+  }
+  await world.advance(1000);
+  expect(cluster.sent('keyed-acquire').map(([, , , , waitMs]) => Math.round(waitMs / 1000))).toEqual([10, 8, 6, 4]);
+});

@@ -137,3 +137,10 @@ test.each<[string, (ProcessEvent | number)[], number]>([
 ])('for how much of the first 200 s default timeouts do not run, if %s', (_, steps, pausedMs) => {
   expect(pausedBetween(startupTimes(after(), 0), startupTimes(after(...steps), 200_000))).toBe(pausedMs);
 });
+
+test('a second leave inherits neither the wait nor the answer of a cancelled one', () => {
+  const first: ProcessEvent[] = [...LEAVE, answer('left'), { type: 'wait-ended' }];
+  expect(isReadyToExit(after(...first, ...LEAVE))).toBe(true);
+  const second = after(...first, { type: 'leave-cancelled' }, 9000, ...LEAVE);
+  expect([isReadyToExit(second), awaitsHandover(second, 9000, 5000, 13_999)]).toEqual([false, true]);
+});

@@ -308,3 +308,18 @@ test('the Redis adapter takes the calling conventions of ioredis and node-redis'
     expect(await release()).toBe(1);
   }
 });
+
+test.each([
+  ['DEL', () => redis.del('job')],
+  ['EVAL', () => redis.eval(RELEASE, 1, 'job', 'v')],
+])(
+  'a Redis adapter release (by %s) of another client’s lock is accepted while close() is under way',
+  async (_, release) => {
+    await adapterOf(other).setnx('job', 'v');
+    await redis.setnx('own', 'v');
+    const closed = Promise.all([redis.del('own'), client.close()]);
+    expect(await release()).toBe(1);
+    await closed;
+    expect(await other.list()).toEqual([]);
+  },
+);
