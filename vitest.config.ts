@@ -40,7 +40,7 @@ export default defineConfig({
     testTimeout: 120_000,
     hookTimeout: 120_000,
     // By default a machine with two cores runs one file at a time, although many tests only wait for a real cluster.
-    maxWorkers: Math.max(availableParallelism() - 1, 4),
+    maxWorkers: Math.max(availableParallelism() - 1, 3),
     // Concurrent tests of one file start processes that keep a core busy.
     maxConcurrency: availableParallelism(),
     sequence: { sequencer: LongFilesFirst },
@@ -71,6 +71,8 @@ export default defineConfig({
           include: ['{packages/*,bench,jepsen-style-tests}/test/**/*.test.ts'],
           exclude: [...configDefaults.exclude, ...isolated, slow],
           isolate: false,
+          // With its defaults, V8 spends a third of these processes' CPU time on its compiler and garbage collector.
+          execArgv: ['--no-turbo-inlining', '--min-semi-space-size=16'],
           experimental: { viteModuleRunner: false, nodeLoader: false },
           setupFiles: ['./test/setup/typescript.mjs'],
         },

@@ -15,6 +15,8 @@ const LONG: readonly string[] = [
   'packages/raft/',
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',
+  'packages/lockd/test/cluster/stored-data.test.ts',
+  'packages/lockd/test/embed/default-directory.test.ts',
   'packages/lockd/test/embed/thread/',
   'packages/lockd/test/cli/',
   'packages/lockd/test/peers/links.test.ts',
