@@ -17,6 +17,21 @@ const isolated = [
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',
 ];
 
+/** Files that `npm test` loads only with `--thorough`. Single tests get the tag `thorough` instead. */
+const thorough = [
+  'bench/test/{pipeline,scratch}.test.ts',
+  'jepsen-style-tests/test/{acceptance/access-file,check-command,leftovers,linearizability-differential,namespaces}.test.ts',
+  'jepsen-style-tests/test/sim/{programs,raft,service}.test.ts',
+  'packages/client/test/{older-copy,web-locks}.test.ts',
+  'packages/lockd/test/cli/{backup,full-node,reservations}.test.ts',
+  'packages/lockd/test/{embed/thread/not-admitted,lock-table/queue-index,with-clients/round-trips}.test.ts',
+  'packages/lockd/test/node/{disk-handover,replace,scaling}.test.ts',
+  'packages/lockd/test/testing/{coming-from,scheduler-recipes}.test.ts',
+  'packages/raft/test/{damage/full-volume,damage/power-failure,readme}.test.ts',
+  'test/{released-types,unloading-page}.test.ts',
+];
+const isQuick = process.env['QUICK_TESTS'] === '1';
+
 /** Tests that take too long for `npm test`. CI runs them afterwards, with `npm run test:slow`. */
 const slow = '{packages/*,bench,jepsen-style-tests}/test/**/*.slow.test.ts';
 
@@ -35,7 +50,8 @@ export default defineConfig({
     unstubGlobals: true,
     env: { FC_SEED: String(propertySeed()) },
     // For an expensive test in a quick file. `npm test` skips it, and CI runs it.
-    tags: [{ name: 'thorough', timeout: 240_000, ...(process.env['QUICK_TESTS'] === '1' && { skip: true }) }],
+    tags: [{ name: 'thorough', timeout: 240_000, ...(isQuick && { skip: true }) }],
+    exclude: [...configDefaults.exclude, ...(isQuick ? thorough : [])],
     // These only detect a hang. On a busy machine, a test can take ten times as long as usual.
     testTimeout: 120_000,
     hookTimeout: 120_000,
@@ -69,7 +85,7 @@ export default defineConfig({
           name: 'packages',
           globalSetup: ['./test/setup/command.mjs'],
           include: ['{packages/*,bench,jepsen-style-tests}/test/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ...isolated, slow],
+          exclude: [...isolated, slow],
           isolate: false,
           // With its defaults, V8 spends a third of these processes' CPU time on its compiler and garbage collector.
           execArgv: ['--no-turbo-inlining', '--min-semi-space-size=16'],
@@ -92,7 +108,7 @@ export default defineConfig({
           name: 'isolated',
           globalSetup: ['./test/setup/command.mjs'],
           include: isolated,
-          exclude: [...configDefaults.exclude, slow],
+          exclude: [slow],
         },
       },
       {

@@ -11,7 +11,7 @@ import { build, install } from './lib/setup.mjs';
 import { seedFromCommit } from './property-seed.mjs';
 
 const requireAll = process.env.CI_REQUIRE_ALL === '1';
-const tests = { passed: 0, failed: 0, skipped: 0, thorough: 0, files: [] };
+const tests = { passed: 0, failed: 0, skipped: 0, files: [] };
 
 // In CI the seed of the property tests comes from the commit, so the commit is enough to replay a failure.
 if (process.env.CI && !process.env.FC_SEED) {
@@ -125,10 +125,7 @@ async function vitest(name, args, options) {
     tests.files.push({ name: relative(root, file.name), seconds: (file.endTime - file.startTime) / 1000 });
     for (const test of file.assertionResults) {
       if (test.status === 'passed' || test.status === 'failed') continue;
-      if (isQuick && test.tags.includes('thorough')) {
-        tests.thorough += 1;
-        continue;
-      }
+      if (isQuick && test.tags.includes('thorough')) continue;
       tests.skipped += 1;
       print(`skipped: ${relative(root, file.name)}: ${test.fullName}\n`);
     }
@@ -151,7 +148,7 @@ function report() {
   if (slow.length > 0) lines.push('', 'slowest test files');
   for (const file of slow.slice(0, 10)) lines.push(`${`${file.seconds.toFixed(1)} s`.padStart(9)}  ${file.name}`);
   if (process.env.FC_SEED) lines.push('', `property tests: FC_SEED=${process.env.FC_SEED}`);
-  if (tests.thorough > 0) lines.push('', `npm test -- --thorough runs ${tests.thorough} more tests`);
+  if (isQuick) lines.push('', 'CI runs more: npm test -- --thorough, and npm run test:slow');
   // If a step failed but no test did, as with lint or a test file that does not load, count the step as one failed
   // test.
   if (failedStep !== undefined) {

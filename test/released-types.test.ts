@@ -30,9 +30,7 @@ const CHANGES: [string, string, ...string[]][] = [
   ['send', 'post', 'send: is no longer exported by example'],
 ];
 
-test('the comparison of declarations allows additions, and reports narrower inputs and weaker outputs', {
-  tags: 'thorough',
-}, () => {
+test('the comparison of declarations allows additions, and reports narrower inputs and weaker outputs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const before = join(folder, 'released.d.ts');

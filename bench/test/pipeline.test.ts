@@ -5,9 +5,7 @@ import { createScratch } from '../src/processes/scratch.ts';
 import { pipelineSystem } from '../src/systems/pipeline-system.ts';
 
 describe('the baseline pipeline server', () => {
-  test('the benchmark’s minimal baseline server grants a lock in FIFO order, and its processes exit when it is stopped', {
-    tags: 'thorough',
-  }, async () => {
+  test('the benchmark’s minimal baseline server grants a lock in FIFO order, and its processes exit when it is stopped', async () => {
     const scratch = createScratch(undefined, false);
     const system = await pipelineSystem.start(scratch);
     try {

@@ -29,32 +29,26 @@ function check(...files: readonly string[]): {
 }
 
 describe('--check', () => {
-  test('the Jepsen-style harness’s --check exits with 0 for a valid history, and with 1 for a history with a violation', {
-    tags: 'thorough',
-  }, () => {
+  test('the Jepsen-style harness’s --check exits with 0 for a valid history, and with 1 for a history with a violation', () => {
     expect(check(good).code).toBe(0);
     const { code, out } = check(good, bad);
     expect(code).toBe(1);
     expect(out.match(/had k at the same time/g)).toHaveLength(1);
   });
 
-  test('the Jepsen-style harness’s --check verifies every history file in a directory', { tags: 'thorough' }, () => {
+  test('the Jepsen-style harness’s --check verifies every history file in a directory', () => {
     const { code, out } = check(own('known-good'));
     expect(code).toBe(0);
     expect(out.match(/\.jsonl$/gm)?.length).toBeGreaterThan(10);
   });
 
-  test('the Jepsen-style harness’s --check exits with 2 for an empty history, instead of passing it', {
-    tags: 'thorough',
-  }, () => {
+  test('the Jepsen-style harness’s --check exits with 2 for an empty history, instead of passing it', () => {
     const { code, out } = check(file('empty.jsonl', ''));
     expect(code).toBe(2);
     expect(out).toContain('there is nothing to judge');
   });
 
-  test('the Jepsen-style harness’s --check reports the file and line that it cannot parse, and still checks the other files', {
-    tags: 'thorough',
-  }, () => {
+  test('the Jepsen-style harness’s --check reports the file and line that it cannot parse, and still checks the other files', () => {
     const cut = file('cut.jsonl', '{"client":"c1","op":"acq');
     const { code, out, err } = check(cut, join(directory, 'absent.jsonl'), bad);
     expect(code).toBe(1);
@@ -62,9 +56,7 @@ describe('--check', () => {
     expect(err).toMatch(/^could not be read: .*cut\.jsonl:1: not JSON .*\n.*no such file.*absent\.jsonl'\n$/);
   });
 
-  test('the Jepsen-style harness’s --check still exits with the right code if its standard output is closed early', {
-    tags: 'thorough',
-  }, async () => {
+  test('the Jepsen-style harness’s --check still exits with the right code if its standard output is closed early', async () => {
     const child = spawn(process.execPath, [main, '--check', good, good, bad], { stdio: ['ignore', 'pipe', 'pipe'] });
     child.stdout.once('data', () => child.stdout.destroy());
     let err = '';

@@ -34,7 +34,6 @@ function isListening(port: number): Promise<boolean> {
 
 test.skipIf(!isBuilt)(
   'the harness’s membership test removes its data directories when it is interrupted by SIGINT',
-  { tags: 'thorough' },
   async () => {
     const run = spawn(process.execPath, [built('operations/main'), 'membership'], {
       env: { ...process.env, TMPDIR: folder },
@@ -47,11 +46,11 @@ test.skipIf(!isBuilt)(
     expect(await ended).toEqual([130, null]);
     expect(readdirSync(folder)).toEqual([]);
   },
+  60_000,
 );
 
 test.skipIf(!isBuilt)(
   'a node process exits when the test harness that started it is killed',
-  { tags: 'thorough' },
   async () => {
     const [peerPort, clientPort] = (await freePorts(2, new Random(process.pid))) as [number, number];
     const peer = `127.0.0.1:${peerPort}`;
@@ -82,4 +81,5 @@ test.skipIf(!isBuilt)(
     if (hasEnded !== true) process.kill(Number(pid), 'SIGKILL');
     expect(hasEnded).toBe(true);
   },
+  60_000,
 );

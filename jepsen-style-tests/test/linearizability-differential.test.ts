@@ -1,4 +1,3 @@
-// @module-tag thorough
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkKey } from '../src/checker/linearizability.ts';

@@ -1,4 +1,3 @@
-// @module-tag thorough
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -6,9 +6,7 @@ import { Release } from '@lockd/testkit';
 import { createNode } from 'lockd';
 import { expect, onTestFinished, test } from 'vitest';
 
-test('a 0.2.0 client under access control can lock its permitted prefix, and reports denied names, an exceeded quota and a stolen lock', {
-  tags: 'thorough',
-}, async () => {
+test('a 0.2.0 client under access control can lock its permitted prefix, and reports denied names, an exceeded quota and a stolen lock', async () => {
   const release = new Release('2201029');
   const directory = mkdtempSync(join(tmpdir(), 'lockd-access-'));
   const accessFile = join(directory, 'access.json');
@@ -44,4 +42,4 @@ test('a 0.2.0 client under access control can lock its permitted prefix, and rep
   await expect(billing.acquire('billing/3')).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
   await root.acquire('billing/1', { steal: true, metadata: { reason: 'it hangs' } });
   await expect.poll(() => signal.reason as unknown, { timeout: 20_000 }).toMatchObject({ reason: 'stolen' });
-});
+}, 240_000);

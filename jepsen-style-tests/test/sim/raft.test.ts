@@ -1,4 +1,3 @@
-// @module-tag thorough
 import { expect, test } from 'vitest';
 import { simulateRaft } from '../../src/sim/raft/simulation.ts';
 import { expectFreshSeedsClean, expectSameRunTwice } from '../support/sim-claims.ts';

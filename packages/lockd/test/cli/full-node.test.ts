@@ -7,7 +7,6 @@ import { expect, test } from 'vitest';
 
 test.skipIf(process.platform !== 'linux')(
   'a node with more clients than file descriptors still answers readiness probes and CLI commands',
-  { tags: 'thorough' },
   async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-full-'));
     const [client = 0, peer = 0] = await freePorts(2);
@@ -47,4 +46,5 @@ test.skipIf(process.platform !== 'linux')(
       rmSync(dataDir, { recursive: true });
     }
   },
+  60_000,
 );

@@ -8,9 +8,7 @@ const step = fc.record({
   number: fc.nat(300),
 });
 
-test('a long wait queue reports the positions of its waiters, and grants the lock to the first connected waiter', {
-  tags: 'thorough',
-}, () => {
+test('a long wait queue reports the positions of its waiters, and grants the lock to the first connected waiter', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), (steps) => {
       const fixture = new TableFixture();

@@ -6,9 +6,7 @@ import { replaceMember } from '../../src/cli/commands/member.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { TestNodes } from '../support/nodes.ts';
 
-test('lockd member replace does not mistake the damaged node, which is still running, for its replacement', {
-  tags: 'thorough',
-}, async () => {
+test('lockd member replace does not mistake the damaged node, which is still running, for its replacement', async () => {
   const cluster = await TestNodes.start(3);
   onTestFinished(() => cluster.stop());
   const { clientUrl: endpoints } = await cluster.leader();
@@ -28,4 +26,4 @@ test('lockd member replace does not mistake the damaged node, which is still run
   rmSync(cluster.dataDirOf(name), { recursive: true, force: true });
   await cluster.startNode(name);
   expect(await replaced).toBe(0);
-});
+}, 90_000);

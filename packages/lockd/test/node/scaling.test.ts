@@ -43,9 +43,7 @@ async function operate(node: LockNode, op: string, args: Readonly<Record<string,
   return answer as AdminAnswer;
 }
 
-test('two new nodes configured for a cluster of three do not bootstrap, but wait until the existing single-node cluster adds them', {
-  tags: 'thorough',
-}, async () => {
+test('two new nodes configured for a cluster of three do not bootstrap, but wait until the existing single-node cluster adds them', async () => {
   const ports = await freePorts(3);
   const all = new Map(ports.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`]));
   const first = await start('n1', new Map([...all].slice(0, 1)));
@@ -61,9 +59,7 @@ test('two new nodes configured for a cluster of three do not bootstrap, but wait
   expect(others.map((node) => node.status().role)).toEqual(['learner', 'learner']);
 });
 
-test('after all nodes restart at new addresses, their configuration overrides the old addresses stored by `lockd member add`', {
-  tags: 'thorough',
-}, async () => {
+test('after all nodes restart at new addresses, their configuration overrides the old addresses stored by `lockd member add`', async () => {
   const ports = await freePorts(4);
   const [before, after] = [ports.slice(0, 2), ports.slice(2)].map(
     (pair) => new Map(pair.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`])),
@@ -80,9 +76,7 @@ test('after all nodes restart at new addresses, their configuration overrides th
   await until('a leader', () => nodes.some((node) => node.isServing));
 });
 
-test('two nodes that changed their addresses one after the other elect a leader without the third node', {
-  tags: 'thorough',
-}, async () => {
+test('two nodes that changed their addresses one after the other elect a leader without the third node', async () => {
   const ports = await freePorts(5);
   const list = new Map(ports.slice(0, 3).map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`]));
   for (const name of list.keys()) await start(name, list);

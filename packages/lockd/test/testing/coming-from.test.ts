@@ -1,4 +1,3 @@
-// @module-tag thorough
 import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import type { Election, HeldLock, LockClient, Semaphore } from '@lockd/client';

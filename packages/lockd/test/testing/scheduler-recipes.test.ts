@@ -56,7 +56,6 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
 
   test.each(['before', 'after'])(
     'the documented cron library recipe does not crash if its timer fires %s the client starts a graceful shutdown',
-    { tags: 'thorough' },
     async (when) => {
       await using cluster = await testCluster();
       const client = await cluster.connect();

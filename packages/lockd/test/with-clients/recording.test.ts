@@ -1,5 +1,6 @@
 /** Tests when `once` and `cronJob` record a job as completed. */
 import type { HeldLock, LockClient } from '@lockd/client';
+import { sampleSize } from '@lockd/testkit';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
@@ -47,12 +48,14 @@ const drain = (): Promise<void> => client.close({ drain: '20s' });
 const close = (): Promise<void> => client.close();
 const ignore = (): void => {};
 
-describe.each([
+const VARIANTS = [
   [true, 'once'],
   [true, 'cronJob'],
   [false, 'once'],
   [false, 'cronJob'],
-] as const)('with trackHolding: %s, %s', (trackHolding, call) => {
+] as const;
+
+describe.each(VARIANTS.slice(0, sampleSize(VARIANTS.length)))('with trackHolding: %s, %s', (trackHolding, call) => {
   /** How each job has ended: `recorded`, the reason of a `LockLost`, or another error's code. */
   let outcomes: Record<string, string>;
   let started: string[];

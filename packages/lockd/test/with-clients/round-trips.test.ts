@@ -1,4 +1,3 @@
-// @module-tag thorough
 import { describe, expect, test } from 'vitest';
 import { DistantNodes } from '../support/distant-nodes.ts';
 
