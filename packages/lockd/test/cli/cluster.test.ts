@@ -1,3 +1,4 @@
+import { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { cluster } from '../../src/cli/commands/cluster.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 
-test('lockd cluster exits if its nodes cannot be spawned', async () => {
+test('lockd cluster exits if its nodes cannot be spawned, and signals no other process', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-cluster-'));
   const { execPath } = process;
   onTestFinished(() => {
@@ -18,6 +19,8 @@ test('lockd cluster exits if its nodes cannot be spawned', async () => {
   // Keeps the command from installing signal handlers in the test's process.
   vi.spyOn(process, 'on').mockReturnThis();
   vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const kill = vi.spyOn(ChildProcess.prototype, 'kill').mockReturnValue(false);
   process.execPath = join(directory, 'gone');
   await expect(cluster(new Settings(flags, {}))).rejects.toMatchObject({ exitCode: 1 });
+  expect(kill).not.toHaveBeenCalled();
 });

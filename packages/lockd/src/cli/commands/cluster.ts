@@ -101,7 +101,7 @@ class ClusterRun {
     });
     let killsOnSignal = false;
     const onSignal = (signal: string): void => {
-      if (killsOnSignal) for (const { child } of this.#nodes) child?.kill('SIGKILL');
+      if (killsOnSignal) this.#signal('SIGKILL');
       killsOnSignal = this.#isStopping;
       this.#stop(signal);
     };
@@ -215,11 +215,14 @@ class ClusterRun {
     if (this.#isStopping) return;
     this.#isStopping = true;
     if (!this.#isJson) process.stderr.write(`\nStopping (${reason}) …\n`);
-    for (const { child } of this.#nodes) child?.kill('SIGTERM');
-    realClock.after(KILL_AFTER_MS, () => {
-      for (const { child } of this.#nodes) child?.kill('SIGKILL');
-    });
+    this.#signal('SIGTERM');
+    realClock.after(KILL_AFTER_MS, () => this.#signal('SIGKILL'));
     this.#onChange();
+  }
+
+  #signal(signal: NodeJS.Signals): void {
+    // For a child that could not be spawned, Node.js would signal an arbitrary process, or this whole process group.
+    for (const { child } of this.#nodes) if (child?.pid !== undefined) child.kill(signal);
   }
 
   /** Prints the nodes and some example commands, once a leader is serving. */
