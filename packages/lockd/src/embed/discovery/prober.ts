@@ -20,7 +20,7 @@ const STEP_MS = 1000;
 export const DISCOVERY_TIMEOUT_MS = 10_000;
 /** An unused connection stays open for this long, because each new connection costs a TLS handshake. */
 const IDLE_MS = 3000;
-/** Even an IP address can come to lead elsewhere while a connection lasts, by a new NAT rule. */
+/** Even a direct connection is dialed again after this time, because a new NAT rule may redirect its address. */
 const MAX_KEPT_MS = 120_000;
 const IP_URL = /\/\/(?:\[|[\d.]+:)/;
 const MAX_CALLERS = 8;
@@ -62,7 +62,7 @@ interface Answer {
   readonly commit: Commit | undefined;
 }
 
-interface Line {
+interface PooledConnection {
   readonly connection: ControlConnection;
   readonly openedMs: number;
   usedMs: number;
@@ -82,7 +82,7 @@ export interface ProberDependencies extends Dialer {
 /** Queries the other instances for their status reports, and keeps this instance's control connections to them. */
 export class Prober {
   readonly #dependencies: ProberDependencies;
-  readonly #connections = new Map<string, Line>();
+  readonly #connections = new Map<string, PooledConnection>();
   /** Reports that other instances have sent since the last probe, by their IDs. */
   readonly #callers = new Map<string, Report>();
   #found: readonly string[] = [];
@@ -142,8 +142,8 @@ export class Prober {
 
   async #query(client: string, caller: Report, readsCommit: boolean): Promise<Answer | Unreachable> {
     const { clock, accepts } = this.#dependencies;
-    const line = this.#lineTo(client);
-    const { connection } = line;
+    const pooled = this.#connectionTo(client);
+    const { connection } = pooled;
     const asked = Promise.all([connection.report({ caller }), readsCommit ? connection.commit() : undefined]);
     const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as RequestFailure);
     if (answer === undefined) return { client, reason: 'no response', isRefused: false };
@@ -151,7 +151,7 @@ export class Prober {
     const [report, commit] = answer;
     if (accepts?.(report) === false)
       return { client, reason: 'another application has this address', isRefused: false };
-    line.isDirect = report.client === client && IP_URL.test(client);
+    pooled.isDirect = report.client === client && IP_URL.test(client);
     return { client, report, commit };
   }
 
@@ -163,20 +163,20 @@ export class Prober {
   /** Sends a request to one instance. Resolves to an `unreachable` refusal if it fails or takes more than a second. */
   async ask(client: string, op: ControlOperation, args: object): Promise<AdminAnswer> {
     const unreachable = (message: string): AdminAnswer => ({ ok: false, reason: 'unreachable', message });
-    const asked = this.#lineTo(client).connection.request(op, args);
+    const asked = this.#connectionTo(client).connection.request(op, args);
     const answer = asked.catch((error: unknown) => unreachable((error as RequestFailure).message));
     return (await within(this.#dependencies.clock, STEP_MS, answer)) ?? unreachable('no response');
   }
 
-  #lineTo(client: string): Line {
+  #connectionTo(client: string): PooledConnection {
     const { clock, onLost } = this.#dependencies;
     const usedMs = clock.nowMs();
     const kept = this.#connections.get(client);
     if (kept?.connection.isClosed === false) return Object.assign(kept, { usedMs });
     const connection = new ControlConnection(client, this.#dependencies, () => onLost(client));
-    const line = { connection, openedMs: usedMs, usedMs, isDirect: false };
-    this.#connections.set(client, line);
-    return line;
+    const pooled = { connection, openedMs: usedMs, usedMs, isDirect: false };
+    this.#connections.set(client, pooled);
+    return pooled;
   }
 
   /**
