@@ -69,7 +69,7 @@ export interface Platform {
   start(instance: Pick<Controller, 'report' | 'updateLeaving' | 'retire'>): void;
   stop(): void;
   /** Called after each iteration of the controller, with the ID of the instance's cluster if that has a leader. */
-  follow(ledClusterId: string | undefined): void;
+  follow?(ledClusterId: string | undefined): void;
   /** Whether the instance must leave, even if its processes stay. The platform calls `updateLeaving` after a change. */
   readonly isLeaving: boolean;
   /** Returns the instance's status report with the platform's state, reason and warnings added. */
@@ -208,7 +208,7 @@ export class Controller {
     await within(this.#clock, TIMING.startupProbeMs, this.#probe('search'));
     while (this.#state.phase !== 'stopped') {
       const delayMs = await this.#round();
-      this.#environment.platform?.follow(this.#ledClusterId());
+      this.#environment.platform?.follow?.(this.#ledClusterId());
       await this.#pause.wait(delayMs);
     }
   }
