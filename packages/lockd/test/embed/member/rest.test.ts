@@ -179,3 +179,14 @@ test.each<[string, number]>([
   }
   expect([...clock.timers].map(({ dueMs }) => dueMs - 70)).toEqual([endMs]);
 });
+
+test('rechecks of a missing member do not postpone the search for other clusters', async () => {
+  const fleet = new Fleet();
+  const [, b] = await fleet.cluster('a', 'b');
+  b.kill();
+  await fleet.time.pass(4000);
+  fleet.listed.add('rival');
+  const dial = vi.spyOn(fleet.internet, 'dial');
+  await fleet.time.pass(8000);
+  expect(dial.mock.calls.map(([, , address]) => address)).toContain('rival:7101');
+});
