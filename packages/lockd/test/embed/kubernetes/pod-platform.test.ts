@@ -408,7 +408,7 @@ describe('the platform of a scripted instance', () => {
     await world.pass(0);
     const become = (next: Report, forMs: number) => {
       world.reports.set(clientOf('a'), next);
-      platform.follow(next.leader === null ? undefined : next.cluster?.id);
+      platform.follow?.(next.leader === null ? undefined : next.cluster?.id);
       return world.pass(forMs);
     };
     return { printed, discover, become, amended: () => platform.amend(own()) };
