@@ -341,7 +341,7 @@ withCommon(program.command('cost'))
 
 withCommon(program.command('soak'))
   .description('memory and disk space of embed() after each of many snapshots')
-  .option('--snapshots <n>', 'snapshots to wait for', wholeNumber, 20)
+  .option('--snapshots <n>', 'snapshots to wait for', wholeNumber, 10)
   .action(async (options: CommonOptions & SoakOptions) => {
     await runReport(options, (context) => runSoak(context, options));
   });

@@ -42,7 +42,7 @@ async function use(locks: lockd.EmbeddedClient, name: string): Promise<number> {
     () => locks.withLock(name, () => {}),
     () => locks.withLock('shared', () => {}),
     () => locks.once('job', { key: name, keep: '1s' }, () => {}),
-    () => locks.keyed.acquire(`keyed/${name}`, { lease: '1s' }),
+    () => locks.semaphore(`permits/${name}`, { limit: 2 }).withPermit(() => {}),
     () => locks.acquire('taken', { wait: 1 }).catch(() => {}),
     () => locks.acquire('taken', { signal: AbortSignal.timeout(1) }).catch(() => {}),
   ];
@@ -93,6 +93,8 @@ for (let taken = 0; taken < snapshots; taken++) {
   const visitor = await open(ports[0] as number);
   while (lastSnapshot() === before) for (const locks of [...clients, visitor]) calls += await use(locks, `a/${calls}`);
   await visitor.close();
+  // Finalizers run during the pause, and free what they had kept.
+  globalThis.gc?.();
   await pause(SETTLE_MS);
   let nodeBytes = 0;
   for (const thread of threads) nodeBytes += (await measureThread(thread)) / threads.length;

@@ -44,7 +44,7 @@ export async function runSoak(context: Context, { snapshots }: SoakOptions): Pro
     tables: [tableOf("peers: 'this-machine'", oneMachine), tableOf('Three instances in one process', cluster)],
     charts: [],
     notes: [
-      'One caller mixes unique and shared locks, `once`, keyed locks that expire, timeouts and aborts, beside a schedule that runs every second. Memory is the heap and buffers of a thread after a garbage collection. The lock history grows by design, up to 128 MiB.',
+      'One caller mixes unique and shared locks, `once`, semaphores, timeouts and aborts, beside a schedule that runs every second. Memory is the heap and buffers of a thread after a garbage collection. The lock history grows by design, up to 128 MiB. Keyed locks are left out, because the cluster keeps the keys of ended ones, up to a limit that this run would not reach.',
     ],
     data: { oneMachine, cluster },
   };
