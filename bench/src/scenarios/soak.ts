@@ -29,7 +29,15 @@ export async function runSoak(context: Context, { snapshots }: SoakOptions): Pro
       ports: Array.from({ length: instances }, (_, offset) => first + offset),
       secret: randomBytes(32).toString('hex'),
     };
-    const args = ['--expose-gc', PROGRAM, JSON.stringify(settings)];
+    // V8 would go on compiling throughout the run, and that code would look like a leak.
+    const args = [
+      '--expose-gc',
+      '--no-opt',
+      '--always-sparkplug',
+      '--no-lazy-feedback-allocation',
+      PROGRAM,
+      JSON.stringify(settings),
+    ];
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: snapshots * SNAPSHOT_TIMEOUT_MS });
     return stdout
       .trim()
@@ -44,7 +52,7 @@ export async function runSoak(context: Context, { snapshots }: SoakOptions): Pro
     tables: [tableOf("peers: 'this-machine'", oneMachine), tableOf('Three instances in one process', cluster)],
     charts: [],
     notes: [
-      'One caller mixes unique and shared locks, `once`, semaphores, timeouts and aborts, beside a schedule that runs every second. Memory is the heap and buffers of a thread after a garbage collection. The lock history grows by design, up to 128 MiB. Keyed locks are left out, because the cluster keeps the keys of ended ones, up to a limit that this run would not reach.',
+      'One caller mixes unique and shared locks, `once`, semaphores, timeouts and aborts, beside a schedule that runs every second. Memory is the heap and buffers of a thread after a garbage collection, with the optimizing compiler off. The lock history grows by design, up to 128 MiB. Keyed locks are left out, because the cluster keeps the keys of ended ones, up to a limit that this run would not reach.',
     ],
     data: { oneMachine, cluster },
   };
