@@ -241,7 +241,7 @@ describe('over real WebSockets', () => {
   }, async () => {
     const { endpoint, received } = await listen();
     // This server acknowledges no renewals.
-    const client = await connect({ endpoints: [endpoint], sessionTtl: '1s' });
+    const client = await connect({ endpoints: [endpoint], sessionTtl: '6s' });
     const heard = new Promise<unknown>((resolve) => {
       client.on('suspect', () => resolve(client.acquire('by the listener')));
     });
