@@ -13,12 +13,13 @@ export class ForgottenLocks {
   #trackedCount = 0;
   readonly #forgotten = new WeakSet<Hold>();
   /** Undefined in old browsers. */
-  readonly #collected: FinalizationRegistry<Hold> | undefined =
+  readonly #collected: FinalizationRegistry<WeakRef<Hold>> | undefined =
     typeof FinalizationRegistry === 'undefined'
       ? undefined
-      : new FinalizationRegistry((hold) => {
+      : new FinalizationRegistry((reference) => {
           this.#trackedCount -= 1;
-          this.#forgotten.add(hold);
+          const hold = reference.deref();
+          if (hold !== undefined) this.#forgotten.add(hold);
         });
 
   constructor(warn: (message: string) => void) {
@@ -29,7 +30,8 @@ export class ForgottenLocks {
   track(lock: object, hold: Hold): void {
     if (this.#collected === undefined || this.#trackedCount >= MAX_TRACKED) return;
     this.#trackedCount += 1;
-    this.#collected.register(lock, hold);
+    // The hold's callbacks may refer to `lock`, so a strong reference would keep both in memory.
+    this.#collected.register(lock, new WeakRef(hold));
   }
 
   /**
