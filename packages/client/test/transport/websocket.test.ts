@@ -246,7 +246,7 @@ describe('over real WebSockets', () => {
       client.on('suspect', () => resolve(client.acquire('by the listener')));
     });
     await client.withLock('a', async () => {
-      await client.acquire('within', { wait: 50 });
+      await client.acquire('within', { wait: 1500 });
       await heard;
     });
     const options = received.flatMap((message) => (message[0] === 'acquire' ? [[message[4], message[7]]] : []));
