@@ -42,6 +42,26 @@ test('a client event listener that was added inside withLock() can wait for the 
   expect(await soon(world, Promise.all(waiting))).toEqual(['had its turn']);
 });
 
+test('a client event listener does not count as holding a lock, even if its timer fires inside withLock()', async () => {
+  const { world, cluster, client } = await connected({ sessionTtl: '10s' });
+  client.on('suspect', () => void client.acquire('by the listener'));
+  cluster.acknowledgesRenewals = false;
+  const inside = await soon(
+    world,
+    new Promise<ReturnType<typeof AsyncLocalStorage.snapshot>>((resolve) => {
+      void client.withLock('a', () => new Promise(() => resolve(AsyncLocalStorage.snapshot())));
+    }),
+  );
+  await inside(() => soon(world, client.acquire('within')));
+  // A virtual timer fires in the context of the call that advances the clock.
+  await inside(() => world.advance(6000));
+  expect(Object.fromEntries(cluster.sent('acquire').map((message) => [message[4], message[7]]))).toEqual({
+    a: null,
+    within: { holding: [1] },
+    'by the listener': null,
+  });
+});
+
 test('the connections and timers of a client do not retain the AsyncLocalStorage data of the call that created them', async () => {
   const requests = new AsyncLocalStorage<string>();
   const world = new World();

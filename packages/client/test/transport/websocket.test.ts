@@ -235,28 +235,6 @@ describe('over real WebSockets', () => {
     });
     await closed;
   });
-
-  test('an event listener does not count as holding a lock, even if its timer was set inside withLock', {
-    tags: 'thorough',
-  }, async () => {
-    const { endpoint, received } = await listen();
-    // This server acknowledges no renewals.
-    const client = await connect({ endpoints: [endpoint], sessionTtl: '6s' });
-    const heard = new Promise<unknown>((resolve) => {
-      client.on('suspect', () => resolve(client.acquire('by the listener')));
-    });
-    await client.withLock('a', async () => {
-      await client.acquire('within', { wait: 1500 });
-      await heard;
-    });
-    const options = received.flatMap((message) => (message[0] === 'acquire' ? [[message[4], message[7]]] : []));
-    expect(options).toEqual([
-      ['a', null],
-      ['within', { holding: [1] }],
-      ['by the listener', null],
-    ]);
-    await client.close();
-  });
 });
 
 test("with onDisconnect: 'release', the process can exit after close() leaves the connection open for an unfinished callback", {
