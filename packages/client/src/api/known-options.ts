@@ -4,7 +4,7 @@ import { warnOnce } from '../errors/warnings.ts';
 import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job.ts';
-import { checkNames, type Kind, type Kinds } from './option-names.ts';
+import { checkNames, type Kind, type Kinds, type OuterCall } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
 import type { ScheduleOptions } from './schedule-options.ts';
 import type { CloseOptions } from './shutdown.ts';
@@ -96,9 +96,9 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   'latch.wait': { wait: 'any', signal: 'any' },
 };
 
-/** Throws for unknown options if `isStrict`, and otherwise warns about them. */
-export function checkOptions(call: Call, given: unknown, isStrict: boolean): void {
-  checkNames(call, KNOWN[call], given, isStrict);
+/** Throws for unknown options if `isStrict`, and otherwise warns about them. The message names the call `made`. */
+export function checkOptions(call: Call, given: unknown, isStrict: boolean, made: string | OuterCall = call): void {
+  checkNames(made, KNOWN[call], given, isStrict);
 }
 
 /** In other lock libraries `timeout` means the wait for the lock, so warn if it is given without `wait`. */

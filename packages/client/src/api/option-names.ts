@@ -8,6 +8,16 @@ import { shown } from './checks.ts';
 export type Kind = 'any' | 'flag' | 'flag or duration';
 export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
+/** The key under which a function that passes its options on to `connect` adds an {@link OuterCall} to them. */
+export const OUTER_CALL: unique symbol = Symbol.for('lockd.outerCall');
+
+/** The call that the application made, and how its options differ from those that it passes on. */
+export interface OuterCall {
+  readonly name: string;
+  readonly added?: readonly string[];
+  readonly removed?: readonly string[];
+}
+
 /**
  * Maps option names of other libraries to ours. The message suggests the first name in `meant` that is an option of the
  * call.
@@ -44,7 +54,7 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
  * working. Only plain objects are checked, because methods used as callbacks receive arbitrary arguments.
  */
 export function checkNames(
-  call: string | undefined,
+  call: string | OuterCall | undefined,
   known: Readonly<Record<string, Kind>>,
   given: unknown,
   isStrict: boolean,
@@ -58,11 +68,15 @@ export function checkNames(
     if (kind !== undefined && (typeof value === 'boolean' || value === null)) continue;
     if (kind === 'flag or duration' && (durationMs(value) ?? 0) > 0) continue;
     if (!isPlain(given)) return;
-    const what = call === undefined ? 'this call' : `\`${call}\``;
+    const outer = typeof call === 'string' ? { name: call } : call;
+    const what = outer === undefined ? 'this call' : `\`${outer.name}\``;
+    const offered = [...new Set([...(outer?.added ?? []), ...Object.keys(known)])].filter(
+      (each) => !outer?.removed?.includes(each),
+    );
     const message =
       kind !== undefined
         ? `\`${name}\` must be true${kind === 'flag' ? ' or false' : ", false or a duration like '30s'"}, not ${shown(value)}`
-        : `${what} has no option \`${name}\`${suggestion(name, Object.keys(known))}`;
+        : `${what} has no option \`${name}\`${suggestion(name, offered)}`;
     if (isStrict) throw invalid(message);
     warnOnce(`${message}${message.endsWith('?') ? '' : '.'} It is ignored`);
   }

@@ -1,3 +1,4 @@
+import { thrownText } from '../protocol/index.ts';
 /** Minimum time between two lookups of the endpoints. */
 export const RESOLVE_INTERVAL_MS = 500;
 /**
@@ -38,8 +39,7 @@ export class EndpointResolver {
     };
     this.#resolve().then(
       (endpoints) => finish(() => this.#owner.onResolved(endpoints)),
-      (error: unknown) =>
-        finish(() => this.#owner.onResolveFailed(error instanceof Error ? error.message : String(error))),
+      (error: unknown) => finish(() => this.#owner.onResolveFailed(thrownText(error))),
     );
   }
 }

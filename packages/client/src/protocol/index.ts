@@ -139,6 +139,7 @@ export {
   type ScheduleState,
   type SessionOrder,
 } from './search.ts';
-export { parseSettings, settingIn, variableName, withoutComments } from './settings-file.ts';
+export { parseSettings, settingIn, variableName, withoutComments, withoutQuotes } from './settings-file.ts';
+export { thrownText } from './thrown.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

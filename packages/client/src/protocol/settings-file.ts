@@ -55,7 +55,11 @@ export function settingIn(
   setting: string,
 ): string | undefined {
   const text = environment[variableName(setting)];
-  if (text === undefined || QUOTED.has(setting)) return text;
+  return text === undefined || QUOTED.has(setting) ? text : withoutQuotes(text);
+}
+
+/** Removes the pair of quotes that an env file may have left around a value. */
+export function withoutQuotes(text: string): string {
   return /^\s*(["'])(.*)\1\s*$/s.exec(text)?.[2] ?? text;
 }
 

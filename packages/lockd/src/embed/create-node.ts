@@ -3,6 +3,7 @@ import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { warn } from '../support/log.ts';
+import { adaptLogger } from '../support/log-adapter.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
@@ -28,7 +29,8 @@ export async function createNode(
   configuration: NodeConfiguration,
   options: EmbeddingOptions = {},
 ): Promise<EmbeddedNode> {
-  const given = options ?? {};
+  const { log, onFatal, thread } = options ?? {};
+  const given = { log: log && adaptLogger(log), onFatal, thread };
   warnOfMistakes(configuration, given);
   // The node is imported only now, because most processes that call `embed` host none.
   try {

@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CloseOptions, connect, type Duration, type LockClient } from '@lockd/client';
-import { MAY_MOVE } from '@lockd/client/node';
+import { MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
@@ -13,7 +13,7 @@ import { refuseOrchestrator } from './app-thread/one-machine/local-checks.ts';
 import { directoryOfPort } from './app-thread/one-machine/port-record.ts';
 import { ThisMachine } from './app-thread/one-machine/this-machine.ts';
 import { OpenConnections } from './app-thread/open-connections.ts';
-import { type EmbedOptions, type InstanceSettings, parseOptions } from './app-thread/options.ts';
+import { EMBED_CALL, type EmbedOptions, type InstanceSettings, parseOptions } from './app-thread/options.ts';
 import { type Instance, type InstanceReference, referenceInstance } from './app-thread/shared-instance.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
 
@@ -63,7 +63,8 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     const { target } = reference.instance;
     const bound = session.onDisconnect === 'release' ? new OpenConnections(target.transport) : undefined;
     const { transport } = bound ?? target;
-    const client = await connect({ ...session, background: session.background ?? true, ...target, transport });
+    const own = { ...target, transport, [OUTER_CALL]: EMBED_CALL };
+    const client = await connect({ ...session, background: session.background ?? true, ...own });
     warnOfDuplicateSchedules(client, session.prefix ?? '', reference.instance);
     return withCluster(client, reference, settings.log, bound);
   } catch (error) {

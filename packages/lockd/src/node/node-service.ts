@@ -11,6 +11,7 @@ import type { Scraper } from '../gateway/http/pages.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import { sleep, within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
+import { adaptLogger } from '../support/log-adapter.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';
 
@@ -46,7 +47,10 @@ export class NodeService {
    * nothing open.
    */
   static async open(configuration: ServiceConfiguration, environment: ServiceEnvironment): Promise<NodeService> {
-    return new NodeService(configuration, await openParts(configuration, environment));
+    return new NodeService(
+      configuration,
+      await openParts(configuration, { ...environment, log: adaptLogger(environment.log) }),
+    );
   }
 
   /** Starts to serve. Call this once, when the node is reachable. */
@@ -94,11 +98,14 @@ export class NodeService {
     });
   }
 
-  /** Accepts an open connection of a client. `subprotocol` is what both sides agreed on. */
-  acceptClient(socket: FrameSocket, subprotocol: string, arrival?: Arrival): void {
+  /**
+   * Accepts an open connection of a client. `subprotocol` is what both sides agreed on. A string as `arrival` is short
+   * for `{ refusal }`.
+   */
+  acceptClient(socket: FrameSocket, subprotocol: string, arrival?: Arrival | string): void {
     const codec = codecFor(subprotocol);
     if (codec !== undefined) {
-      this.#parts.gateway.accept(socket, codec, arrival);
+      this.#parts.gateway.accept(socket, codec, typeof arrival === 'string' ? { refusal: arrival } : arrival);
       return;
     }
     socket.on('error', () => {});

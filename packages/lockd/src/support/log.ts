@@ -5,7 +5,10 @@ export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
-/** Receives a node's log. Each entry has a message and optional structured fields. */
+/**
+ * Receives a node's log. Each entry has a message and optional structured fields. You can pass `console`, or a logger of
+ * pino, Fastify or winston.
+ */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -57,14 +60,17 @@ export function warn(message: string): void {
 export function createLogger(options: LogOptions): Logger {
   const { clock = realClock } = options;
   const lowest = LOG_LEVELS.indexOf(options.level);
-  const log = (level: LogLevel, message: string, fields: LogFields | undefined): void => {
+  const ownKeys = ['level', 'time', 'message', ...(options.name === undefined ? [] : ['name'])];
+  return loggerOf((level, message, fields = {}) => {
     if (LOG_LEVELS.indexOf(level) < lowest) return;
     const time = isoTime(clock.wallMs());
     if (options.format === 'json') {
-      options.write(`${printableJson({ level, time, name: options.name, message, ...fields })}\n`);
+      options.write(
+        `${printableJson({ level, time, name: options.name, message, ...withoutCollisions(fields, ownKeys) })}\n`,
+      );
       return;
     }
-    const details = Object.entries(fields ?? {})
+    const details = Object.entries(fields)
       .filter(([, value]) => value !== undefined)
       .map(([key, value]) => `${key}=${typeof value === 'string' ? printable(value, 'word') : String(value)}`);
     const parts = [
@@ -75,7 +81,17 @@ export function createLogger(options: LogOptions): Logger {
       ...details,
     ];
     options.write(`${printable(parts.join(' '))}\n`);
-  };
+  });
+}
+
+/** Renames the fields whose keys a logger writes itself, so that both values survive: `name` becomes `lockd_name`. */
+export function withoutCollisions(fields: LogFields, ownKeys: readonly string[]): LogFields {
+  return Object.fromEntries(
+    Object.entries(fields).map(([key, value]) => [ownKeys.includes(key) ? `lockd_${key}` : key, value]),
+  );
+}
+
+export function loggerOf(log: (level: LogLevel, message: string, fields: LogFields | undefined) => void): Logger {
   return {
     debug: (message, fields) => log('debug', message, fields),
     info: (message, fields) => log('info', message, fields),

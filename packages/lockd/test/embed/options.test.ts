@@ -16,6 +16,28 @@ describe('the options of embed', () => {
       expect(settingsOf({ peers, port: '8000' }).peers).toEqual({ type: 'list', addresses });
   });
 
+  test.each([
+    ['peers', 'this-machine'],
+    ['peers', 'kubernetes:app=shop'],
+    ['peers', 'dns:shop'],
+    ['peers', 'a, b:8000,[::1]'],
+    ['port', '8000'],
+    ['port', ''],
+    ['host', '10.0.0.5'],
+    ['host', ''],
+    ['advertise', '10.0.0.5:9000'],
+    ['failureDomain', 'zone/machine'],
+  ])('`%s` ignores the quotes that an env file leaves around %j', (option, value) => {
+    for (const quoted of [`"${value}"`, ` '${value}'\r`])
+      expect(settingsOf({ peers: 'a', [option]: quoted })).toEqual(settingsOf({ peers: 'a', [option]: value }));
+  });
+
+  test('the entries of `peers` may have quotes, and a pair of quotes alone counts as missing', () => {
+    for (const peers of ['"a","b"', '"a,b"'.split(',')])
+      expect(settingsOf({ peers })).toEqual(settingsOf({ peers: 'a,b' }));
+    expect(() => settingsOf({ peers: '""' })).toThrow('`peers` is missing');
+  });
+
   test('the error for missing peers mentions `next build` during a Next.js build', () => {
     vi.stubEnv('NEXT_PHASE', 'phase-production-build');
     expect(() => settingsOf({ peers: undefined })).toThrow('during next build');

@@ -1,12 +1,13 @@
 import { isIP } from 'node:net';
 import { isAbsolute, resolve } from 'node:path';
 import type { ConnectOptions } from '@lockd/client';
-import { readSecrets } from '@lockd/client/node';
-import { hostProblem, printableJson } from '@lockd/client/protocol';
+import { type OuterCall, readSecrets } from '@lockd/client/node';
+import { hostProblem, printableJson, withoutQuotes } from '@lockd/client/protocol';
 import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
 import { LOG_LEVELS, type Logger, warn } from '../../support/log.ts';
+import { adaptLogger } from '../../support/log-adapter.ts';
 import { type Peers, parseAddress, parsePeers, THIS_MACHINE } from '../discovery/peers.ts';
 import { defaultDataDir } from './directory.ts';
 
@@ -42,6 +43,13 @@ const PROBABLY_MEANT = {
   advertise: /^(adverti[sz]e\w*|(public|external|announced?)(host|address|ip|port))$/,
   failureDomain: /^((failure|fault)(domain|zone)s?|(availability)?zone|rack|machine)$/,
 } as const;
+
+/** Makes the messages of `connect` about unknown options describe `embed`. */
+export const EMBED_CALL: OuterCall = {
+  name: 'embed',
+  added: Object.keys({ ...MEANT, ...PROBABLY_MEANT }),
+  removed: TARGET_OPTIONS,
+};
 
 const MAX_DOMAIN_LENGTH = 255;
 
@@ -164,7 +172,7 @@ export function parseOptions(options: EmbedOptions): {
       port,
       advertise,
       failureDomain,
-      log,
+      log: log && adaptLogger(log),
     },
     session,
   };
@@ -201,7 +209,7 @@ function parseSecret(given: unknown): readonly string[] {
 }
 
 function parseHost(given: unknown, isAdvertised: boolean): string | undefined {
-  const host = optionalText(given, '`host`')
+  const host = optionalUnquoted(given, '`host`')
     ?.trim()
     .replace(/^\[(.*)\]$/, '$1');
   if (host === undefined) return undefined;
@@ -218,7 +226,7 @@ function parseHost(given: unknown, isAdvertised: boolean): string | undefined {
 }
 
 function parseAdvertise(given: unknown, port: number, peers: Peers): HostPort | undefined {
-  const text = optionalText(given, '`advertise`')?.trim();
+  const text = optionalUnquoted(given, '`advertise`')?.trim();
   if (text === undefined || text === '') return undefined;
   const address = parseAddress(isIP(text) === 6 ? `[${text}]` : text, port, '`advertise`');
   const { host } = address;
@@ -233,7 +241,7 @@ function parseAdvertise(given: unknown, port: number, peers: Peers): HostPort | 
 }
 
 function parseFailureDomain(given: unknown): string | undefined {
-  const text = optionalText(given, '`failureDomain`')?.trim();
+  const text = optionalUnquoted(given, '`failureDomain`')?.trim();
   if (text === undefined || text === '') return undefined;
   const parts = text.split('/').map((part) => part.trim());
   const problem = parts.some(isUnset)
@@ -270,4 +278,8 @@ function optionalText(given: unknown, what: string): string | undefined {
   if (given === undefined || given === null || given === '') return undefined;
   if (typeof given !== 'string') throw new ConfigurationError(`${what} must be a string`);
   return given;
+}
+
+function optionalUnquoted(given: unknown, what: string): string | undefined {
+  return optionalText(typeof given === 'string' ? withoutQuotes(given) : given, what);
 }

@@ -1,6 +1,6 @@
 /** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
 import { createHash } from 'node:crypto';
-import { type AdminAnswer, withGrace } from '@lockd/client/protocol';
+import { type AdminAnswer, thrownText, withGrace } from '@lockd/client/protocol';
 import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../../backup/pause.ts';
 import { sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
@@ -225,7 +225,7 @@ export class Init {
   async #discover(): Promise<readonly string[]> {
     const { clock, discover } = this.#environment;
     const clients = await within(clock, DISCOVERY_TIMEOUT_MS, discover()).catch((error: unknown) => {
-      throw new InitError('unreachable', `discovery failed: ${error instanceof Error ? error.message : String(error)}`);
+      throw new InitError('unreachable', `discovery failed: ${thrownText(error)}`);
     });
     if (clients !== undefined && clients.length > 0) return clients;
     throw new InitError('unreachable', `discovery ${clients === undefined ? 'timed out' : 'returned no address'}`);

@@ -1,5 +1,5 @@
 /** Parses the `peers` and `port` settings of `embed` and of the CLI. */
-import { hostProblem, isDnsEndpoint, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { hostProblem, isDnsEndpoint, printableJson, withoutQuotes, withoutSecrets } from '@lockd/client/protocol';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../../config/config.ts';
 import { DEFAULTS } from '../../config/settings.ts';
@@ -38,7 +38,7 @@ export function parsePeers(
   givenPort: unknown,
   names: SettingNames,
 ): { readonly peers: Peers; readonly port: number } {
-  const text = typeof given === 'string' ? given.trim() : undefined;
+  const text = typeof given === 'string' ? withoutQuotes(given).trim() : undefined;
   if (given === undefined || given === null || text === '')
     throw new ConfigurationError(`${names.peers} is missing, and has no default: use ${FORMS}`);
   const port = parsePort(givenPort, names.port) ?? (text === THIS_MACHINE ? THIS_MACHINE_PORT : DEFAULTS.clientPort);
@@ -57,8 +57,9 @@ export function parsePeers(
 
 /** Parses a client port. Accepts a string of digits too, because the value may come from an environment variable. */
 function parsePort(given: unknown, what: string): number | undefined {
-  if (given === undefined || given === null || given === '') return undefined;
-  const port = typeof given === 'string' && /^\s*\d+\s*$/.test(given) ? Number(given) : given;
+  const value = typeof given === 'string' ? withoutQuotes(given) : given;
+  if (value === undefined || value === null || value === '') return undefined;
+  const port = typeof value === 'string' && /^\s*\d+\s*$/.test(value) ? Number(value) : value;
   if (typeof port === 'number' && Number.isInteger(port) && port >= 1 && port <= MAX_PORT) return port;
   throw new ConfigurationError(
     `${what} must be a whole number from 1 to ${MAX_PORT}, because the peer port is this port plus ${PEER_PORT_OFFSET}`,
@@ -89,9 +90,13 @@ function parseList(given: unknown, port: number, what: string): readonly HostPor
   const list: readonly unknown[] = Array.isArray(given) ? [...(given as unknown[])] : [given];
   if (!list.every((each) => typeof each === 'string'))
     throw new ConfigurationError(`${what} must be a string or an array of strings`);
-  const entries = list.flatMap((each) => each.split(/[\s,]+/)).filter((entry) => entry !== '');
+  // The quotes around a list end up in its first and last entry, also if the application has split it.
+  const entries = list
+    .flatMap((each) => each.split(/[\s,]+/))
+    .map((entry) => entry.replace(/^["']|["']$/g, ''))
+    .filter((entry) => entry !== '');
   if (entries.length > MAX_PEERS) throw new ConfigurationError(`${what} lists more than ${MAX_PEERS} addresses`);
-  if (/^this[\s_-]?machine$/i.test(list.join().trim())) throw notAlone(what, list.join());
+  if (/^this[\s_-]?machine$/i.test(withoutQuotes(list.join()).trim())) throw notAlone(what, list.join());
   const addresses = entries.map((entry) => parseEntry(entry, port, what));
   return [...new Map(addresses.map((address) => [formatHostPort(address), address])).values()];
 }

@@ -1,4 +1,5 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
+import { thrownText } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { sleep, within } from '../../support/clock.ts';
 import { RequestFailure } from '../../support/request-connection.ts';
@@ -207,7 +208,7 @@ export class Prober {
       this.#found = found;
       this.#problem = found.length === 0 ? 'discovery returned no address' : undefined;
     } catch (error) {
-      this.#problem = `discovery failed: ${error instanceof Error ? error.message : String(error)}`;
+      this.#problem = `discovery failed: ${thrownText(error)}`;
     }
   }
 

@@ -1,4 +1,5 @@
 import { type MessagePort, Worker } from 'node:worker_threads';
+import { thrownText } from '@lockd/client/protocol';
 import { withoutPreloads } from '@lockd/raft/system';
 import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
 import { realClock, within } from '../../support/clock.ts';
@@ -187,7 +188,7 @@ export class ServerThread<Type extends keyof Servers> {
     try {
       if (discover !== undefined) this.#post({ type: 'discovered', discovered: await discover() });
     } catch (error) {
-      this.#post({ type: 'discovery-failed', reason: error instanceof Error ? error.message : String(error) });
+      this.#post({ type: 'discovery-failed', reason: thrownText(error) });
     }
   }
 

@@ -5,7 +5,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever, invariant } from '@lockd/raft';
 import { NodeStartError } from '../../storage/node-error.ts';
-import { type LogFields, type Logger, type LogLevel, silentLogger } from '../../support/log.ts';
+import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';
 import {
   CHECKED,
   type Discovered,
@@ -25,10 +25,8 @@ invariant(port !== null, 'this file must be started by embed or createNode, as a
 const data = workerData as ThreadData;
 
 const post = (message: MessageFromServer): void => port.postMessage(message);
-const logAt = (level: LogLevel) => (message: string, fields?: LogFields) =>
-  post({ type: 'log', level, message, fields });
 const log: Logger = data.isLogged
-  ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
+  ? loggerOf((level, message, fields) => post({ type: 'log', level, message, fields }))
   : silentLogger;
 
 /** The pending discovery request to the application's thread. Any earlier request has timed out. */

@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import type { LockClient, NodeStatus, Transport } from '@lockd/client';
 import { EMBEDDING, type Embedding } from '@lockd/client/node';
+import { thrownText } from '@lockd/client/protocol';
 import { formatHostPort, isLoopback, PEER_PORT_OFFSET } from '../../../config/addresses.ts';
 import { ConfigurationError } from '../../../config/config.ts';
 import { DEFAULTS } from '../../../config/settings.ts';
@@ -434,7 +435,7 @@ export class Clustered implements Instance {
       return choice;
     } catch (error) {
       if (error instanceof ConfigurationError) throw error;
-      throw new Error(`this instance cannot find its own address (${messageOf(error)}). Check \`peers\``, {
+      throw new Error(`this instance cannot find its own address (${thrownText(error)}). Check \`peers\``, {
         cause: error,
       });
     }
@@ -457,7 +458,7 @@ export class Clustered implements Instance {
       if (!keepsChoosing(this.#state)) return;
       await this.#choose('serial').then(
         (choice) => this.#apply({ type: 'chosen', choice }),
-        (error: unknown) => this.#apply({ type: 'choice-failed', reason: messageOf(error) }),
+        (error: unknown) => this.#apply({ type: 'choice-failed', reason: thrownText(error) }),
       );
       await this.#check();
     }
@@ -476,6 +477,3 @@ function shared<Result>(work: () => Promise<Result>): () => Promise<Result> {
 }
 
 /** The application's `peers` function may throw anything. */
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

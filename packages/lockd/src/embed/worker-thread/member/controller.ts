@@ -14,6 +14,7 @@ import { isFailureDomain } from '../../../peers/node-version.ts';
 import { type Clock, sleep, within } from '../../../support/clock.ts';
 import type { FrameSocket } from '../../../support/frame-socket.ts';
 import type { Logger } from '../../../support/log.ts';
+import { adaptLogger } from '../../../support/log-adapter.ts';
 import { VERSION } from '../../../support/version.ts';
 import type { Dialer } from '../../discovery/control-connection.ts';
 import { PeerPortChecks, type PortCheck } from '../../discovery/peer-port-checks.ts';
@@ -134,7 +135,8 @@ export class Controller {
     record: MemberRecord | undefined,
     remembered: ClusterRecord | undefined,
   ) {
-    const { clock, log, random } = environment.node;
+    const { clock, random } = environment.node;
+    const log = adaptLogger(environment.node.log);
     const { dial, discover, newName } = environment;
     this.#environment = environment;
     this.#clock = clock;
@@ -146,7 +148,7 @@ export class Controller {
     this.#earlyPeers = new EarlyPeers(clock);
     declareInstanceMetrics(this.#metrics, () => this.report());
     this.#pause = new Pause(clock);
-    const node = { ...environment.node, status: () => this.status(), onChange: () => this.#pause.shorten() };
+    const node = { ...environment.node, log, status: () => this.status(), onChange: () => this.#pause.shorten() };
     this.#member = new Member(
       { ...environment, node, beforeStart: (onlyVoter) => this.#beforeStart(onlyVoter) },
       record,
@@ -294,7 +296,8 @@ export class Controller {
   }
 
   /** Accepts an open connection to the client port. */
-  acceptClient(socket: FrameSocket, subprotocol: string, arrival: Arrival = {}): void {
+  acceptClient(socket: FrameSocket, subprotocol: string, given: Arrival | string = {}): void {
+    const arrival = typeof given === 'string' ? { refusal: given } : given;
     const { service } = this.#member;
     const isControl = subprotocol === SUBPROTOCOL_CONTROL;
     const codec = codecFor(isControl ? SUBPROTOCOL_JSON : subprotocol);
