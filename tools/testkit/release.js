@@ -23,7 +23,7 @@ export class Release {
 
   constructor(commit) {
     this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-released-')));
-    execFileSync('tar', ['-xzf', join(KEPT, `${commit}.tar.gz`), '-C', this.#folder]);
+    execFileSync('tar', ['-xzf', join(KEPT, `${commit.slice(0, 7)}.tar.gz`), '-C', this.#folder]);
     for (const [folder, name] of Object.entries(PUBLISHED)) this.#prepare(folder, name);
   }
 

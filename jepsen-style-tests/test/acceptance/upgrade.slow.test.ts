@@ -27,6 +27,7 @@ test.for([
   ['0.2.0', '2201029', 2],
   ['0.3.0', '8708b40', 3],
   ['0.4.0', '45778d6', 3],
+  ['0.5.0', 'd890bd4', 3],
 ] as const)(
   'a rolling upgrade from %s, a rollback and a second upgrade lose no lock under load from old and new clients',
   { timeout: 240_000 },

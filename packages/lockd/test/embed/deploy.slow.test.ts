@@ -268,6 +268,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
   test.for([
     ['0.3.0', '8708b40'],
     ['0.4.0', '45778d6'],
+    ['0.5.0', 'd890bd4'],
   ] as const)(
     'an embedded cluster keeps a lock through an upgrade from %s and a rollback, both with new disks and with kept disks',
     async ([earlier, commit]) => {

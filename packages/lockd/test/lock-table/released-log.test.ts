@@ -29,6 +29,7 @@ test.each([
   [2, '2201029'],
   [3, '8708b40'],
   [3, '45778d6'],
+  [3, 'd890bd4'],
 ])(
   'a log of cluster feature level %i gives the same responses and the same lock table as in the release at commit %s',
   async (level, commit) => {
