@@ -12,8 +12,8 @@ catalog:
   "@types/ws": ^8.18.2
   fast-check: ^4.10.2
   level: ^10.0.0
-  msgpackr: ^2.1.3
-  ws: ^8.23.0
+  msgpackr: ^2.1.4
+  ws: ^8.23.4
 
 # Any pnpm of the user's builds this as a git dependency, and the scripts call the pinned version themselves: none is to be fetched.
 pmOnFail: ignore
@@ -30,6 +30,7 @@ publicHoistPattern:
   - "@biomejs/biome"
   - "@types/*"
   - fast-check
+  - ignore
   - knip
   - oxc-parser
   - oxlint
