@@ -1,21 +1,32 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import manifest from '../package.json' with { type: 'json' };
+import { withVersion } from '../scripts/lib/version.mjs';
+import { readRepository } from './architecture/repository.ts';
 
-const textOf = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
+const repository = readRepository();
+const changedBy = (version: string): string[] =>
+  [...repository].filter(([path, text]) => withVersion(path, text, version) !== text).map(([path]) => path);
 
-/** The version is repeated in the sources, because a bundle cannot read package.json. */
-test('all packages, the CLI, the SDK and the image tags have the same version', () => {
-  const manifests = [
-    'package.json',
-    'packages/client/package.json',
-    'packages/lockd/package.json',
-    'packages/raft/package.json',
-  ];
-  const versions = manifests.map((path) => (JSON.parse(textOf(path)) as { readonly version: string }).version);
-  const command = /VERSION = '(.*)'/.exec(textOf('packages/lockd/src/support/version.ts'))?.[1];
-  const sdk = /lockd-client-js\/([\d.]+)/.exec(textOf('packages/client/src/api/connect.ts'))?.[1];
-  const images = ['Dockerfile', 'compose.yaml', 'kubernetes.yaml'].map(
-    (name) => / lockd:([\d.]+)/.exec(textOf(`deploy/${name}`))?.[1],
+test('every file that repeats the version has that of package.json', () => {
+  expect(changedBy(manifest.version)).toEqual([]);
+});
+
+test('a new version reaches the packages, the CLI, the SDK, the image tags and the manual', () => {
+  expect(changedBy('99.0.0')).toEqual(
+    expect.arrayContaining([
+      'package.json',
+      ...['client', 'lockd', 'raft'].map((name) => `packages/${name}/package.json`),
+      'packages/lockd/src/support/version.ts',
+      expect.stringMatching(/^packages\/client\/src\//),
+      ...['Dockerfile', 'compose.yaml', 'kubernetes.yaml'].map((name) => `deploy/${name}`),
+      'README.md',
+      'docs/install.md',
+    ]),
   );
-  expect(new Set([...versions, command, sdk, ...images])).toEqual(new Set([versions[0]]));
+});
+
+test('a new version replaces a prerelease, and leaves statements about releases alone', () => {
+  expect(withVersion('docs/a.md', './lockd-1.0.0-rc.1.tgz needs lockd 0.5.0', '1.0.0')).toBe(
+    './lockd-1.0.0.tgz needs lockd 0.5.0',
+  );
 });

@@ -1,7 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { repositoryFiles } from '../../scripts/lib/repository.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
@@ -10,17 +10,10 @@ const textFile =
 const sourceFile = /\.(?:[cm]?js|m?ts|tsx)$/;
 const sizeBytesMax = 2 * 1024 * 1024;
 
-/**
- * Returns the content of every text file that git tracks or would add, by its path from the root with `/` separators.
- */
+/** Returns the content of every text file of the repository, by its path from the root with `/` separators. */
 export function readRepository(): Map<string, string> {
-  const listed = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '-z'], {
-    cwd: root,
-    encoding: 'utf8',
-    maxBuffer: 64 * 1024 * 1024,
-  });
   const texts = new Map<string, string>();
-  for (const path of new Set(listed.split('\0'))) {
+  for (const path of repositoryFiles()) {
     const file = join(root, path);
     if (!textFile.test(path) || !existsSync(file) || statSync(file).size > sizeBytesMax) continue;
     texts.set(path, readFileSync(file, 'utf8'));

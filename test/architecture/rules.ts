@@ -121,8 +121,9 @@ const areas: readonly Area[] = [
     boundary: 'tools/testkit/',
   },
   { path: 'test/', workspace: 'any', external: 'any', boundary: '' },
-  // The packaging scripts may import npm packages, because they run only after the dependencies are installed.
+  // These scripts may import npm packages, because they run only after the dependencies are installed.
   { path: 'scripts/package/', workspace: [], external: 'any', boundary: '' },
+  { path: 'scripts/lib/repository.mjs', workspace: [], external: 'any', boundary: '' },
   { path: 'scripts/', workspace: [], external: [], boundary: '' },
   { path: '', workspace: [], external: 'any', boundary: '' },
 ];

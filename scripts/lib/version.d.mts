@@ -1,0 +1,1 @@
+export function withVersion(path: string, text: string, version: string): string;

@@ -1,0 +1,23 @@
+const VERSION = String.raw`\d+\.\d+\.\d+(?:-[a-z]+(?:\.\d+)?)?`;
+
+/**
+ * The files that repeat the current version, each with the text before it. The sources repeat it because a bundle
+ * cannot read package.json. Any other number, as in "absent before 0.5.0", names a release and must stay.
+ */
+const PLACES = [
+  [/^(?!examples\/frameworks\/)(?:.*\/)?package\.json$/, '^  "version": "'],
+  [/^packages\/\w+\/src\/.*\.ts$/, "const VERSION = '|lockd-client-js/"],
+  [/^deploy\/|^(?!CHANGELOG|bench\/results\/).*\.md$/, 'lockd(?::|-|-client-|-raft-)|"version":"'],
+];
+
+/** @type {(text: string) => boolean} */
+export const isVersion = (text) => new RegExp(`^${VERSION}$`).test(text);
+
+/**
+ * Returns the text of the file at `path`, with `version` wherever it repeats the current version.
+ * @type {(path: string, text: string, version: string) => string}
+ */
+export function withVersion(path, text, version) {
+  const before = PLACES.find(([files]) => files.test(path))?.[1];
+  return before === undefined ? text : text.replaceAll(new RegExp(`(?<=${before})${VERSION}`, 'gm'), version);
+}
