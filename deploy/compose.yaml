@@ -5,7 +5,7 @@
 name: lockd
 
 x-node: &node
-  image: lockd:0.5.0
+  image: lockd:0.6.0
   build:
     context: ..
     dockerfile: deploy/Dockerfile
