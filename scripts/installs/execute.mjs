@@ -1,9 +1,11 @@
 import { spawn } from 'node:child_process';
+import { portable } from '../lib/run.mjs';
 
 /** Runs a command in a project. Resolves to its output, and rejects with the end of its output if it fails. */
 export function execute(command, args, cwd, env = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd, env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
+    const options = { cwd, env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] };
+    const child = spawn(...portable(command, args, options));
     let output = '';
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding('utf8');

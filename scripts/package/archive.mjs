@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
-import { run } from '../lib/run.mjs';
+import { portable, run } from '../lib/run.mjs';
 import { exportsOf, publicPackages, typesVersionsOf } from './contents.mjs';
 import { writePages } from './pages.mjs';
 import { prepare, prepareRoot } from './prepare.mjs';
@@ -36,16 +36,16 @@ export async function packInto(folder, addresses = {}) {
 
 /** Copies the root package's files into `stage`: the same files that npm packs when a user installs lockd from git. */
 function copyPacked(stage) {
-  const listing = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
-    cwd: root,
-    encoding: 'utf8',
-  });
-  for (const { path } of JSON.parse(listing)[0].files) cpSync(join(root, path), join(stage, path));
+  const args = ['pack', '--dry-run', '--json', '--ignore-scripts'];
+  const listing = execFileSync(...portable('npm', args, { cwd: root, encoding: 'utf8' }));
+  // npm 12 prints an object by package name, and earlier versions print an array.
+  const [{ files }] = Object.values(JSON.parse(listing));
+  for (const { path } of files) cpSync(join(root, path), join(stage, path));
 }
 
 async function fill(stage, description) {
   await prepare(description, stage);
-  writePages(join(description.folder, 'README.md'), stage);
+  writePages(`${description.folder}/README.md`, stage);
   cpSync(join(root, 'LICENSE'), join(stage, 'LICENSE'));
 }
 

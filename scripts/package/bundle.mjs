@@ -154,7 +154,7 @@ const nativeLevel = {
     }));
     onLoad({ filter: /./, namespace: 'prebuilds' }, ({ pluginData: folder }) => {
       const files = readdirSync(folder, { recursive: true })
-        .map(String)
+        .map((file) => String(file).replaceAll('\\', '/'))
         .filter((file) => file.endsWith('.node'));
       // Use getters, not arrow functions. Next.js copies the file that a `new URL()` names into its build output, but
       // misses a URL that is the whole body of an arrow function.

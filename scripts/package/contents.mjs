@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { join } from 'node:path/posix';
 import { readJson } from '../lib/root.mjs';
 
 /**

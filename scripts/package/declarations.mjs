@@ -1,7 +1,7 @@
 // Makes the type declarations of a published package. They contain everything that its entry points need, and nothing
 // of other packages.
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path/posix';
+import { dirname, join, posix } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
 import { tool } from '../lib/run.mjs';
 import { entriesOf, publicPackages } from './contents.mjs';
@@ -27,7 +27,7 @@ export function compileDeclarations() {
       customConditions: ['lockd-source'],
       // Map the workspace packages explicitly, because npm and Yarn do not link them when they install this repository
       // from git.
-      paths: workspacePaths(),
+      paths: Object.fromEntries([...workspaceSources()].map(([name, source]) => [name, [join(root, source)]])),
       lib: ['ES2023', 'ESNext.Disposable'],
     },
     files: publicPackages.flatMap((description) =>
@@ -38,16 +38,17 @@ export function compileDeclarations() {
   return tool('tsc', ['--project', compiled], { stdio: ['ignore', 2, 2] });
 }
 
-function workspacePaths() {
+/** The source file of each module of the workspace. Like import specifiers, these paths have `/` on every platform. */
+function workspaceSources() {
   const packages = ['client', 'lockd', 'raft'].map((folder) => ({
     folder,
     ...readJson('packages', folder, 'package.json'),
   }));
-  return Object.fromEntries(
+  return new Map(
     packages.flatMap(({ folder, name, exports }) =>
       Object.entries(exports)
         .filter(([, to]) => typeof to === 'object')
-        .map(([path, to]) => [join(name, path), [join(root, 'packages', folder, to['lockd-source'])]]),
+        .map(([path, to]) => [posix.join(name, path), posix.join('packages', folder, to['lockd-source'])]),
     ),
   );
 }
@@ -60,8 +61,8 @@ function workspacePaths() {
 export function writeDeclarations(description, folder) {
   const types = join(folder, 'dist', 'types');
   rmSync(types, { recursive: true, force: true });
-  const paths = workspacePaths();
-  const target = (source) => relative('packages', source).replace('/src/', '/').replace(/\.ts$/, '.d.ts');
+  const sources = workspaceSources();
+  const target = (source) => posix.relative('packages', source).replace('/src/', '/').replace(/\.ts$/, '.d.ts');
   const written = new Set();
   const write = (source) => {
     if (written.has(source)) return;
@@ -72,14 +73,14 @@ export function writeDeclarations(description, folder) {
       /(?<before>\bfrom |\bimport\()(?<quote>['"])(?<name>[^'"]+)\k<quote>/g,
       (whole, before, _quote, name) => {
         const imported = name.startsWith('.')
-          ? join(dirname(source), name.replace(/\.js$/, '.ts'))
-          : paths[name] && relative(root, paths[name][0]);
+          ? posix.join(dirname(source), name.replace(/\.js$/, '.ts'))
+          : sources.get(name);
         if (imported === undefined) {
           if (name.startsWith('node:')) return whole;
           throw new Error(`${source}: the declarations of ${description.sources} name the package ${name}`);
         }
         write(imported);
-        const path = relative(dirname(file), target(imported)).replace(/\.d\.ts$/, '.js');
+        const path = posix.relative(dirname(file), target(imported)).replace(/\.d\.ts$/, '.js');
         return `${before}'${path.startsWith('.') ? path : `./${path}`}'`;
       },
     );
