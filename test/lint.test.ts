@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -65,7 +65,7 @@ describe('the linter, run on a package that breaks the rules', () => {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
       writeFileSync(join(folder, path), text);
     }
-    execFileSync('git', ['init', '--quiet'], { cwd: folder });
+    mkdirSync(join(folder, '.git'));
     const linter = join(root, 'node_modules', '.bin', 'oxlint');
     const { stdout } = spawnSync(linter, ['--format=json'], { cwd: folder, encoding: 'utf8' });
     const report = JSON.parse(stdout) as { diagnostics: { code: string; filename: string }[] };

@@ -8,7 +8,10 @@ import { pnpm, tool } from './run.mjs';
 const log = (text) => process.stderr.write(`${text}\n`);
 const toStderr = { stdio: ['ignore', 2, 2] };
 
-const stampPath = join(root, 'node_modules', '.lockd-installed');
+const modules = join(root, 'node_modules');
+const stampPath = join(modules, '.lockd-installed');
+/** `npm install` and Yarn write these files. Both remove the tools and the links of the workspace. */
+const OF_OTHER_MANAGERS = ['.package-lock.json', '.yarn-integrity', '.yarn-state.yml'];
 
 /**
  * Installs the dependencies of the lockfile, unless nothing has changed since the last installation. Returns an exit
@@ -19,6 +22,11 @@ export async function install() {
   if (!((major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22)) {
     log(`This is Node.js ${process.version}, and 20.19, 22.12 or later is needed.`);
     return 1;
+  }
+  if (OF_OTHER_MANAGERS.some((file) => existsSync(join(modules, file)))) {
+    log('replacing node_modules: another package manager has written it, and this workspace uses pnpm');
+    for (const folder of workspaceFolders())
+      rmSync(join(root, folder, 'node_modules'), { recursive: true, force: true });
   }
   const state = installState();
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === state) return 0;

@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Piece, ProbeLine } from './loop-process.ts';
 
-const PROGRAM = fileURLToPath(new URL('loop-process.js', import.meta.url));
+/** A URL, because NODE_OPTIONS would split a path at its spaces. */
+const PROGRAM = new URL('loop-process.js', import.meta.url).href;
 
 /** Collects event loop and snapshot timings from every node process that is started after this object is created. */
 export class Probe {

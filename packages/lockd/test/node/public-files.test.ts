@@ -1,5 +1,4 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { publicFiles } from '../../src/storage/data-directory.ts';
@@ -7,7 +6,8 @@ import { publicFiles } from '../../src/storage/data-directory.ts';
 test.skipIf(process.platform === 'win32')(
   'the check for world-readable secret files considers the modes of the files and their directories, and follows symlinks',
   () => {
-    const top = mkdtempSync(join(tmpdir(), 'lockd-public-'));
+    // On macOS, only its owner can enter $TMPDIR.
+    const top = mkdtempSync('/tmp/lockd-public-');
     const folder = (name: string, mode: number): string => {
       const path = join(top, name);
       mkdirSync(path);

@@ -59,10 +59,8 @@ test('a node warns if its advertised ws:// client URL points to port 80 while it
 test('a node warns if its host name resolves to loopback, as a machine’s own name does on Debian', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  const lookUp = vi
-    .spyOn(dns, 'lookup')
-    .mockImplementation(((_host: string, done: (...found: unknown[]) => void) =>
-      done(null, '127.0.0.1', 4)) as unknown as typeof dns.lookup);
+  const { lookup } = dns;
+  const lookUp = vi.spyOn(dns, 'lookup').mockImplementation((_host, ...rest) => lookup('127.0.0.1', ...rest));
   onTestFinished(() => lookUp.mockRestore());
   const lines: string[] = [];
   const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });

@@ -10,7 +10,9 @@ type SignedFiles = TlsFiles & { readonly ca: string };
 /** Whether `openssl` is installed. */
 export const canSign: boolean = spawnSync('openssl', ['version']).status === 0;
 
-const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
+/** By default LibreSSL, the `openssl` of macOS, writes explicit curve parameters, which Node.js rejects. */
+const CURVE = ['-pkeyopt', 'ec_paramgen_curve:prime256v1', '-pkeyopt', 'ec_param_enc:named_curve'];
+const NEW_KEY = ['-newkey', 'ec', ...CURVE, '-nodes'];
 
 /** A CA in a temporary directory that signs certificates for loopback, using `openssl`. */
 export class TestAuthority {
