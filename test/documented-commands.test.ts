@@ -42,14 +42,15 @@ function commandsIn(page: string, text: string): string[][] {
   const scripts = snippetsOf(page, text).filter(({ language }) => language === 'sh');
   const spans = codeSpansOf(text)
     .map((code) => (page === 'docs/cli.md' && /^[a-z]+(?:-[a-z]+)? [[A-Z]/.test(code) ? `lockd ${code}` : code))
-    .filter((code) => /^(?:sudo )?(?:lockd|node|npm|npx) \S/.test(code))
+    .filter((code) => /^(?:sudo )?(?:node_modules\/\.bin\/)?(?:lockd|node|npm|npx) \S/.test(code))
     .map((code) => code.replaceAll(/\[options\] |[[\]…]/g, ''));
   return [...scripts.map((script) => script.text.replaceAll(' …', '')), ...spans].flatMap(commandsOf);
 }
 
 /** Returns what is wrong with a command; undefined if a reader can run it. */
 async function problemOf(command: readonly string[]): Promise<string | undefined> {
-  const [program = '', ...words] = command[0] === 'sudo' ? command.slice(1) : command;
+  const [path = '', ...words] = command[0] === 'sudo' ? command.slice(1) : command;
+  const program = path.replace('node_modules/.bin/', '');
   const isLockd = program === 'lockd' || (program === 'node' && words[0] === LOCKD);
   if (isLockd) {
     const args = program === 'lockd' ? words : words.slice(1);

@@ -50,7 +50,7 @@ function headingsOf(text: string): Set<string> {
 function deadTests(texts: Texts): string[] {
   return [...texts].flatMap(([page, text]) => {
     if (!page.endsWith('.md')) return [];
-    const commands = [...text.matchAll(/npx vitest run (?<place>\S+) -t "(?<name>[^"]+)"/g)];
+    const commands = [...text.matchAll(/npx --no-install vitest run (?<place>\S+) -t "(?<name>[^"]+)"/g)];
     return commands
       .filter(({ groups }) => {
         const { place, name } = groups as { readonly place: string; readonly name: string };
@@ -68,14 +68,15 @@ describe('test commands in the manual', () => {
   });
 
   test('the check of documented vitest commands detects a wrong path or test title', () => {
-    const commands = 'npx vitest run a/b -t "it is" npx vitest run a/c -t "it is" npx vitest run a/b -t "it was"';
+    const commands =
+      'npx --no-install vitest run a/b -t "it is" npx --no-install vitest run a/c -t "it is" npx --no-install vitest run a/b -t "it was"';
     const texts = new Map([
       ['README.md', commands],
       ['a/b/c.test.ts', "test('so it is', …"],
     ]);
     expect(deadTests(texts)).toEqual([
-      'README.md: npx vitest run a/c -t "it is"',
-      'README.md: npx vitest run a/b -t "it was"',
+      'README.md: npx --no-install vitest run a/c -t "it is"',
+      'README.md: npx --no-install vitest run a/b -t "it was"',
     ]);
   });
 });

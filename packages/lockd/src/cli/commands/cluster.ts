@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:net';
-import { join, relative, resolve } from 'node:path';
+import { join, relative, resolve, sep } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type NodeStatus, variableName } from '@lockd/client/protocol';
 import { withoutPreloads } from '@lockd/raft/system';
@@ -294,8 +294,13 @@ class ClusterRun {
       '',
       `Try, in another terminal${hasToken ? ', with the auth token in LOCKD_CREDENTIALS' : ''}:`,
       `  ${command} status${flag}`,
-      `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, fencing token $LOCKD_TOKEN"; sleep 10'`,
-      `  ${command} run${flag} -n nightly -- echo "runs only if the lock is free"`,
+      // `lockd run` is not available on Windows.
+      ...(process.platform === 'win32'
+        ? []
+        : [
+            `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, fencing token $LOCKD_TOKEN"; sleep 10'`,
+            `  ${command} run${flag} -n nightly -- echo "runs only if the lock is free"`,
+          ]),
       '',
       `Dashboard: http://${HOST}:${first?.clientPort}`,
       '',
@@ -336,12 +341,14 @@ function checkPort(port: number, node: string): Promise<void> {
 }
 
 /**
- * Returns the command line that runs this program, for printed examples. In a git clone it is not `npx lockd`, which
- * would download a package from the registry.
+ * Returns the command line that runs this program, for printed examples. It names the file, because outside the project
+ * npx would download another author's package of the same name.
  */
 function howThisWasStarted(): string {
   const script = process.argv[1] ?? '';
-  return script.endsWith('.js') ? `node ${shellWord(relative(process.cwd(), script) || script)}` : 'npx lockd';
+  const path = relative(process.cwd(), script).replaceAll(sep, '/');
+  if (script.endsWith('.js')) return `node ${shellWord(path)}`;
+  return shellWord(path.startsWith('node_modules/') ? path : script);
 }
 
 /**
