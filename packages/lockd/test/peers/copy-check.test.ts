@@ -107,6 +107,15 @@ describe('a copy of the data directory of an only voter', () => {
     expect(await outcome(copy, 5000)).toBe('serves');
   });
 
+  test('does not serve beside the original if a learner that has lost its leader has no objection', async () => {
+    await addLearner();
+    internet.cut('n2', 'n1');
+    internet.cut('n1', 'n2');
+    await time.pass(5000);
+    const copy = await start('elsewhere', copyOf(original));
+    expect(await outcome(copy, LONG_MS)).toContain('already runs');
+  });
+
   test('does not take its own pause for silence', async () => {
     const copy = await start('elsewhere', copyOf(original));
     await time.pass(1000);

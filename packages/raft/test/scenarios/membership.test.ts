@@ -18,6 +18,18 @@ function change(cluster: CoreCluster, ...changes: ConfigurationChange[]): void {
 const configurationAt = (cluster: CoreCluster, name: string) => cluster.member(name).node.status().configuration;
 
 describe('single membership changes', () => {
+  test('a membership change gets the index after a command that was proposed in the same turn', () => {
+    const cluster = new CoreCluster(['a', 'b']);
+    cluster.addEmpty('c');
+    cluster.elect('a');
+    const leader = cluster.member('a');
+    const { lastIndex } = leader.node.status();
+    leader.propose(['x'], cluster.nowMs);
+    expect(leader.node.proposeConfiguration([learn('c')], cluster.nowMs)).toMatchObject({ firstIndex: lastIndex + 2 });
+    cluster.advance(300);
+    expect(cluster.member('c').appliedCommands()).toEqual(['x']);
+  });
+
   test('a learner receives the log, and counts toward the quorum only after its promotion', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.addEmpty('c');
