@@ -12,6 +12,7 @@ import { HeldLock } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { checkOptions, warnOfLongWait } from './known-options.ts';
 import type { Names } from './names.ts';
+import type { OuterCall } from './option-names.ts';
 import {
   type AcquireLockOptions,
   checkLease,
@@ -70,25 +71,32 @@ export class Acquiring {
     this.#deadlockAfterMs = deadlockAfterMs;
   }
 
-  acquireAll(names: readonly string[], options: AcquireLockOptions | undefined): Promise<HeldLock | undefined> {
+  acquireAll(
+    call: 'acquireAll' | 'withAll',
+    names: readonly string[],
+    options: AcquireLockOptions | undefined,
+  ): Promise<HeldLock | undefined> {
+    const single = call === 'withAll' ? 'withLock' : 'acquire';
     try {
-      if (!Array.isArray(names) || names.length === 0) throw invalid('acquireAll needs an array of at least one name');
+      if (!Array.isArray(names) || names.length === 0) throw invalid(`${call} needs an array of at least one name`);
       if (names.length > LIMITS.maxNamesPerAcquire)
-        throw invalid(`acquireAll takes at most ${LIMITS.maxNamesPerAcquire} names, not ${names.length}`);
+        throw invalid(`${call} takes at most ${LIMITS.maxNamesPerAcquire} names, not ${names.length}`);
       // `acquireAll` cannot re-enter a lock. If the option were ignored, the request would wait for the caller's own
       // lock.
       if ((options?.reentrant ?? false) !== false)
-        throw invalid('acquireAll does not support `reentrant`: use `acquire`');
+        throw invalid(`${call} does not support \`reentrant\`: use \`${single}\``);
       if (options?.steal === true || stealAfterOf(options?.steal) > 0)
-        throw invalid('acquireAll does not support `steal`: use `acquire`, one name at a time');
+        throw invalid(`${call} does not support \`steal\`: use \`${single}\`, one name at a time`);
       const wireNames = [...new Set(Array.from(names, (name) => this.#names.wire(name)))];
-      return this.#submit(LOCK, names[0] as string, wireNames, options, undefined);
+      return this.#submit(call, LOCK, names[0] as string, wireNames, options, undefined);
     } catch (error) {
       return rejection(error);
     }
   }
 
+  /** `call` is the call that the application made, for messages. */
   acquire<Answer>(
+    call: string | OuterCall,
     answers: Answers<Answer>,
     name: string,
     options: AcquireLockOptions | undefined,
@@ -96,13 +104,14 @@ export class Acquiring {
     hooks?: Hooks,
   ): Promise<Answer | undefined> {
     try {
-      return this.#submit(answers, name, this.#names.wire(name), options, extra, hooks);
+      return this.#submit(call, answers, name, this.#names.wire(name), options, extra, hooks);
     } catch (error) {
       return rejection(error);
     }
   }
 
   #submit<Answer>(
+    call: string | OuterCall,
     answers: Answers<Answer>,
     name: string,
     wireNames: string | readonly string[],
@@ -133,7 +142,7 @@ export class Acquiring {
     }
     checkIsObject(options, "{ wait: '5s', lease: '10s' }");
     const given = options ?? {};
-    checkOptions(extra?.onceKey === undefined ? 'acquire' : 'once', given, this.#core.isStrict);
+    checkOptions(extra?.onceKey === undefined ? 'acquire' : 'once', given, this.#core.isStrict, call);
     if (!isTry) warnOfLongWait(given);
     const stealAfterMs = stealAfterOf(given.steal);
     // Add the steal's notice period to the default wait, so that the wait does not time out just as the steal happens.
@@ -241,7 +250,7 @@ export class Acquiring {
     if (reentrant === true) {
       if (!this.#holding.isKnown)
         throw invalid(
-          '`reentrant: true` needs Node.js, and the `connect` option `trackHolding` must not be false: otherwise set `reentrant` to the lock object that you already hold',
+          '`reentrant: true` needs Node.js, and the client option `trackHolding` must not be false: otherwise set `reentrant` to the lock object that you already hold',
         );
       reenter = held.filter((hold) => hold.isOn(wireName)).map((hold) => hold.handle);
     } else {

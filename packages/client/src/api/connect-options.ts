@@ -181,7 +181,7 @@ export interface ConnectOptions {
   /**
    * Called with errors thrown by event listeners and hooks.
    *
-   * @defaultValue a process warning in Node.js
+   * @defaultValue a process warning in Node.js, and `console.warn` elsewhere
    */
   readonly onListenerError?: ((error: unknown) => void) | undefined;
   /**

@@ -2,25 +2,20 @@ import { ClientCore } from '../core/client-core.ts';
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { settledAs } from '../errors/deferred.ts';
 import { invalid, showCallers } from '../errors/errors.ts';
-import { warnOfLoss, warnOnce } from '../errors/warnings.ts';
+import { warnOfListenerError, warnOfLoss } from '../errors/warnings.ts';
 import { canonicalName, DEFAULT_SESSION_TTL_MS, type Duration, LIMITS, shortened } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import { realRandom } from '../time/random.ts';
-import { checkDuration, checkMetadata, checkName, checkSignal, shown } from './checks.ts';
+import { checkDuration, checkMetadata, checkName, checkSignal } from './checks.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import { HoldingContext } from './holding.ts';
 import { ownIdentity } from './identity.ts';
 import { checkOptions } from './known-options.ts';
 import { LockClient } from './lock-client.ts';
+import { OUTER_CALL, type OuterCall } from './option-names.ts';
 import { type TargetOptions, targetOf } from './target.ts';
 
 const MAX_CLIENT_NAME_LENGTH = 256;
-
-/** The default `onListenerError`. Unlike an event emitter, it does not crash the process. */
-function warnOfThrow(error: unknown): void {
-  const what = error instanceof Error ? (error.stack ?? error.message) : shown(error);
-  warnOnce(`a client event listener threw an error (set \`onListenerError\` to handle it): ${what}`);
-}
 
 /**
  * Wraps an error hook, such as `onListenerError`. If the hook itself throws, its error is rethrown later as an uncaught
@@ -60,7 +55,7 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
 export function connect(options: ConnectOptions): Promise<LockClient>;
 export async function connect(given?: TargetOptions | string | readonly string[] | null): Promise<LockClient> {
   const options: TargetOptions = typeof given === 'string' || isList(given) ? { endpoints: given } : (given ?? {});
-  checkOptions('connect', options, options.strict === true);
+  checkOptions('connect', options, options.strict === true, Reflect.get(options, OUTER_CALL) as OuterCall | undefined);
   const { clusterId, transport, credentials, ...endpoints } = targetOf(options);
   const bound = (value: Duration | undefined, what: string, fallbackMs: number): number =>
     value === undefined ? fallbackMs : checkDuration(value, what, 1);
@@ -109,7 +104,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       releaseTimeoutMs: bound(options.releaseTimeout, '`releaseTimeout`', 5000),
       maxPending: options.maxPending ?? 100_000,
       onReleaseError: options.onReleaseError ?? warnOfLoss,
-      onListenerError: asLastResort(options.onListenerError ?? warnOfThrow),
+      onListenerError: asLastResort(options.onListenerError ?? warnOfListenerError),
     },
     {
       clock: holding.outside(options.clock ?? realClock),

@@ -76,7 +76,13 @@ export class Election {
     };
     for (;;) {
       try {
-        const elected = acquiring.acquire(LOCK, this.name, { ...options, wait: LIMITS.maxDurationMs }, undefined);
+        const elected = acquiring.acquire(
+          'election.run',
+          LOCK,
+          this.name,
+          { ...options, wait: LIMITS.maxDurationMs },
+          undefined,
+        );
         return await sections.run(elected as Promise<HeldLock>, body, true);
       } catch (error) {
         // Resolve instead of rejecting after `close()`. Services often do not await `run()`, so a rejection would crash

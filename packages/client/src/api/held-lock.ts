@@ -200,7 +200,7 @@ export class HeldLock implements AsyncDisposable {
    * Resolves when the release is acknowledged. Rejects with LOCKD_LOST if the lock was already lost, LOCKD_NOT_HELD if
    * it was already released, and LOCKD_SESSION_EXPIRED (outcome `unknown`) if the session ended first. The lock is
    * free in each case. If the call is not awaited, the error for a lost lock or session is passed to the client's
-   * `onReleaseError` callback instead.
+   * `onReleaseError` callback instead, and a repeated release has no effect.
    *
    * `signal` ends only the wait: the lock is released even if it has already aborted. The next `release()` then
    * settles with the result of that release.
@@ -261,11 +261,12 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Prevents an unhandled rejection if the application does not await `release()`, unless the failure is a programming
-   * error. A lost lock or session is then reported to `onReleaseError`.
+   * Prevents an unhandled rejection if the application does not await `release()`, unless its arguments are
+   * invalid. A lost lock or session is then reported to `onReleaseError`.
    */
   #handleIfUnawaited(released: WatchedPromise<void>, error: unknown, options: CallOptions | undefined): void {
-    if (isExpected(error) || isReasonOf(options, error)) released.markHandled();
+    const isRepeated = error instanceof LockdError && error.code === 'LOCKD_NOT_HELD';
+    if (isRepeated || isExpected(error) || isReasonOf(options, error)) released.markHandled();
     else if (isLoss(error)) {
       released.markHandled();
       // Check in a microtask: if the release failed immediately, the caller's `await` has not called `then` yet.

@@ -79,7 +79,13 @@ export class Latch {
     checkIsObject(options, "{ wait: '1h' }");
     checkOptions('latch.wait', options, true);
     await withinWait(this.#parts.core.timers, options, (wait) =>
-      this.#parts.acquiring.acquire(LOCK, this.name, { wait, signal: options?.signal }, { latch: this.count }),
+      this.#parts.acquiring.acquire(
+        'latch.wait',
+        LOCK,
+        this.name,
+        { wait, signal: options?.signal },
+        { latch: this.count },
+      ),
     );
   }
 

@@ -130,7 +130,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   acquire(name: string, options?: AcquireLockOptions): Promise<HeldLock> {
-    return this.#acquiring.acquire(LOCK, name, options, undefined) as Promise<HeldLock>;
+    return this.#acquiring.acquire('acquire', LOCK, name, options, undefined) as Promise<HeldLock>;
   }
 
   /**
@@ -145,7 +145,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   tryAcquire(name: string, options?: AcquireLockOptions): Promise<TryResult> {
-    return this.#acquiring.acquire(TRY, name, options, undefined) as Promise<TryResult>;
+    return this.#acquiring.acquire('tryAcquire', TRY, name, options, undefined) as Promise<TryResult>;
   }
 
   /**
@@ -159,7 +159,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   async tryLock(name: string, options?: AcquireLockOptions): Promise<HeldLock | undefined> {
-    checkOptions('acquire', options, true);
+    checkOptions('acquire', options, true, 'tryLock');
     const result = await this.tryAcquire(name, options);
     return result.ok ? result.lock : undefined;
   }
@@ -185,8 +185,9 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') return rejection(invalid('withLock(name, options?, body) needs a function to run'));
+    const lock = this.#acquiring.acquire('withLock', LOCK, name, options, undefined) as Promise<HeldLock>;
     // `withLock` is not an async function, because that would create two more promises for each call.
-    return settledAs(this.#sections.run(this.acquire(name, options), body), rest);
+    return settledAs(this.#sections.run(lock, body), rest);
   }
 
   /**
@@ -199,7 +200,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   acquireAll(names: readonly string[], options?: AcquireLockOptions): Promise<HeldLock> {
-    return this.#acquiring.acquireAll(names, options) as Promise<HeldLock>;
+    return this.#acquiring.acquireAll('acquireAll', names, options) as Promise<HeldLock>;
   }
 
   /**
@@ -222,7 +223,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withAll(names, options?, body) needs a function to run');
-    return await this.#sections.run(this.acquireAll(names, options), body);
+    return await this.#sections.run(this.#acquiring.acquireAll('withAll', names, options) as Promise<HeldLock>, body);
   }
 
   /**
@@ -298,10 +299,11 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
-    return await this.#once(name, options, body, false);
+    return await this.#once('once', name, options, body, false);
   }
 
   async #once<Value>(
+    call: 'once' | 'cronJob',
     name: string,
     options: OnceOptions,
     body: LockBody<Value>,
@@ -312,7 +314,8 @@ export class LockClient implements AsyncDisposable {
     if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
     if (typeof options?.key !== 'string')
       throw invalid("once(name, { key }, body) needs a `key`, like { key: '2026-01-31' }");
-    if (options.mode === 'shared') throw invalid('once(name, { key }, body) is always exclusive: it takes no `mode`');
+    if (options.mode === 'shared')
+      throw invalid(`${call}(name, { key }, body) is always exclusive: it takes no \`mode\``);
     const key = checkName(options.key, '`key`');
     warnOfKey(key, false);
     const keepMs = checkKeep(options.keep);
@@ -320,7 +323,7 @@ export class LockClient implements AsyncDisposable {
     const enclosing = jobs.enclosing();
     const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
     const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal) =>
-      this.#acquiring.acquire(JOB, name, options, extra, { signal }),
+      this.#acquiring.acquire(call, JOB, name, options, extra, { signal }),
     );
     if (lock === undefined) return { ran: false };
     if (lock === 'skipped') return { ran: false, skipped: true };
@@ -359,7 +362,7 @@ export class LockClient implements AsyncDisposable {
       throw invalid("cronJob(name, { key }, body) needs a `key`, like { key: '2026-12-24' }, and a function to run");
     warnOfKey(options.key, true);
     const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key), skipIfRunning, ...others } = options;
-    return await this.#once(name, { ...others, wait, keep }, body, skipIfRunning === true);
+    return await this.#once('cronJob', name, { ...others, wait, keep }, body, skipIfRunning === true);
   }
 
   /**

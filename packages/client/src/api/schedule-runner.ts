@@ -225,7 +225,7 @@ export class ScheduleRunner implements ScheduledJob {
       if (queued?.session !== core.session.id) queued = { session: core.session.id, at: this.#nowMs };
     };
     const job = isTick ? { onceKey: tickKey(purpose, { type: 'finished' }) } : undefined;
-    const lock = await acquiring.acquire(LOCK, name, { wait, signal, metadata }, job, { onWaiting });
+    const lock = await acquiring.acquire('schedule', LOCK, name, { wait, signal, metadata }, job, { onWaiting });
     if (lock === undefined) return undefined;
     this.#locks.add(lock);
     let turn: Turn | undefined;

@@ -66,7 +66,7 @@ export class Semaphore {
    * ```
    */
   acquire(options?: PermitOptions): Promise<HeldLock> {
-    return this.#request(LOCK, options);
+    return this.#request('semaphore.acquire', LOCK, options);
   }
 
   /**
@@ -74,7 +74,7 @@ export class Semaphore {
    * `LockClient.tryAcquire`.
    */
   tryAcquire(options?: PermitOptions): Promise<TryResult> {
-    return this.#request(TRY, options);
+    return this.#request('semaphore.tryAcquire', TRY, options);
   }
 
   /**
@@ -90,7 +90,7 @@ export class Semaphore {
     options?: PermitOptions,
   ): Promise<Value> {
     if (typeof body !== 'function') throw invalid('withPermit(body, options?) needs a function to run');
-    return await this.#parts.sections.run(this.#request(LOCK, options), body);
+    return await this.#parts.sections.run(this.#request('withPermit', LOCK, options), body);
   }
 
   /**
@@ -113,7 +113,7 @@ export class Semaphore {
     this.#limit = limit;
   }
 
-  #request<Answer>(answers: Answers<Answer>, options: PermitOptions | undefined): Promise<Answer> {
+  #request<Answer>(name: string, answers: Answers<Answer>, options: PermitOptions | undefined): Promise<Answer> {
     const { permits: count = 1, ...others } = options ?? {};
     const most = Math.min(this.#limit, LIMITS.maxPermitsPerAcquire);
     try {
@@ -124,6 +124,7 @@ export class Semaphore {
       return rejection(error);
     }
     const extra = count === 1 ? { permits: this.#limit } : { permits: this.#limit, count };
-    return this.#parts.acquiring.acquire(answers, this.name, others, extra) as Promise<Answer>;
+    const call = { name, added: ['permits'], removed: ['mode', 'reentrant'] };
+    return this.#parts.acquiring.acquire(call, answers, this.name, others, extra) as Promise<Answer>;
   }
 }

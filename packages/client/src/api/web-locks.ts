@@ -205,9 +205,13 @@ export class WebLocks {
         // `background` turns off self-deadlock detection, because the Web Locks standard never rejects a request as a
         // deadlock.
         const options = { mode, steal, signal, wait: Infinity, background: true };
-        return await acquiring.acquire(LOCK, name, options, undefined, { onWaiting: () => this.#end(name, step) });
+        return await acquiring.acquire('locks.request', LOCK, name, options, undefined, {
+          onWaiting: () => this.#end(name, step),
+        });
       }
-      const result = await askUntilAnswered(signal, () => acquiring.acquire(TRY, name, { mode }, undefined));
+      const result = await askUntilAnswered(signal, () =>
+        acquiring.acquire('locks.request', TRY, name, { mode }, undefined),
+      );
       return result?.ok === true ? result.lock : undefined;
     } catch (error) {
       if (signal?.aborted !== true && error instanceof LockdError && error.code === 'LOCKD_INVALID')

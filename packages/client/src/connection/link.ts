@@ -9,6 +9,7 @@ import {
   REQUEST,
   type ServerMessage,
   TYPE,
+  thrownText,
   type Welcome,
   withoutSecrets,
 } from '../protocol/index.ts';
@@ -163,7 +164,7 @@ export class Link implements ConnectionHandler {
     } catch (error) {
       // Bad input from a node closes the connection, and never crashes the process. The same applies to any error other
       // than a ProtocolError, which would be a bug.
-      this.fail(error instanceof Error ? error.message : String(error));
+      this.fail(thrownText(error));
       return;
     }
     this.#owner.onFrameEnd(this);

@@ -1,4 +1,4 @@
-import { printable } from '../protocol/index.ts';
+import { printable, thrownText } from '../protocol/index.ts';
 import { type LockdError, LockLost } from './errors.ts';
 
 interface Runtime {
@@ -23,9 +23,13 @@ export function warnOf({ message, code }: LockdError, consequence: string): void
 
 /** Emits an error of the program's own code as a process warning, or outside Node on the console. */
 export function warnOfError(what: string, error: unknown): void {
-  const text =
-    error instanceof Error ? (error.stack ?? error.message) : typeof error === 'string' ? error : typeof error;
-  warn(`${what}: ${text}`);
+  warn(`${what}: ${thrownText(error, 'stack')}`);
+}
+
+/** The default for `onListenerError`. Warns once for each error. Unlike an event emitter, it does not crash the process. */
+export function warnOfListenerError(error: unknown): void {
+  const message = `a client event listener threw an error (set \`onListenerError\` to handle it): ${thrownText(error, 'stack')}`;
+  if (isFirst(message)) warn(message, 'LOCKD_INVALID');
 }
 
 /** The codes of the warnings about a schedule. docs/reference/jobs.md explains them. */
@@ -59,10 +63,15 @@ function printableLines(text: string): string {
 const MAX_REMEMBERED = 100;
 const warned = new Set<string>();
 
+function isFirst(key: string): boolean {
+  if (warned.has(key) || warned.size >= MAX_REMEMBERED) return false;
+  warned.add(key);
+  return true;
+}
+
 /** Warns of a mistake in the program, once for each `key` and for at most 100 keys. Does nothing outside Node. */
 export function warnOnce(message: string, key: string = message): void {
-  if (warned.has(key) || warned.size >= MAX_REMEMBERED) return;
-  warned.add(key);
+  if (!isFirst(key)) return;
   (globalThis as Runtime).process?.emitWarning?.(printableLines(message), {
     type: 'LockdWarning',
     code: 'LOCKD_INVALID',

@@ -1,7 +1,7 @@
 import { invalid } from '../errors/errors.ts';
 import { warnOnce } from '../errors/warnings.ts';
 import { WatchedPromise } from '../errors/watched-promise.ts';
-import { canonicalName, nameProblem } from '../protocol/index.ts';
+import { canonicalName, nameProblem, thrownText } from '../protocol/index.ts';
 import { FenceConflict, isRetryable, nestedErrors, StaleToken } from './errors.ts';
 import { type Raise, type SqlDialect, STALE_ROW, STATEMENTS, type Statement } from './statements.ts';
 
@@ -127,7 +127,7 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
       // Only warn. The fencing token is already recorded, and the application's next statement will report a lost
       // connection. Failing here would crash an application that calls the guard from a function which it does not
       // await.
-      problem = `outlasted its transaction or connection (${String(error)}): await it before the next statement`;
+      problem = `outlasted its transaction or connection (${thrownText(error)}): await it before the next statement`;
     }
     if (requireTransaction) throw invalid(`the guard of lock ${JSON.stringify(lock.name)} ${problem}`);
     warn(lock, 'transaction', problem);

@@ -59,7 +59,7 @@ export interface OwnLock {
 /** Returns the feature of a request that needs the highest cluster level. Undefined if level 1 is enough. */
 export function newestFeature({ wireNames, options }: RequestSpec): Feature | undefined {
   if (typeof wireNames !== 'string' && wireNames.length > LIMITS.maxNamesAtLevel1)
-    return [2, `acquireAll with more than ${LIMITS.maxNamesAtLevel1} names`];
+    return [2, `a lock on more than ${LIMITS.maxNamesAtLevel1} names`];
   if (options === null) return undefined;
   if (options.skipIfRunning === true) return [3, '`skipIfRunning`'];
   if (options.latch !== undefined) return [2, 'a latch'];

@@ -1,4 +1,5 @@
 import { LockdError } from '../errors/errors.ts';
+import { thrownText } from '../protocol/index.ts';
 import type { Port } from './port.ts';
 
 /** Runs a script in Redis. It sends the command before it returns, and never throws. */
@@ -178,7 +179,7 @@ export class OldRedis {
   ): Promise<unknown> {
     const response = this.#evaluate(SCRIPTS[script], keys, [database ?? '', ...args].map(String));
     return response.catch((cause: unknown) => {
-      throw failure(`failed: ${cause instanceof Error ? cause.message : String(cause)}`, cause);
+      throw failure(`failed: ${thrownText(cause)}`, cause);
     });
   }
 

@@ -3,6 +3,7 @@ import { checkNames, type Kinds } from '../api/option-names.ts';
 import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
 import { countAsHandled, isExpected } from '../errors/deferred.ts';
 import { invalid, type LockdError } from '../errors/errors.ts';
+import { warnOfError } from '../errors/warnings.ts';
 import { printable } from '../protocol/index.ts';
 import { counted, scriptArguments, textsOf, unsupported } from './command-arguments.ts';
 import { type AdapterContext, COMMANDS, type Command, OTHER_COMMANDS } from './commands.ts';
@@ -84,7 +85,7 @@ export function redisForLocks<Redis = any>(client: LockClient, options?: RedisFo
     try {
       onError(error as LockdError);
     } catch (hookError) {
-      process.emitWarning(`onError of redisForLocks threw ${printable(String(hookError))}`, { type: 'LockdWarning' });
+      warnOfError('onError of redisForLocks threw', hookError);
     }
   };
   const store = new LockStore(port, also && new OldRedis(evaluatorOf(also), port), report);

@@ -150,3 +150,10 @@ test('a schedule that runs on two clients of a process causes one warning', asyn
   await schedule('a:', 'job');
   expect(duplicates()).toEqual([including('"a:job"')]);
 });
+
+test('the error for an unknown option names embed, and lists the options of embed', async () => {
+  const opening = open({ strict: true, zebra: 1 } as never);
+  await expect(opening).rejects.toThrow(
+    /^`embed` has no option `zebra`: the options are peers, (?!.*endpoints).*sessionTtl/,
+  );
+});
