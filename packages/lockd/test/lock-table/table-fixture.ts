@@ -86,7 +86,7 @@ export function restored(chunks: Iterable<Uint8Array>, limits?: TableLimits): Lo
  */
 export class TableFixture {
   readonly table: LockTable;
-  readonly #sink = recordingSink();
+  readonly sink = recordingSink();
   index = 0;
   term = 1;
   /** Only this many entries get the snapshot check, because it is slow. */
@@ -102,8 +102,8 @@ export class TableFixture {
     const isChecked = this.index < this.checkedCount;
     const before = isChecked ? this.table.describe() : undefined;
     const snapshot = isChecked ? this.table.beginSnapshot(1) : undefined;
-    this.table.applyEntry(encodeCommand(command), ++this.index, this.term, this.#sink);
-    this.calls = this.#sink.take();
+    this.table.applyEntry(encodeCommand(command), ++this.index, this.term, this.sink);
+    this.calls = this.sink.take();
     if (snapshot !== undefined) deepStrictEqual(restored(chunksOf(snapshot)).describe(), before);
     return this.calls;
   }

@@ -199,8 +199,9 @@ function askHolders(state: TableState, request: LockRequest, stealAfterMs: numbe
   ) {
     if (holder.isReservation) continue;
     asked++;
-    state.sink.wanted(holder.session.id, holder.handle);
-    for (const child of holder.extra?.children ?? []) state.sink.wanted(child.session.id, child.handle);
+    // A sink that was written for 0.1 lacks `wanted`.
+    state.sink.wanted?.(holder.session.id, holder.handle);
+    for (const child of holder.extra?.children ?? []) state.sink.wanted?.(child.session.id, child.handle);
   }
 }
 
