@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { waitFor } from '@lockd/testkit';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { monotonicNs, sleep } from '../src/clock.ts';
 import { Network } from '../src/cluster/network.ts';
 import { Random } from '../src/random.ts';
@@ -68,7 +68,7 @@ describe('a proxied TCP link', () => {
     near.socket.write('late');
     far.socket.write('early');
     expect(await soon(() => near.text === 'early')).toBe(true);
-    await sleep(50);
+    await soon(() => network.counters('a', 'b').withheldBytes > 0);
     expect(far.text).toBe('');
     expect(network.counters('a', 'b').withheldBytes).toBe(4);
     network.heal();
@@ -79,7 +79,7 @@ describe('a proxied TCP link', () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'silence' });
     near.socket.write('lost');
-    await sleep(50);
+    expect(await soon(() => network.counters('a', 'b').withheldBytes > 0)).toBe(true);
     network.heal({ reset: true });
     expect(await soon(() => near.over !== undefined && far.over !== undefined)).toBe(true);
     expect(far.text).toBe('');
@@ -130,7 +130,10 @@ describe('a proxied TCP link', () => {
 
   test('the fault-injection proxy forwards no new connection across a blocked link until the link heals', async () => {
     network.set('b', 'a', { mode: 'silence' });
+    const lookups = vi.spyOn(network, 'state');
     const near = new End(connect(port, '127.0.0.1'));
+    // The proxy reads the state of the link when it accepts the connection.
+    await soon(() => lookups.mock.calls.length > 0);
     await sleep(50);
     expect(accepted).toHaveLength(0);
     network.heal();

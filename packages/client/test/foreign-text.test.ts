@@ -23,7 +23,7 @@ async function strangerWho(says: string): Promise<string> {
 }
 
 async function failureAt(...endpoints: string[]): Promise<LockdError> {
-  const failure = await connect({ endpoints, connectTimeout: '300ms' }).catch((error: unknown) => error);
+  const failure = await connect({ endpoints }).catch((error: unknown) => error);
   expect(failure).toBeInstanceOf(LockdError);
   return failure as LockdError;
 }

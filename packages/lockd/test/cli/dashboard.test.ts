@@ -3,7 +3,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { connect } from '@lockd/client';
 import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { freePorts, LockdProcess, lockd, until } from '@lockd/testkit';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ClusterReader } from '../../src/cli/client/cluster-reader.ts';
 import { DASHBOARD_LIMITS, type DashboardOptions, serveDashboard } from '../../src/cli/commands/dashboard-server.ts';
@@ -11,6 +11,9 @@ import { REQUESTS } from '../../src/requests/request-table.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 const KEY = 'the-key';
 const hello = (credentials: string | null): unknown[] => ['hello', { version: 1, client: 'lockd-page', credentials }];

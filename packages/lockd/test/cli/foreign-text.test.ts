@@ -15,6 +15,9 @@ import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 let written = '';
 let cluster: TestNodes | undefined;

@@ -1,12 +1,15 @@
 import { jsonCodec } from '@lockd/client/protocol';
 import { freePorts } from '@lockd/testkit';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { askCluster } from '../../src/cli/client/admin-client.ts';
 import { clusterStatus, statusExitCode } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 const servers: WebSocketServer[] = [];
 afterEach(() => {

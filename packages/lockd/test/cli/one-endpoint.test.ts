@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { jsonCodec, type LockHistory, type NodeStatus } from '@lockd/client/protocol';
 import { freePorts, until } from '@lockd/testkit';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { queryFor } from '../../src/cli/client/query.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
@@ -12,6 +12,9 @@ import { main } from '../../src/cli/main.ts';
 import { ControlServer } from '../../src/embed/worker-thread/member/control-server.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 const directory = mkdtempSync(join(tmpdir(), 'lockd-one-endpoint-'));
 const COMMANDS = [['sessions'], ['top'], ['history', 'job'], ['member', 'list'], ['backup', join(directory, 'file')]];

@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { connect } from '@lockd/client';
 import { freePorts, lockd, until } from '@lockd/testkit';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/config/settings.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 type Name = 'n1' | 'n2' | 'n3';
 

@@ -1,10 +1,13 @@
 import { until } from '@lockd/testkit';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { judge } from '../../src/cli/commands/status-check.ts';
 import { main } from '../../src/cli/main.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 type Given = Partial<StatusRow> & { readonly hasStored?: boolean };
 

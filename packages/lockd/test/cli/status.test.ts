@@ -2,11 +2,14 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { allowedBeside, jsonCodec, type Member } from '@lockd/client/protocol';
 import { freePorts } from '@lockd/testkit';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
+import { skipStalls } from '../support/stoppable-clock.ts';
+
+beforeEach(skipStalls);
 
 /** Connection settings without an auth token or TLS. */
 const ANYBODY = { credentials: undefined, tls: undefined };

@@ -14,7 +14,7 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
   const dataDir = join(temporaryDirectory(), 'data');
   const options: EmbedOptions = { peers: 'this-machine', dataDir, port: await neighbouringPorts(101) };
   const { embed } = await builtPackage();
-  const script = await startWorker({ ...options, sessionTtl: '2s' });
+  const script = await startWorker({ ...options, sessionTtl: '3s' });
   await script.call('acquire', 'job');
   script.child.kill('SIGKILL');
   await once(script.child, 'exit');
@@ -22,7 +22,7 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
   // Wait until the killed script's session has certainly expired: 7/6 of its TTL, plus one second because the node
   // records itself as running one second ahead, plus the rounding of the system uptime.
   const machine = localMachine(dataDir, '');
-  const expiredMs = machine.uptimeMs() + 3400 + 4 * machine.uptimeResolutionMs;
+  const expiredMs = machine.uptimeMs() + 4600 + 4 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);
   const locks = await embed(options);
   onTestFinished(() => locks.close());

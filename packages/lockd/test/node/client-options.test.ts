@@ -44,7 +44,8 @@ describe('unref()', () => {
 
   test('client.unref() lets the process exit without close(), once its pending calls and callbacks have finished', async () => {
     const program = `
-      await client.acquire('left', { lease: '300ms' });
+      const left = await client.acquire('left');
+      setTimeout(() => left.release(), 300).unref();
       await client.withLock('left', () => new Promise((resolve) => setTimeout(resolve, 200).unref()));
       await client.semaphore('s', { limit: 2 }).setLimit(1);
       await (await client.acquire('released')).release();

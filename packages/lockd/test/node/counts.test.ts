@@ -81,7 +81,7 @@ describe('frames and writes per operation, with the clock stopped', () => {
     await action();
     // A follower may write and acknowledge an entry after it is committed, so wait for that too.
     await until('the last writes', () => nodes.every((node) => node.status().lastIndex === leader.status().lastIndex));
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await until('the acknowledgements', () => leader.status().memberViews?.every(({ lag }) => lag === 0) === true);
     const endsOfTurns = clock.endOfTurnCount - endsBefore;
     const after = await Promise.all(nodes.map(countsOf));
     const [ofLeader, ...ofFollowers] = after.map(

@@ -388,10 +388,15 @@ describe('the log of unreachable peers', () => {
   test('a node that finds another service at a peer’s address logs one warning that suggests checking the peer port', async () => {
     const [own, other] = (await freePorts(2)) as [number, number];
     const forClients = new WebSocketServer({ port: other, host: '127.0.0.1' });
-    forClients.on('connection', (socket) => socket.close(1002));
+    let attempts = 0;
+    forClients.on('connection', (socket) => {
+      attempts++;
+      socket.close(1002);
+    });
     cleanups.push(() => forClients.close());
     const a = new End('a', { b: other });
     await a.start(own);
+    await until('the first attempt to have failed', () => attempts > 1);
     stalledMs += PEER_LIMITS.warnAfterMs;
     await until('the word', () => complaints(a).length > 0);
     expect(complaints(a)).toEqual([expect.stringContaining('peer port')]);

@@ -1,3 +1,4 @@
+import { vi } from 'vitest';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 
 /**
@@ -63,4 +64,11 @@ export class StoppableClock implements Clock {
     this.preciseMs();
     this.#isStopped = false;
   }
+}
+
+/** Makes `realClock`, and so the timeouts of the CLI, skip stalls of the process until the end of the test. */
+export function skipStalls(): void {
+  const clock = new StoppableClock();
+  vi.spyOn(realClock, 'nowMs').mockImplementation(() => clock.nowMs());
+  vi.spyOn(realClock, 'after').mockImplementation((delayMs, callback) => clock.after(delayMs, callback));
 }

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type { ConnectionHandler } from '@lockd/client';
 import { until } from '@lockd/testkit';
 import { expect, test } from 'vitest';
@@ -6,8 +7,12 @@ import { PortSocket, portSocketEnds } from '../../../src/embed/thread-bridge/por
 import { GATEWAY_LIMITS } from '../../../src/requests/limits.ts';
 
 /** Returns both ends of a connection, and a list that collects the events of the `far` end. */
-function pair(): { readonly near: PortSocket; readonly far: PortSocket; readonly events: string[] } {
-  const [near, far] = portSocketEnds().map((end) => new PortSocket(end)) as [PortSocket, PortSocket];
+function pair(ends = portSocketEnds()): {
+  readonly near: PortSocket;
+  readonly far: PortSocket;
+  readonly events: string[];
+} {
+  const [near, far] = ends.map((end) => new PortSocket(end)) as [PortSocket, PortSocket];
   const events: string[] = [];
   far.on('message', (frame) => events.push(Buffer.from(frame).toString()));
   far.on('close', (reason) => events.push(`closed: ${reason}`));
@@ -38,12 +43,13 @@ test('terminating one end of a socket between threads emits close on both ends',
 });
 
 test("a paused socket between threads buffers frames and the close, and the sender's bufferedAmount still includes them", async () => {
-  const { near, far, events } = pair();
+  const ends = portSocketEnds();
+  const { near, far, events } = pair(ends);
   far.pause();
   near.send(Buffer.from('one'));
   near.send(Buffer.from('three'));
   near.close(1000, 'done');
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await once(ends[1].port, 'close');
   expect([near.bufferedAmount, events]).toEqual([8, []]);
   far.once('message', () => far.pause());
   far.resume();
