@@ -71,6 +71,7 @@ const areas: readonly Area[] = [
     workspace: [name === 'client' ? '@lockd/client' : `@lockd/client/${name}`],
     external: [],
   })),
+  { path: 'packages/lockd/src/index.ts', workspace: ['@lockd/client'], external: [] },
   {
     path: 'packages/lockd/src/embed/',
     workspace: [

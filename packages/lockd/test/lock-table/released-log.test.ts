@@ -1,11 +1,6 @@
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { sampleSize } from '@lockd/testkit';
+import { Release, sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
-import { afterAll, expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type * as Service from '../../src/service.ts';
 import { LeaderBooks } from './leader-books.ts';
@@ -13,15 +8,10 @@ import { recordingSink } from './recording-sink.ts';
 import { script, story } from './scripts.ts';
 import { tableAt } from './table-fixture.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'lockd-released-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
 function releasedService(commit: string): Promise<typeof Service> {
-  const archive = fileURLToPath(new URL(`../../../../jepsen-style-tests/releases/${commit}.tar.gz`, import.meta.url));
-  const place = join(folder, commit);
-  mkdirSync(place, { recursive: true });
-  execFileSync('tar', ['-xzf', archive, '-C', place, 'node_modules/lockd']);
-  return import(/* @vite-ignore */ pathToFileURL(join(place, 'node_modules/lockd/dist/esm/service.js')).href);
+  const release = new Release(commit);
+  onTestFinished(() => release.remove());
+  return release.load('lockd/dist/esm/service.js') as Promise<typeof Service>;
 }
 
 test.each([
