@@ -18,10 +18,7 @@ for (const [name, address] of Object.entries(addresses)) {
 const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
 if (git('status', '--porcelain') !== '') fail('there are changes that are not committed');
 
-const folders = ['.', 'packages/client', 'packages/lockd', 'packages/raft'];
-const versions = new Set(folders.map((folder) => readJson(folder, 'package.json').version));
-if (versions.size > 1) fail(`the packages have different versions: ${[...versions].join(', ')}`);
-const [version] = versions;
+const { version } = readJson('package.json');
 if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(version))
   fail(`CHANGELOG.md does not mention ${version}`);
 
@@ -46,12 +43,14 @@ for (const file of readdirSync(dist).filter((name) => name.endsWith('.tgz'))) {
 ${manifest.name}@${manifest.version}
   ${files} files, ${Math.ceil(content.length / 1024)} kB, sha512-${createHash('sha512').update(content).digest('base64')}
   repository: ${manifest.repository ?? "none: links on the registry's page would lead nowhere (--repository URL)"}
-  npm publish --access public ${join('dist', file)}
+  npm publish --access public ./dist/${file}
 `);
 }
 if (process.getuid?.() !== 0 && process.env.CI_REQUIRE_ALL !== '1')
   process.stdout.write('\nTests that need root or a missing tool were skipped. The publishing workflow runs them.\n');
-process.stdout.write('\nNothing has been published.\n');
+process.stdout.write(
+  `\nNothing has been published. To release it: git tag v${version} && git push origin v${version}\n`,
+);
 
 function fail(why) {
   process.stderr.write(`release: ${why}\n`);

@@ -25,8 +25,8 @@ test('a new version reaches the packages, the CLI, the SDK, the image tags and t
   );
 });
 
-test('a new version replaces a prerelease, and leaves statements about releases alone', () => {
-  expect(withVersion('docs/a.md', './lockd-1.0.0-rc.1.tgz needs lockd 0.5.0', '1.0.0')).toBe(
+test('a new version leaves statements about releases alone', () => {
+  expect(withVersion('docs/a.md', './lockd-0.5.0.tgz needs lockd 0.5.0', '1.0.0')).toBe(
     './lockd-1.0.0.tgz needs lockd 0.5.0',
   );
 });

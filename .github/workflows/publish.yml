@@ -30,8 +30,33 @@ jobs:
       - uses: actions/upload-artifact@v4
         with:
           name: archives
-          path: dist/*.tgz
+          path: |
+            dist/*.tgz
+            dist/lockd-*.cdx.json
+            dist/SHA256SUMS
           if-no-files-found: error
+
+  # Independent of `publish`, so that the release can be obtained even if npm's registry refuses it.
+  attach:
+    needs: release
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: archives
+      - run: sha256sum --check SHA256SUMS
+      - name: Create the release, unless it exists
+        run: |
+          source="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag \
+            --notes "See the [changelog]($source/CHANGELOG.md), and [how to install]($source/docs/install.md) the archive."
+      - run: gh release upload "$GITHUB_REF_NAME" --clobber ./*
 
   # A separate job, so that no test or dependency runs with the right to publish.
   publish:

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { publicPackages } from '../package/contents.mjs';
+import { fileNameOf, publicPackages } from '../package/contents.mjs';
 import { deadLinks } from '../package/pages.mjs';
 import { readJson, root } from './root.mjs';
 import { run, tool } from './run.mjs';
@@ -76,10 +76,10 @@ export async function runInstalled(archives) {
   const folder = join(root, '.tsbuild', 'installed');
   rmSync(folder, { recursive: true, force: true });
   for (const description of publicPackages) {
-    const { name, version } = readJson(description.folder, 'package.json');
+    const { name } = readJson(description.folder, 'package.json');
     const target = join(folder, 'node_modules', name);
     mkdirSync(target, { recursive: true });
-    const archive = join(archives, `${name.replace('@', '').replace('/', '-')}-${version}.tgz`);
+    const archive = join(archives, fileNameOf(description));
     execFileSync('tar', ['-xzf', archive, '-C', target, '--strip-components=1']);
     const dead = deadLinks(target);
     if (dead.length > 0) {

@@ -1,4 +1,4 @@
-const VERSION = String.raw`\d+\.\d+\.\d+(?:-[a-z]+(?:\.\d+)?)?`;
+const VERSION = String.raw`\d+\.\d+\.\d+`;
 
 /**
  * The files that repeat the current version, each with the text before it. The sources repeat it because a bundle

@@ -1,17 +1,18 @@
 // Makes the archives of the published packages.
 
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
 import { portable, run } from '../lib/run.mjs';
-import { exportsOf, publicPackages, typesVersionsOf } from './contents.mjs';
+import { exportsOf, fileNameOf, publicPackages, typesVersionsOf } from './contents.mjs';
 import { writePages } from './pages.mjs';
 import { prepare, prepareRoot } from './prepare.mjs';
 
 /**
- * Packs each public package into `folder`. Returns an exit code. `addresses` has the package.json fields that are set
- * only at release time: `repository`, `bugs` and `homepage`.
+ * Packs each public package into `folder`, with its SBOM, and writes SHA256SUMS. Returns an exit code. `addresses` has
+ * the package.json fields that are set only at release time: `repository`, `bugs` and `homepage`.
  */
 export async function packInto(folder, addresses = {}) {
   mkdirSync(folder, { recursive: true });
@@ -27,11 +28,28 @@ export async function packInto(folder, addresses = {}) {
       join(stage, 'package.json'),
       `${JSON.stringify({ ...manifestOf(description), ...addresses }, null, 2)}\n`,
     );
+    cpSync(join(stage, 'dist', 'sbom.cdx.json'), join(folder, fileNameOf(description, 'cdx.json')));
     stages.push(stage);
   }
-  return run('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', folder, ...stages], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
+  const code = await run(
+    'npm',
+    ['pack', '--ignore-scripts', '--loglevel=error', '--pack-destination', folder, ...stages],
+    {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    },
+  );
+  if (code === 0) writeChecksums(folder);
+  return code;
+}
+
+/** Writes the file that `sha256sum --check` reads. */
+function writeChecksums(folder) {
+  const hashOf = (file) =>
+    createHash('sha256')
+      .update(readFileSync(join(folder, file)))
+      .digest('hex');
+  const files = publicPackages.flatMap((description) => [fileNameOf(description), fileNameOf(description, 'cdx.json')]);
+  writeFileSync(join(folder, 'SHA256SUMS'), files.map((file) => `${hashOf(file)}  ${file}\n`).join(''));
 }
 
 /** Copies the root package's files into `stage`: the same files that npm packs when a user installs lockd from git. */

@@ -23,6 +23,15 @@ export const publicPackages = [
   { folder: 'packages/raft', sources: 'packages/raft', programs: { level }, inBrowsers: [] },
 ];
 
+/**
+ * The name that npm gives the archive of one of `publicPackages`, or that of a file beside it.
+ * @type {(description: { folder: string }, extension?: string) => string}
+ */
+export function fileNameOf({ folder }, extension = 'tgz') {
+  const { name, version } = readJson(folder, 'package.json');
+  return `${name.replace('@', '').replace('/', '-')}-${version}.${extension}`;
+}
+
 const nameOf = (path) => (path === '.' ? 'index' : path.slice(2));
 
 /** The entries of a package's `exports`, without `./simulator`, which only this repository's tests import. */

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { root } from '../lib/root.mjs';
+import { readJson, root } from '../lib/root.mjs';
 import { bundle } from './bundle.mjs';
 import { publicPackages } from './contents.mjs';
 import { compileDeclarations, writeDeclarations } from './declarations.mjs';
-import { writeLicenses } from './licenses.mjs';
+import { bundledPackages, licensesOf, sbomOf } from './third-party.mjs';
 
 /**
  * Builds `bin` and `dist` of the root package. Does nothing if the sources have not changed, because npm runs this
@@ -53,7 +53,9 @@ function writeCommand(folder) {
 export async function prepare(description, folder) {
   const files = await bundle(description, folder);
   writeDeclarations(description, folder);
-  writeLicenses(files, join(folder, 'dist', 'THIRD-PARTY-LICENSES'));
+  const packages = bundledPackages(files, readJson('package.json').devDependencies);
+  writeFileSync(join(folder, 'dist', 'THIRD-PARTY-LICENSES'), licensesOf(packages));
+  writeFileSync(join(folder, 'dist', 'sbom.cdx.json'), sbomOf(readJson(description.folder, 'package.json'), packages));
 }
 
 function stateOfSources() {

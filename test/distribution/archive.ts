@@ -1,6 +1,8 @@
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 
 /** The folder with the npm archives, which test/setup/archives.ts packs once for all distribution tests. */
 export const archives = process.env['TESTED_ARCHIVES'] as string;
 export const archive = join(archives, `lockd-${manifest.version}.tgz`);
+export const archiveNames = readdirSync(archives).filter((name) => name.endsWith('.tgz'));

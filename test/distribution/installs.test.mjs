@@ -14,11 +14,12 @@ import { managers } from '../../scripts/installs/managers.mjs';
 import { programs, TOOLS } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
 import { reservePorts, Subprocess } from '../../tools/testkit/index.js';
-import { archive, archives } from './archive.ts';
+import { archive, archiveNames, archives } from './archive.ts';
 
 const everything = process.env.INSTALLS_ALL === '1';
 /** The timeout is long because each test installs lockd with every package manager. */
 const TIMEOUT_MS = 1_800_000;
+const TESTED_SBOM = readFileSync(archive.replace(/tgz$/, 'cdx.json'), 'utf8');
 let work;
 let commands;
 
@@ -66,6 +67,7 @@ test.for(Object.keys(sources))(
         }
         const others = readdirSync(join(folder, 'node_modules')).filter((name) => !/^\.|^lockd$/.test(name));
         if (others.length > 0) throw new Error(`installed besides: ${others.join(', ')}`);
+        expect(readFileSync(join(folder, 'node_modules/lockd/dist/sbom.cdx.json'), 'utf8')).toBe(TESTED_SBOM);
         const isFirst = manager === commands[0] && source === 'archive';
         if (isFirst || everything) await execute('npm', ['install', ...TOOLS], folder);
         await withCluster(folder, async (endpoints) => {
@@ -79,13 +81,10 @@ test.for(Object.keys(sources))(
   },
 );
 
-test.for(readdirSync(archives))(
-  'TypeScript finds the types of the archive %s in every module resolution mode',
-  async (name) => {
-    const options = ['--profile', 'node16', '--format', 'ascii'];
-    await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
-  },
-);
+test.for(archiveNames)('TypeScript finds the types of the archive %s in every module resolution mode', async (name) => {
+  const options = ['--profile', 'node16', '--format', 'ascii'];
+  await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
+});
 
 /**
  * Runs one step. A failure fails the test, but the other steps still run. An error with `isNotShown` only skips the

@@ -1,21 +1,38 @@
 // Checks the packed archives: their entry points and files, and that they run.
 
 import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { runInstalled } from '../../scripts/lib/installed.mjs';
+import { readJson } from '../../scripts/lib/root.mjs';
 import { quietTool } from '../../scripts/lib/run.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
-import { archives } from './archive.ts';
-
-const files = readdirSync(archives);
+import { bundledPackages } from '../../scripts/package/third-party.mjs';
+import { archiveNames, archives, archive as lockdArchive } from './archive.ts';
 
 test('packing produces one npm archive for each public package', () => {
-  expect(files).toHaveLength(publicPackages.length);
+  expect(archiveNames).toHaveLength(publicPackages.length);
 });
 
-describe.each(files)('%s', (file) => {
+test('SHA256SUMS covers every archive and SBOM', () => {
+  const checked = execFileSync('shasum', ['--check', 'SHA256SUMS'], { cwd: archives, encoding: 'utf8' });
+  const others = readdirSync(archives).filter((name) => name !== 'SHA256SUMS');
+  expect(others).toHaveLength(2 * publicPackages.length);
+  expect(new Set(checked.trim().split('\n'))).toEqual(new Set(others.map((name) => `${name}: OK`)));
+});
+
+test('the SBOM lists the packages that the root pins, except the build tools', () => {
+  const { components } = JSON.parse(readFileSync(lockdArchive.replace(/tgz$/, 'cdx.json'), 'utf8'));
+  const { esbuild: _esbuild, typescript: _typescript, ...pins } = readJson('package.json').devDependencies;
+  expect(Object.fromEntries(components.map(({ name, version }) => [name, version]))).toEqual(pins);
+});
+
+test.each([{}, { ws: '^8.0.0' }, { ws: '8.0.0' }])('the build refuses to bundle ws if the root pins %j', (pins) => {
+  expect(() => bundledPackages(['node_modules/ws/index.js'], pins)).toThrow(/^ws [\d.]+ would be bundled/);
+});
+
+describe.each(archiveNames)('%s', (file) => {
   const archive = join(archives, file);
   const content = execFileSync('tar', ['-tzf', archive], { encoding: 'utf8' }).split('\n');
 
