@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
-        node: [20, 22, 24]
+        node: [20, 22, 24, 26]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -29,6 +29,30 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm test -- --thorough
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          path: my projects/lockd
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - run: node scripts/first-steps.mjs
+        working-directory: my projects/lockd
+
+  alpine:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # Not the job's `container`, because on Arm the runner cannot start JavaScript actions in Alpine.
+      - run: docker run --rm --init --volume "$PWD:/lockd" --workdir /lockd node:26-alpine node scripts/first-steps.mjs
 
   everything:
     runs-on: ubuntu-latest

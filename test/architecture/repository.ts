@@ -6,7 +6,7 @@ import { repositoryFiles } from '../../scripts/lib/repository.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
 const textFile =
-  /\.(?:[cm]?[jt]s|tsx|json|jsonl|jsonc|md|ya?ml|html|css|sh|txt|toml|service)$|(?:^|\/)(?:\.ci\/run|LICENSE|Dockerfile|\.[\w-]+)$/;
+  /\.(?:[cm]?[jt]s|tsx|json|jsonl|jsonc|md|ya?ml|html|css|sh|txt|toml|service)$|(?:^|\/)(?:\.ci\/\w+|LICENSE|Dockerfile|\.[\w-]+)$/;
 const sourceFile = /\.(?:[cm]?js|m?ts|tsx)$/;
 const sizeBytesMax = 2 * 1024 * 1024;
 
