@@ -59,7 +59,11 @@ export interface OperationArguments {
   readonly isRepeated: boolean;
 }
 
-export function refused(reason: string, message: string, more: Readonly<Record<string, unknown>> = {}): AdminAnswer {
+export function refused(
+  reason: string,
+  message: string,
+  more: Readonly<Record<string, unknown>> = {},
+): Extract<AdminAnswer, { ok: false }> {
   return { ...more, ok: false, reason, message };
 }
 

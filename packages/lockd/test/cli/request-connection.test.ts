@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { expect, test, vi } from 'vitest';
 import { ControlConnection } from '../../src/embed/discovery/control-connection.ts';
+import { MALFORMED } from '../../src/embed/discovery/control-table.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
@@ -19,7 +20,7 @@ function setUp() {
 
 test('a connection to an embedded instance queues requests until its handshake is sent, and matches out-of-order responses by ID', async () => {
   const { socket, sent, connection, reply } = setUp();
-  const answers = Promise.all([connection.request('report'), connection.request('reserve')]);
+  const answers = Promise.all([connection.request('report', {}), connection.request('reserve', {})]);
   expect([sent, connection.hasOpened]).toEqual([[], false]);
   socket.emit('open');
   expect(sent).toMatchObject([
@@ -27,14 +28,14 @@ test('a connection to an embedded instance queues requests until its handshake i
     ['admin', 1, 'report', {}],
     ['admin', 2, 'reserve', {}],
   ]);
-  reply(['result', 2, { ok: false }], ['result', 1, { ok: true }]);
-  expect(await answers).toEqual([{ ok: true }, { ok: false }]);
+  reply(['result', 2, { ok: false }], ['result', 1, { ok: true, id: 7 }]);
+  expect(await answers).toEqual([MALFORMED, { ok: false }]);
 });
 
 test('on a connection to an embedded instance, a request error rejects only that request, and a connection error rejects all', async () => {
   const { socket, connection, reply } = setUp();
   socket.emit('open');
-  const [first, second] = [connection.request('report'), connection.request('report')];
+  const [first, second] = [connection.request('report', {}), connection.request('report', {})];
   reply(['error', 0, 1, 'LOCKD_UNAUTHORIZED', 'no right']);
   await expect(first).rejects.toMatchObject({
     message: 'no right',
@@ -44,7 +45,7 @@ test('on a connection to an embedded instance, a request error rejects only that
   reply(['error', 0, 0, 'LOCKD_UNAUTHORIZED', 'no token']);
   const failure = { message: 'no token', details: { code: 'LOCKD_UNAUTHORIZED', isForRequest: false } };
   await expect(second).rejects.toMatchObject(failure);
-  await expect(connection.request('report')).rejects.toMatchObject(failure);
+  await expect(connection.request('report', {})).rejects.toMatchObject(failure);
 });
 
 test('a request timeout closes the connection to an embedded instance without reporting the connection as lost', async () => {

@@ -122,7 +122,7 @@ describe('two instances', { timeout: 240_000 }, () => {
     await embed(0);
     const dial = (client: string) => new WebSocket(client, SUBPROTOCOL_CONTROL, { rejectUnauthorized: false });
     const connection = new ControlConnection(`wss://127.0.0.1:${port}`, { clock: realClock, dial });
-    await expect(connection.request('reserve')).rejects.toThrow('requires its shared secret');
+    await expect(connection.request('reserve', {})).rejects.toThrow('requires its shared secret');
   });
 
   test('an embedded instance stays pending, and names the secret as the cause, if its peer has a different secret', async () => {

@@ -14,8 +14,7 @@ import {
   problemOf,
   startupTimes,
 } from '../../src/embed/app-thread/several-machines/process-state.ts';
-import type { MachinePhase } from '../../src/embed/discovery/local-processes.ts';
-import type { Finding, Report } from '../../src/embed/discovery/protocol.ts';
+import type { Finding, Registration, Report } from '../../src/embed/discovery/protocol.ts';
 import { OLD, report } from './kubernetes/examples.ts';
 
 /** Applies the events. A number sets the time. */
@@ -28,7 +27,7 @@ function after(...steps: (ProcessEvent | number)[]): ProcessState {
 }
 
 const LEAVE: ProcessEvent[] = [{ type: 'leave-requested' }, { type: 'leave-allowed' }];
-const answer = (phase: MachinePhase, wasLeaving = true): ProcessEvent => ({
+const answer = (phase: Registration['phase'], wasLeaving = true): ProcessEvent => ({
   type: 'registered',
   registration: { phase, processes: 1 },
   wasLeaving,

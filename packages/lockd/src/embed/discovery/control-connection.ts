@@ -1,9 +1,10 @@
-import type { AdminAnswer, NodeStatus } from '@lockd/client/protocol';
+import type { NodeStatus } from '@lockd/client/protocol';
 import { isCount } from '../../lock-table/commands/shape.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import { RequestConnection, RequestFailure } from '../../support/request-connection.ts';
-import { type ControlOperation, isReport, type Report } from './protocol.ts';
+import { type AnswerTo, type ArgumentsOf, type ControlOperation, parseAnswer } from './control-table.ts';
+import type { Report } from './protocol.ts';
 
 const ANSWER_TIMEOUT_MS = 3000;
 const NOT_AN_INSTANCE = 'the server at this address is not an embedded lockd instance';
@@ -62,13 +63,17 @@ export class ControlConnection extends RequestConnection {
   }
 
   /** Sends a control request. Resolves to the instance's answer, even if the answer is a refusal. */
-  request(op: ControlOperation, args: object = {}, timeoutMs: number = ANSWER_TIMEOUT_MS): Promise<AdminAnswer> {
-    return this.sendAdmin(op, args, timeoutMs);
+  async request<Op extends ControlOperation>(
+    op: Op,
+    args: ArgumentsOf<Op>,
+    timeoutMs: number = ANSWER_TIMEOUT_MS,
+  ): Promise<AnswerTo<Op>> {
+    return parseAnswer(op, await this.sendAdmin(op, args, timeoutMs));
   }
 
-  async report(args: object = {}): Promise<Report> {
+  async report(args: ArgumentsOf<'report'> = {}): Promise<Report> {
     const answer = await this.request('report', args);
-    if (!isReport(answer)) throw new RequestFailure(NOT_AN_INSTANCE);
+    if (!answer.ok) throw new RequestFailure(NOT_AN_INSTANCE);
     return answer;
   }
 

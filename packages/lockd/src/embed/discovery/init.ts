@@ -1,22 +1,19 @@
 /** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
 import { createHash } from 'node:crypto';
-import { type AdminAnswer, thrownText, withGrace } from '@lockd/client/protocol';
+import { thrownText, withGrace } from '@lockd/client/protocol';
 import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../../backup/pause.ts';
 import { sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import type { RequestFailure } from '../../support/request-connection.ts';
 import { ControlConnection, type Dialer, type Unreachable, unreachableAfter } from './control-connection.ts';
+import { type Accepted, type ArgumentsOf, type ControlOperation, MALFORMED } from './control-table.ts';
 import { describeCaller, describeOtherSecret, describeSharedAddress, describeUnreachable } from './discovery-result.ts';
 import { InitError } from './init-error.ts';
 import { DISCOVERY_TIMEOUT_MS, type Discover } from './prober.ts';
 import {
   addressOf,
   type ClusterRecord,
-  type ControlOperation,
-  isClusterRecord,
   isLater,
-  isLogSummary,
-  isReport,
   type LogSummary,
   type Origin,
   type PodReport,
@@ -232,9 +229,7 @@ export class Init {
   }
 
   async #reserve(instance: Reserved): Promise<void> {
-    const answer = await ask(instance, 'reserve');
-    if (!isReport(answer)) throw malformed(instance);
-    instance.report = answer;
+    instance.report = await ask(instance, 'reserve', {});
   }
 
   #renewLater(): void {
@@ -319,7 +314,6 @@ export class Init {
     await Promise.all(
       unfinished.map(async (instance) => {
         const answer = await ask(instance, 'quarantine', { replaces, pauseMs }, DISK_TIMEOUT_MS);
-        if (!isLogSummary(answer)) throw malformed(instance);
         instance.summary = answer;
         this.#summaries.push(answer);
       }),
@@ -381,12 +375,11 @@ export class Init {
     // discovered the lost cluster, without joining it, may know that ID too.
     const seen = this.#reports.find(({ lastFound }) => lastFound?.id === replaces)?.lastFound;
     const family = (this.#lostCluster(this.#reports) ?? seen)?.family ?? (pod === undefined ? replaces : familyOf(pod));
-    const lineage = automatic && { ...automatic, origin: { ...automatic.origin, recoveredIndex: index } };
+    const origin = automatic && { ...automatic.origin, recoveredIndex: index };
     // In Kubernetes, `replaces` is set even for a plain `lockd init`, so that the new cluster supersedes any earlier
     // cluster of these pods.
-    const args = { replaces: replaces ?? family, family, above, ...lineage };
+    const args = { replaces: replaces ?? family, family: automatic?.family ?? family, above, origin };
     const { cluster } = await ask(founder, 'bootstrap', args, DISK_TIMEOUT_MS);
-    if (!isClusterRecord(cluster)) throw malformed(founder);
     const deadlineMs = clock.nowMs() + LEADER_TIMEOUT_MS;
     for (;;) {
       await this.#reserve(founder);
@@ -421,23 +414,20 @@ function byFitness(one: Reserved, other: Reserved): number {
 }
 
 /** Sends a control request to a reserved instance. Rejects with an {@link InitError} if it fails or is refused. */
-async function ask(
+async function ask<Op extends ControlOperation>(
   { connection }: Reserved,
-  op: ControlOperation,
-  args = {},
+  op: Op,
+  args: ArgumentsOf<Op>,
   timeoutMs?: number,
-): Promise<AdminAnswer> {
+): Promise<Accepted<Op>> {
   const address = addressOf(connection.client);
   const answer = await connection.request(op, args, timeoutMs).catch((error: unknown) => {
     const message = `${address} stopped responding (${(error as Error).message}). Check lockd status, and run the command again`;
     throw new InitError('failed', message);
   });
   if (answer.ok) return answer;
+  if (answer === MALFORMED) throw new InitError('failed', `${address} sent a response that cannot be read`);
   const { reason, message } = answer;
   const isKnown = reason === 'reserved' || reason === 'initialized' || reason === 'has-leader';
   throw new InitError(isKnown ? reason : 'failed', `${address}: ${message}`);
-}
-
-function malformed({ connection }: Reserved): InitError {
-  return new InitError('failed', `${addressOf(connection.client)} sent a response that cannot be read`);
 }

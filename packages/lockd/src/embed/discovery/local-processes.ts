@@ -1,28 +1,14 @@
 /** The processes of one machine that share an instance, and the rule for when that instance leaves its cluster. */
-import type { AdminAnswer } from '@lockd/client/protocol';
 import { refused } from '../../cluster/admin-operation.ts';
 import type { Clock } from '../../support/clock.ts';
+import type { AnswerTo, Received } from './control-table.ts';
+import type { Registration } from './protocol.ts';
 
 /**
  * When another process takes over as the instance's host, the remaining processes need this long to register again.
  * They poll once a second.
  */
 const REGISTER_MS = 1500;
-
-/**
- * Whether a machine's instance is leaving its cluster.
- * - `staying`: at least one process still needs the instance to be a member.
- * - `leaving`: all registered processes are leaving, and the handover has not finished.
- * - `left`: the instance is no longer a member.
- */
-export type MachinePhase = 'staying' | 'leaving' | 'left';
-
-/** The answer to the control operation `process`, whose arguments are `directoryId` and `isLeaving`. */
-export interface Registration {
-  readonly phase: MachinePhase;
-  /** Number of registered processes, the host included. */
-  readonly processes: number;
-}
 
 export interface LocalProcessesDependencies {
   readonly clock: Pick<Clock, 'after'>;
@@ -66,7 +52,7 @@ export class LocalProcesses {
     return this.#update();
   }
 
-  answer({ directoryId, isLeaving }: Readonly<Record<string, unknown>>, connection: object): AdminAnswer {
+  answer({ directoryId, isLeaving }: Received<'process'>, connection: object): AnswerTo<'process'> {
     if (directoryId !== this.#dependencies.directoryId) {
       this.onClosed(connection);
       return refused('another-directory', 'the instance has another data directory');

@@ -1,4 +1,3 @@
-import type { AdminAnswer } from '@lockd/client/protocol';
 import { thrownText } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { sleep, within } from '../../support/clock.ts';
@@ -10,7 +9,8 @@ import {
   type Unreachable,
   unreachableAfter,
 } from './control-connection.ts';
-import type { ControlOperation, Report } from './protocol.ts';
+import type { AnswerTo, ArgumentsOf, ControlOperation, Refusal } from './control-table.ts';
+import type { Report } from './protocol.ts';
 
 /**
  * A probe waits this long for discovery, and as long again for the instances' reports. A late discovery result is used
@@ -162,8 +162,8 @@ export class Prober {
   }
 
   /** Sends a request to one instance. Resolves to an `unreachable` refusal if it fails or takes more than a second. */
-  async ask(client: string, op: ControlOperation, args: object): Promise<AdminAnswer> {
-    const unreachable = (message: string): AdminAnswer => ({ ok: false, reason: 'unreachable', message });
+  async ask<Op extends ControlOperation>(client: string, op: Op, args: ArgumentsOf<Op>): Promise<AnswerTo<Op>> {
+    const unreachable = (message: string): Refusal => ({ ok: false, reason: 'unreachable', message });
     const asked = this.#connectionTo(client).connection.request(op, args);
     const answer = asked.catch((error: unknown) => unreachable((error as RequestFailure).message));
     return (await within(this.#dependencies.clock, STEP_MS, answer)) ?? unreachable('no response');

@@ -12,17 +12,6 @@ import type { PortCheck } from './peer-port-checks.ts';
 
 export const SUBPROTOCOL_CONTROL = 'lockd.v1.control';
 
-/** The `admin` operations of a control connection. `quarantine` and `bootstrap` require an earlier `reserve`. */
-export type ControlOperation =
-  | 'report'
-  | 'join'
-  | 'leave'
-  | 'process'
-  | 'abandon'
-  | 'reserve'
-  | 'quarantine'
-  | 'bootstrap';
-
 /**
  * The reservation of an instance by `lockd init` expires unless `reserve` is repeated within this time, because a dead
  * machine does not close its connections.
@@ -178,6 +167,21 @@ export interface LogSummary extends PauseCoverage {
   readonly withoutExpiryCount?: number;
 }
 
+/**
+ * Whether a machine's instance is leaving its cluster.
+ * - `staying`: at least one process still needs the instance to be a member.
+ * - `leaving`: all registered processes are leaving, and the handover has not finished.
+ * - `left`: the instance is no longer a member.
+ */
+const MACHINE_PHASES = ['staying', 'leaving', 'left'] as const;
+
+/** The answer to `process`. */
+export interface Registration {
+  readonly phase: (typeof MACHINE_PHASES)[number];
+  /** Number of registered processes, the host included. */
+  readonly processes: number;
+}
+
 /** Returns the peer address of the instance with this client URL. */
 export function peerAddressOf(client: string): string {
   return addressOf(client).replace(/\d+$/, (port) => String(Number(port) + PEER_PORT_OFFSET));
@@ -208,7 +212,7 @@ export function isSuccessor(later: ClusterRecord, earlier: ClusterRecord): boole
   return later.replaces === earlier.id || isLater(later, earlier);
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
 
 const isText = (value: unknown): value is string => typeof value === 'string';
 const isTextOrNull = (value: unknown): boolean => value === null || isText(value);
@@ -255,6 +259,10 @@ export function isReport(fields: Fields): fields is Fields & Report {
 
 export function isMembershipAnswer(fields: Fields): fields is Fields & MembershipAnswer {
   return JOIN_STATUSES.some((known) => known === fields['seat']) && hasProgress(fields);
+}
+
+export function isRegistration(fields: Fields): fields is Fields & Registration {
+  return MACHINE_PHASES.some((known) => known === fields['phase']) && isCount(fields['processes']);
 }
 
 export function isLogSummary(fields: Fields): fields is Fields & LogSummary {

@@ -44,7 +44,7 @@ describe('the instance of several local processes', () => {
 
   test('an embedded instance stays for its host when its only guest leaves, and forgets a guest whose directory changes', () => {
     const { controller, processes, register } = setUp();
-    expect([register(guest, true)['phase'], controller.isLeaving]).toEqual(['staying', false]);
+    expect([register(guest, true), controller.isLeaving]).toMatchObject([{ phase: 'staying' }, false]);
     register(guest, true, 'other');
     expect(processes.count).toBe(1);
   });

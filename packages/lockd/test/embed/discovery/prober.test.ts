@@ -101,7 +101,7 @@ test('connections are reused until they are idle, or the instance stops', async 
   await world.pass(1500);
   prober.closeIdle();
   expect([...world.closed]).toEqual([clientOf('d')]);
-  expect(await prober.ask(clientOf('b'), 'join', {})).toMatchObject({ ok: true });
+  expect(await prober.ask(clientOf('b'), 'report', {})).toMatchObject({ ok: true });
   prober.stop();
   expect([world.dials.length, world.closed.size]).toEqual([3, 3]);
 });

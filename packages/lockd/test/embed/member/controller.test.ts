@@ -61,7 +61,7 @@ describe('an instance without a cluster', () => {
   test('makes lockd init fail if it leaves, and refuses it once it has stopped', async () => {
     const { controller } = await fleet.start('a');
     const [init, other] = [fleet.control('a'), fleet.control('a')];
-    await fleet.finish(init.request('reserve'));
+    await fleet.finish(init.request('reserve', {}));
     await fleet.finish(controller.leave(10_000), 50);
     expect([init.isClosed, other.isClosed]).toEqual([true, false]);
     await fleet.finish(controller.stop());
@@ -126,9 +126,10 @@ describe('joining', () => {
 
   test('a founder that cannot dial its own address becomes ready, and records how its cluster began', async () => {
     const a = await fleet.start('a', {}, { client: clientOf('nat') });
-    const origin = { kind: 'created', atMs: 1, recoveredIndex: 0, missingVoters: [] };
+    const origin = { kind: 'created', atMs: 1, recoveredIndex: 0, missingVoters: [] } as const;
+    const args = { replaces: undefined, family: undefined, origin, above: 4e15 };
     const init = fleet.control('a');
-    await fleet.finish(Promise.all([init.request('reserve'), init.request('bootstrap', { origin, above: 4e15 })]));
+    await fleet.finish(Promise.all([init.request('reserve', {}), init.request('bootstrap', args)]));
     init.close();
     await fleet.ready(a);
     expect(a.report().cluster).toMatchObject({ origin, firstIndex: expect.toSatisfy((first) => first > 4e15) });
@@ -139,7 +140,7 @@ describe('joining', () => {
     fleet.listed.clear();
     const b = await fleet.start('b');
     const init = fleet.control('b');
-    await fleet.finish(init.request('reserve'));
+    await fleet.finish(init.request('reserve', {}));
     fleet.listed.add('a');
     await fleet.time.pass(2000);
     expect(b.changes).toEqual([]);

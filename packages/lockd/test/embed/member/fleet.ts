@@ -1,17 +1,12 @@
-import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
+import { type AdminAnswer, SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import { expect, vi } from 'vitest';
 import { readDisk } from '../../../src/backup/recovery-source.ts';
 import { ControlConnection, type Dialer } from '../../../src/embed/discovery/control-connection.ts';
+import type { ControlOperation } from '../../../src/embed/discovery/control-table.ts';
 import { type InitRequest, type InitResult, initCluster } from '../../../src/embed/discovery/init.ts';
-import {
-  addressOf,
-  type ClusterRecord,
-  type ControlOperation,
-  isVoter,
-  SUBPROTOCOL_CONTROL,
-} from '../../../src/embed/discovery/protocol.ts';
+import { addressOf, type ClusterRecord, isVoter, SUBPROTOCOL_CONTROL } from '../../../src/embed/discovery/protocol.ts';
 import { Controller, type ControllerEnvironment } from '../../../src/embed/worker-thread/member/controller.ts';
 import type { MemberRecord, MemberStore } from '../../../src/embed/worker-thread/member/member.ts';
 import { LATEST_LEVEL } from '../../../src/lock-table/commands/levels.ts';
@@ -135,7 +130,7 @@ export class Fleet {
   }
 
   ask(host: string, op: string, args: object = {}) {
-    return this.finish(this.control(host).request(op as ControlOperation, args));
+    return this.finish(this.control(host).request(op as ControlOperation, args as never) as Promise<AdminAnswer>);
   }
 
   /** Sends messages as a client, and resolves to the replies. */

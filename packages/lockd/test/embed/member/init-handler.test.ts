@@ -9,7 +9,7 @@ import { OLD } from '../kubernetes/examples.ts';
 
 test('an instance refuses a second lockd init until the bootstrap of an interrupted first one has finished', async () => {
   let finish = (): void => {};
-  const bootstrap = (): Promise<void> => new Promise((resolve) => (finish = resolve));
+  const bootstrap = () => new Promise((resolve) => (finish = () => resolve(OLD)));
   const handler = new InitHandler({
     clock: { after: () => () => {} },
     log: silentLogger,
@@ -38,7 +38,7 @@ function setUp(report: Partial<Report> = {}) {
   const member = {
     record: { cluster: OLD },
     quarantine: vi.fn<Member['quarantine']>().mockResolvedValue(),
-    bootstrap: vi.fn<Member['bootstrap']>().mockResolvedValue(),
+    bootstrap: vi.fn<Member['bootstrap']>().mockResolvedValue(OLD),
     readLog: async () => ({ index: 200, term: 7 }),
   };
   const handler = new InitHandler({

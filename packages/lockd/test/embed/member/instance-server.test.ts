@@ -110,8 +110,8 @@ test('a voter stays for a second process until that has gone, and after a takeov
   const server = await start(configuration);
   expect(server.isLastOfVoter()).toBe(false);
   const guest = connect(configuration);
-  await guest.request('reserve');
-  await guest.request('bootstrap', {}, 60_000);
+  await guest.request('reserve', {});
+  await guest.request('bootstrap', { replaces: undefined, family: undefined, origin: undefined, above: 0 }, 60_000);
   await until('the voter', () => server.isLastOfVoter());
   const directoryId = readDirectoryId(configuration.dataDir);
   expect(hostIn(directoryId)).toBe(host);

@@ -123,7 +123,7 @@ describe('a resting member reacts within 250 ms', () => {
   test('to the end of a reservation by lockd init', async () => {
     const { fleet, follow } = await resting();
     const init = fleet.control('a');
-    await fleet.finish(init.request('reserve'));
+    await fleet.finish(init.request('reserve', {}));
     init.close();
     await fleet.time.pass(250);
     expect(follow).toHaveBeenCalled();

@@ -11,7 +11,6 @@ import { instanceWarnings } from '../../../support/conditions.ts';
 import { ControlConnection } from '../../discovery/control-connection.ts';
 import { hostIn } from '../../discovery/directory-id.ts';
 import { type InitRequest, type InitResult, initCluster } from '../../discovery/init.ts';
-import type { Registration } from '../../discovery/local-processes.ts';
 import {
   type Choice,
   type ClusterPeers,
@@ -25,6 +24,7 @@ import {
   ownAddresses,
   resolvePeers,
 } from '../../discovery/locate.ts';
+import type { Registration } from '../../discovery/protocol.ts';
 import { isDeniedByPermissionModel } from '../../thread-bridge/permission-model.ts';
 import { isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
@@ -285,7 +285,7 @@ export class Clustered implements Instance {
     // Read the directory ID only after the instance has responded, because each new host rewrites it before it listens.
     const args = { directoryId: this.#machine.readDirectoryId(), isLeaving: wasLeaving };
     const answer = await this.#control?.request('process', args);
-    return answer?.ok === true ? (answer as unknown as Registration) : undefined;
+    return answer?.ok === true ? answer : undefined;
   }
 
   #decideToLeave(): boolean {

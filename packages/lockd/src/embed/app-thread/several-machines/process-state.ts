@@ -3,9 +3,8 @@
  * reported, and how far the process is in leaving. `Clustered` feeds it events, and acts on the functions below.
  */
 import { isLoopback } from '../../../config/addresses.ts';
-import type { Registration } from '../../discovery/local-processes.ts';
 import type { Choice } from '../../discovery/locate.ts';
-import { isVoter, type Report } from '../../discovery/protocol.ts';
+import { isVoter, type Registration, type Report } from '../../discovery/protocol.ts';
 
 /** In a pod, default timeouts wait at most this long for the pods to begin creating a cluster. */
 const MAX_STARTUP_WAIT_MS = 60_000;

@@ -1,14 +1,14 @@
 /** The decisions of an instance's `Controller`, as pure functions of its state. The controller only carries them out. */
-import type { AdminAnswer } from '@lockd/client/protocol';
+
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
 import type { Commit, Unreachable } from '../../discovery/control-connection.ts';
+import type { AnswerTo, Refusal } from '../../discovery/control-table.ts';
 import { conclude, type DiscoveryResult } from '../../discovery/discovery-result.ts';
 import type { ProbePlan, ProbeResults } from '../../discovery/prober.ts';
 import {
   addressOf,
   type ClusterRecord,
   isLater,
-  isMembershipAnswer,
   type MembershipAnswer,
   type Report,
 } from '../../discovery/protocol.ts';
@@ -385,13 +385,13 @@ export function afterAnswer(
   state: InstanceState,
   view: LocalView,
   request: LeaderRequest,
-  answer: AdminAnswer,
+  answer: AnswerTo<LeaderRequest['op']>,
 ): AnswerOutcome {
   const { phase, discovery, contact, storeFailure } = state;
   const { op, target } = request;
   const isReplaced = 'cluster' in discovery.result && isLater(discovery.result.cluster, target.cluster);
   if (isReplaced || phase === 'stopped' || view.isReserved) return { state, delayMs: TIMING.minRepeatMs };
-  if (!isMembershipAnswer(answer)) return afterRefusal(state, target, answer);
+  if (!answer.ok) return afterRefusal(state, target, answer);
 
   const { nowMs: atMs } = view;
   const { seat } = answer;
@@ -415,7 +415,7 @@ export function afterAnswer(
   };
 }
 
-function afterRefusal(state: InstanceState, target: Target, { leader, message }: AdminAnswer): AnswerOutcome {
+function afterRefusal(state: InstanceState, target: Target, { leader, message }: Refusal): AnswerOutcome {
   if (typeof leader === 'string' && leader !== target.leader)
     return { state: { ...state, target: { ...target, leader } }, delayMs: TIMING.minRepeatMs };
   return {

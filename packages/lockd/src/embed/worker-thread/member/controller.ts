@@ -17,13 +17,21 @@ import type { Logger } from '../../../support/log.ts';
 import { adaptLogger } from '../../../support/log-adapter.ts';
 import { VERSION } from '../../../support/version.ts';
 import type { Dialer } from '../../discovery/control-connection.ts';
+import {
+  type AnswerTo,
+  type ArgumentsOf,
+  type ControlOperation,
+  isControlOperation,
+  type Received,
+  type Refusal,
+} from '../../discovery/control-table.ts';
 import { PeerPortChecks, type PortCheck } from '../../discovery/peer-port-checks.ts';
 import { type Discover, Prober } from '../../discovery/prober.ts';
 import {
   addressOf,
   type ClusterRecord,
+  type Fields,
   isReport,
-  type MembershipAnswer,
   peerAddressOf,
   type Report,
   SUBPROTOCOL_CONTROL,
@@ -99,6 +107,10 @@ export interface ControllerEnvironment extends Omit<MemberEnvironment, 'beforeSt
       }
     | undefined;
 }
+
+type ControlHandlers = {
+  readonly [Op in ControlOperation]: (args: Received<Op>, from: Connection) => AdminAnswer | Promise<AdminAnswer>;
+};
 
 /**
  * Runs lockd for one instance of an application that calls `embed()`. The controller finds the cluster, and asks the
@@ -458,13 +470,15 @@ export class Controller {
     const { client, node, clusterLevel: level = LATEST_LEVEL } = this.#environment;
     const { op, target } = request;
     const before = this.#member.identity();
-    const args = {
+    const args: ArgumentsOf<typeof op> = {
       clusterId: target.cluster.id,
       client,
       level,
       failureDomain: node.failureDomain,
       isReached: this.#state.isReached,
-      ...(before ?? { name: this.#nextName }),
+      name: before?.name ?? this.#nextName,
+      directory: before?.directory,
+      lastIndex: before?.lastIndex,
     };
     const answer =
       target.leader === client ? this.#answerMembership(op, args) : await this.#prober.ask(target.leader, op, args);
@@ -474,7 +488,7 @@ export class Controller {
     if (now?.name !== before?.name) return TIMING.minRepeatMs;
     const { state, change, delayMs } = afterAnswer(this.#state, this.#view(), request, answer);
     this.#state = state;
-    if (answer['isReached'] === true) this.#onReachedBy(target.leader);
+    if (answer.ok && answer.isReached === true) this.#onReachedBy(target.leader);
     if (change === undefined || now?.lastIndex !== before?.lastIndex) return delayMs;
     await this.#changeDirectory(change);
     this.#observe();
@@ -589,22 +603,28 @@ export class Controller {
 
   // Requests from other instances and from lockd init ----------------------------------------------------------------
 
-  async #control(op: string, args: Readonly<Record<string, unknown>>, connection: Connection): Promise<AdminAnswer> {
-    if (op === 'report') return this.#answerProbe(args);
-    if (op === 'join' || op === 'leave') return this.#answerMembership(op, args);
-    if (op === 'abandon') return this.#answerAbandon(args);
-    const { processes } = this.#environment;
-    if (op === 'process' && processes !== undefined) return processes.answer(args, connection);
-    if (this.#state.phase === 'stopped') return refused('stopping', 'the instance is shutting down');
-    if (op === 'reserve') return this.#init.reserve(connection);
-    if (op === 'quarantine') return this.#init.quarantine(args, connection);
-    if (op === 'bootstrap') return this.#init.bootstrap(args, connection);
-    return refused('unknown-operation', `this instance does not support the operation ${JSON.stringify(op)}`);
+  readonly #handlers: ControlHandlers = {
+    report: (args) => this.#answerProbe(args),
+    join: (args) => this.#answerMembership('join', args),
+    leave: (args) => this.#answerMembership('leave', args),
+    process: (args, from) => this.#environment.processes?.answer(args, from) ?? unsupported('process'),
+    abandon: (args) => this.#answerAbandon(args),
+    reserve: (_, from) => this.#refuseIfStopped() ?? this.#init.reserve(from),
+    quarantine: (args, from) => this.#refuseIfStopped() ?? this.#init.quarantine(args, from),
+    bootstrap: (args, from) => this.#refuseIfStopped() ?? this.#init.bootstrap(args, from),
+  };
+
+  async #control(op: string, args: Fields, connection: Connection): Promise<AdminAnswer> {
+    return isControlOperation(op) ? this.#handlers[op](args, connection) : unsupported(op);
   }
 
-  #answerProbe({ caller }: Readonly<Record<string, unknown>>): AdminAnswer {
+  #refuseIfStopped(): Refusal | undefined {
+    return this.#state.phase === 'stopped' ? refused('stopping', 'the instance is shutting down') : undefined;
+  }
+
+  #answerProbe({ caller }: Received<'report'>): AnswerTo<'report'> {
     const own = this.report();
-    const fields = (caller ?? {}) as Readonly<Record<string, unknown>>;
+    const fields = (caller ?? {}) as Fields;
     if (isReport(fields) && clientUrlProblem(fields.client) === undefined) this.#onCaller(own, fields);
     return { ok: true, ...own };
   }
@@ -623,7 +643,7 @@ export class Controller {
     this.#isAddressProven ||= this.#environment.isOtherMachine?.(client) === true;
   }
 
-  async #answerAbandon({ clusterId, leader, reason }: Readonly<Record<string, unknown>>): Promise<AdminAnswer> {
+  async #answerAbandon({ clusterId, leader, reason }: Received<'abandon'>): Promise<AnswerTo<'abandon'>> {
     const { target, contact } = this.#state;
     const isFollowing = typeof leader === 'string' && leader === (target ?? contact)?.leader;
     if (!isFollowing || clusterId !== this.#member.record?.cluster.id)
@@ -632,23 +652,22 @@ export class Controller {
     return { ok: true };
   }
 
-  #answerMembership(op: 'join' | 'leave', args: Readonly<Record<string, unknown>>): AdminAnswer {
+  #answerMembership(op: 'join' | 'leave', args: Received<typeof op>): AnswerTo<typeof op> {
     const { service, record } = this.#member;
     const view = this.#view();
     const request = membershipRequestIn(args);
     if (request === undefined) return refused('invalid', 'the request is malformed');
     this.#onReachedBy(request.client);
     // The sender may have a stale address, which now belongs to an instance of another cluster.
-    if (args['clusterId'] !== clusterOf(this.#state, view)?.id)
+    if (args.clusterId !== clusterOf(this.#state, view)?.id)
       return refused('another-cluster', 'the contacted instance is not in this cluster');
-    const isLeader = record?.cluster.id === args['clusterId'] && service?.isServing === true;
-    const check = isLeader && op === 'join' && args['isReached'] === false ? this.#checkPort(request) : undefined;
+    const isLeader = record?.cluster.id === args.clusterId && service?.isServing === true;
+    const check = isLeader && op === 'join' && args.isReached === false ? this.#checkPort(request) : undefined;
     const seat = isLeader ? service.seats?.[op]({ ...request, isUnreached: check?.isReached === false }) : undefined;
     if (service === undefined || seat === undefined)
       return refused('not-leader', 'it is not the leader', { leader: view.leaderUrl });
     const { term, lastIndex: index } = service.driver.status();
-    const answer: MembershipAnswer = { seat, term, members: service.members(), index, ...check };
-    return { ok: true, ...answer };
+    return { ok: true, seat, term, members: service.members(), index, ...check };
   }
 
   #checkPort({ client, peer }: MembershipRequest): PortCheck {
@@ -657,7 +676,11 @@ export class Controller {
   }
 }
 
-function membershipRequestIn(args: Readonly<Record<string, unknown>>): MembershipRequest | undefined {
+function unsupported(op: string): Refusal {
+  return refused('unknown-operation', `this instance does not support the operation ${JSON.stringify(op)}`);
+}
+
+function membershipRequestIn(args: Received<'join' | 'leave'>): MembershipRequest | undefined {
   const { name, client, level, directory, failureDomain, lastIndex = 0 } = args;
   if (typeof name !== 'string' || !isNodeName(name) || !isCount(level) || !isCount(lastIndex)) return undefined;
   if (typeof client !== 'string' || clientUrlProblem(client) !== undefined) return undefined;

@@ -1,4 +1,4 @@
-import { type AdminAnswer, originalName } from '@lockd/client/protocol';
+import { originalName } from '@lockd/client/protocol';
 import { pauseAfter, pauseCoverage } from '../../../backup/pause.ts';
 import { refused } from '../../../cluster/admin-operation.ts';
 import type { Connection } from '../../../gateway/connection.ts';
@@ -6,6 +6,7 @@ import { isCount } from '../../../lock-table/commands/shape.ts';
 import { LockTable } from '../../../lock-table/lock-table.ts';
 import type { Clock } from '../../../support/clock.ts';
 import type { Logger } from '../../../support/log.ts';
+import type { AnswerTo, Received } from '../../discovery/control-table.ts';
 import { describeCaller } from '../../discovery/discovery-result.ts';
 import { isOrigin, type LogSummary, RESERVATION_MS, type Report } from '../../discovery/protocol.ts';
 import type { Member } from './member.ts';
@@ -22,8 +23,6 @@ export interface InitHandlerDependencies {
 
 /** Limit on the lock names in the answer to `quarantine`, which keeps that answer small. */
 const MAX_NAMES_REPORTED = 20;
-
-type Arguments = Readonly<Record<string, unknown>>;
 
 /** An instance's side of `lockd init`. While one connection has reserved the instance, it joins no cluster. */
 export class InitHandler {
@@ -44,7 +43,7 @@ export class InitHandler {
   }
 
   /** Reserves the instance for one run of `lockd init`, or renews that reservation. */
-  reserve(connection: Connection): AdminAnswer {
+  reserve(connection: Connection): AnswerTo<'reserve'> {
     const { clock, report } = this.#dependencies;
     if ((this.#reservation?.connection ?? this.#founder ?? connection) !== connection)
       return refused('reserved', 'another lockd init is in progress');
@@ -54,7 +53,10 @@ export class InitHandler {
   }
 
   /** Stops the node of a cluster that is being replaced, and answers with a summary of its log. */
-  async quarantine({ replaces, pauseMs: given }: Arguments, connection: Connection): Promise<AdminAnswer> {
+  async quarantine(
+    { replaces, pauseMs: given }: Received<'quarantine'>,
+    connection: Connection,
+  ): Promise<AnswerTo<'quarantine'>> {
     const { member, report } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;
     if (report().leader !== null) return refused('has-leader', 'the cluster has a leader');
@@ -76,7 +78,10 @@ export class InitHandler {
     return { ok: true, ...summary };
   }
 
-  async bootstrap({ replaces, family, above, origin }: Arguments, connection: Connection): Promise<AdminAnswer> {
+  async bootstrap(
+    { replaces, family, above, origin }: Received<'bootstrap'>,
+    connection: Connection,
+  ): Promise<AnswerTo<'bootstrap'>> {
     const { log, member, report, newName } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;
     const replaced = typeof replaces === 'string' && typeof family === 'string' ? { id: replaces, family } : undefined;
@@ -86,13 +91,13 @@ export class InitHandler {
       return refused('initialized', `it belongs to cluster ${cluster.id}`);
     if (replaced === undefined && calledBy !== undefined) return refused('initialized', describeCaller(calledBy));
     this.#founder = connection;
-    await member
+    const created = await member
       .bootstrap(newName(), replaced, isCount(above) ? above : 0, isOrigin(origin) ? origin : undefined)
       .finally(() => {
         this.#founder = undefined;
       });
-    log.info('created a cluster', { clusterId: member.record?.cluster.id, replaces: replaced?.id });
-    return { ok: true, cluster: member.record?.cluster };
+    log.info('created a cluster', { clusterId: created.id, replaces: replaced?.id });
+    return { ok: true, cluster: created };
   }
 
   onClosed(connection: Connection): void {

@@ -17,9 +17,16 @@ import type { FrameSocket } from '../../../support/frame-socket.ts';
 import type { Logger } from '../../../support/log.ts';
 import { dialControl } from '../../discovery/dial.ts';
 import { renewDirectoryId } from '../../discovery/directory-id.ts';
-import { LocalProcesses, type Registration } from '../../discovery/local-processes.ts';
+import { LocalProcesses } from '../../discovery/local-processes.ts';
 import { isLocal } from '../../discovery/locate.ts';
-import { addressOf, isVoter, MAX_HOST_IN_NAME, type Report, SUBPROTOCOL_CONTROL } from '../../discovery/protocol.ts';
+import {
+  addressOf,
+  isVoter,
+  MAX_HOST_IN_NAME,
+  type Registration,
+  type Report,
+  SUBPROTOCOL_CONTROL,
+} from '../../discovery/protocol.ts';
 import type { Controller, ControllerEnvironment } from './controller.ts';
 import { MemberDirectory } from './member-directory.ts';
 

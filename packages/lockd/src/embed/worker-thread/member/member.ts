@@ -242,7 +242,7 @@ export class Member {
     replaced: Pick<ClusterRecord, 'id' | 'family'> | undefined,
     above: number,
     origin?: Origin,
-  ): Promise<void> {
+  ): Promise<ClusterRecord> {
     return this.#enqueue(async () => {
       const { clock, newClusterId } = this.#environment.node;
       if (this.#service !== undefined) throw new Error('its node is running');
@@ -261,6 +261,7 @@ export class Member {
       const source = { ...log, clusterId: replaced?.id, family: replaced?.family };
       const recovery = { clusterId: id, index: first.index, founder: name, others: [], isSuccessor: true };
       await this.#create({ name, cluster }, (storage) => beginCluster(storage, recoveredCluster(source, recovery)));
+      return cluster;
     });
   }
 

@@ -1,0 +1,79 @@
+/** The `admin` operations of a control connection. The types of their senders and handlers derive from this table. */
+import type { AdminAnswer } from '@lockd/client/protocol';
+import {
+  type ClusterRecord,
+  type Fields,
+  isClusterRecord,
+  isLogSummary,
+  isMembershipAnswer,
+  isRegistration,
+  isReport,
+  type LogSummary,
+  type MembershipAnswer,
+  type Origin,
+  type Registration,
+  type Report,
+} from './protocol.ts';
+
+interface MembershipArguments {
+  clusterId: string;
+  name: string;
+  client: string;
+  level: number;
+  failureDomain: string | undefined;
+  /** Whether a leader has reached the sender's peer port. */
+  isReached: boolean;
+  /** `directory` and `lastIndex` are undefined unless the sender runs a node. */
+  directory: string | undefined;
+  lastIndex: number | undefined;
+}
+
+/** An argument is undefined rather than optional where possible, so that a sender cannot omit it by misspelling it. */
+interface ControlTable {
+  report: { args: { caller?: Report }; answer: Report };
+  join: { args: MembershipArguments; answer: MembershipAnswer };
+  leave: { args: MembershipArguments; answer: MembershipAnswer };
+  /** Registers a process that shares the instance's data directory. */
+  process: { args: { directoryId: string | undefined; isLeaving: boolean }; answer: Registration };
+  /** The leader of the losing side of a fork stops a follower. */
+  abandon: { args: { clusterId: string; leader: string; reason: string }; answer: object };
+  /** `lockd init` sends this before `quarantine` and `bootstrap`, on the same connection. */
+  reserve: { args: Record<string, never>; answer: Report };
+  quarantine: { args: { replaces: string | undefined; pauseMs: number | undefined }; answer: LogSummary };
+  bootstrap: {
+    args: { replaces: string | undefined; family: string | undefined; above: number; origin: Origin | undefined };
+    answer: { cluster: ClusterRecord };
+  };
+}
+
+export type ControlOperation = keyof ControlTable;
+export type ArgumentsOf<Op extends ControlOperation> = Readonly<ControlTable[Op]['args']>;
+/** The arguments as a handler gets them. It must validate each, because the sender may run any version. */
+export type Received<Op extends ControlOperation> = { readonly [Field in keyof ArgumentsOf<Op>]?: unknown };
+
+export type Accepted<Op extends ControlOperation> = { readonly ok: true } & Readonly<ControlTable[Op]['answer']>;
+/** `leader` is the client URL of the leader, in a `not-leader` refusal. */
+export type Refusal = Readonly<{ ok: false; reason: string; message: string; leader?: unknown }>;
+export type AnswerTo<Op extends ControlOperation> = Accepted<Op> | Refusal;
+
+const ANSWER_CHECKS: { [Op in ControlOperation]: (fields: Fields) => fields is Fields & ControlTable[Op]['answer'] } = {
+  report: isReport,
+  join: isMembershipAnswer,
+  leave: isMembershipAnswer,
+  process: isRegistration,
+  abandon: (_fields): _fields is Fields => true,
+  reserve: isReport,
+  quarantine: isLogSummary,
+  bootstrap: (fields): fields is { cluster: ClusterRecord } => isClusterRecord(fields['cluster']),
+};
+
+export const MALFORMED: Refusal = { ok: false, reason: 'malformed', message: 'its response cannot be read' };
+
+export function isControlOperation(op: string): op is ControlOperation {
+  return Object.hasOwn(ANSWER_CHECKS, op);
+}
+
+/** Validates an instance's answer. Returns `MALFORMED` if it has the wrong fields. */
+export function parseAnswer<Op extends ControlOperation>(op: Op, answer: AdminAnswer): AnswerTo<Op> {
+  return !answer.ok || ANSWER_CHECKS[op](answer) ? (answer as AnswerTo<Op>) : MALFORMED;
+}
