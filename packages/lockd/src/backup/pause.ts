@@ -40,6 +40,17 @@ export function pauseCoverage(table: LockTable, pauseMs: number): PauseCoverage 
   };
 }
 
+/** Combines the coverages of several logs of one cluster. */
+export function widestCoverage(all: readonly PauseCoverage[]): PauseCoverage {
+  const largest = (field: keyof PauseCoverage): number => Math.max(...all.map((each) => each[field] ?? 0));
+  const longestKeyedLeaseMs = largest('longestKeyedLeaseMs');
+  return {
+    coveredTtlMs: largest('coveredTtlMs'),
+    longestTtlMs: largest('longestTtlMs'),
+    ...(longestKeyedLeaseMs > 0 && { longestKeyedLeaseMs }),
+  };
+}
+
 /**
  * Returns the output lines that explain the assumptions behind the recovery pause, and how to extend the pause if the
  * recovered data has a longer TTL or lease.

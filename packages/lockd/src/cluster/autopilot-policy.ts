@@ -15,7 +15,7 @@ export const AUTOPILOT = {
   failedAfterMs: 5000,
   /**
    * When a voter is leaving, the leader waits this long for three members that can be voters. After that, the cluster
-   * shrinks to one voter.
+   * shrinks to one voter, or with `minVoters: 3` keeps that voter.
    */
   shrinkAfterMs: 1000,
   removeAfterMs: 30_000,
@@ -60,6 +60,8 @@ export interface EmbeddedView {
   readonly members: readonly MemberView[];
   /** Instances that have asked to join, oldest first. */
   readonly applicants: readonly Applicant[];
+  /** Whether the leader has `minVoters: 3`. Default false. */
+  readonly keepsVoters?: boolean | undefined;
 }
 
 /** A standalone cluster, whose members are listed in `--initial-cluster`. */
@@ -107,6 +109,19 @@ export function hasRoomFor(applicant: Applicant, ahead: readonly Applicant[], me
   return hasDomain(applicant) && mostSpread([...counted, applicant], AUTOPILOT.voters).includes(applicant);
 }
 
+/** Whether a leaving voter keeps its vote, and has no successor to wait for. */
+export function isKept(view: EmbeddedView, name: NodeId): boolean {
+  const { ledMs, members, applicants } = view;
+  const { isVoter = false, leavingMs = 0 } = members.find((member) => member.name === name) ?? {};
+  const hasWaited = leavingMs >= AUTOPILOT.shrinkAfterMs && ledMs >= AUTOPILOT.keepVotersMs;
+  const isAnyJoining = applicants.length > 0 || members.some((member) => !member.isVoter && countsTowardSize(member));
+  return isVoter && keepsThreeVoters(view) && hasWaited && !isAnyJoining && nextChange(view) === undefined;
+}
+
+function keepsThreeVoters({ keepsVoters = false, members }: EmbeddedView): boolean {
+  return keepsVoters && members.filter(({ isVoter }) => isVoter).length >= AUTOPILOT.voters;
+}
+
 /** Returns a warning for each condition under which one more failure stops an embedded cluster. */
 export function voterWarnings(members: readonly MemberView[]): string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
@@ -124,7 +139,8 @@ export function voterWarnings(members: readonly MemberView[]): string[] {
   return warnings;
 }
 
-function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined {
+function newVoters(view: EmbeddedView): Change | undefined {
+  const { leader, ledMs, members } = view;
   if (ledMs < AUTOPILOT.keepVotersMs) return undefined;
   const voters = members.filter(({ isVoter }) => isVoter);
   const eligible = members
@@ -139,6 +155,8 @@ function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined
   const isIntact = voters.length === AUTOPILOT.voters && !voters.some((voter) => isLeaving(voter) || hasFailed(voter));
   if (isIntact) return betterSpread(eligible);
   if (eligible.length >= AUTOPILOT.voters) return withVoters(mostSpread(eligible, AUTOPILOT.voters));
+  if (keepsThreeVoters(view) && voters.some(isLeaving) && !voters.every(hasFailed))
+    return partialHandover(voters, eligible);
   // Do not shrink to one voter just because the other voters are unresponsive: they may be the side that survives a
   // partition. Shrink only if a voter is leaving, or if all voters have failed, which means that the leader's own disk
   // is full and it grants no locks.
@@ -150,12 +168,28 @@ function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined
 }
 
 /**
+ * Gives votes to the eligible learners, although they are too few to replace all other voters. Unhealthy voters are
+ * replaced first, even before they count as failed: in a quick deploy onto empty disks, they have left for good. Leaving
+ * voters are next, so that two instances that stay have a quorum.
+ */
+function partialHandover(voters: readonly MemberView[], eligible: readonly MemberView[]): Change | undefined {
+  if (eligible.every(({ isVoter }) => isVoter)) return undefined;
+  const others = voters
+    .filter((voter) => !isEligible(voter))
+    .sort((one, other) => Number(other.isHealthy) - Number(one.isHealthy) || byResponsiveness(one, other));
+  return withVoters([...eligible, ...others].slice(0, AUTOPILOT.voters));
+}
+
+function byResponsiveness(one: MemberView, other: MemberView): number {
+  return Math.max(one.silentMs, one.stalledMs) - Math.max(other.silentMs, other.stalledMs);
+}
+
+/**
  * If two voters have failed and there is only one healthy learner, replaces the less responsive voter, so that a quorum
  * is healthy again. A voter with a full disk still stores entries, but may soon stop.
  */
 function healthyQuorum(voters: readonly MemberView[], eligible: readonly MemberView[]): Change | undefined {
-  const unresponsiveMs = ({ silentMs, stalledMs }: MemberView): number => Math.max(silentMs, stalledMs);
-  const [kept, replaced] = voters.filter(hasFailed).sort((one, other) => unresponsiveMs(one) - unresponsiveMs(other));
+  const [kept, replaced] = voters.filter(hasFailed).sort(byResponsiveness);
   if (kept === undefined || replaced === undefined || eligible.length < 2) return undefined;
   return withVoters([...eligible, kept]);
 }

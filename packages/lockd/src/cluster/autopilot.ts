@@ -71,16 +71,24 @@ export class Autopilot {
     const nowMs = clock.nowMs();
     if (nowMs < this.#nextCheckMs) return;
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
-    const { isReady, transferringTo, configuration } = driver.status();
+    const { isReady, configuration } = driver.status();
     if (!isReady) {
       this.#firstSeen.clear();
       this.#diskFullSinceMs.clear();
     }
     this.#ledSinceMs = isReady ? (this.#ledSinceMs ?? nowMs) : undefined;
-    if (this.#ledSinceMs === undefined || transferringTo !== undefined) return;
-    if (configuration.outgoing.length > 0 || !driver.isConfigurationConfirmed()) return;
-    const change = nextChange(this.#roster.view(this.members(), nowMs - this.#ledSinceMs));
+    const view = this.settledView();
+    const change = view && nextChange(view);
     if (change !== undefined) this.#propose(change, configuration.voters);
+  }
+
+  /** Returns the leader's view. Undefined on other nodes, and during a change of the members or of the leader. */
+  settledView(): ClusterView | undefined {
+    const { clock, driver } = this.#dependencies;
+    const { isReady, transferringTo, configuration } = driver.status();
+    if (!isReady || this.#ledSinceMs === undefined || transferringTo !== undefined) return undefined;
+    if (configuration.outgoing.length > 0 || !driver.isConfigurationConfirmed()) return undefined;
+    return this.#roster.view(this.members(), clock.nowMs() - this.#ledSinceMs);
   }
 
   /** Returns the role and health of every member. Call it only on the leader. */
@@ -104,7 +112,20 @@ export class Autopilot {
 
   /** Returns the warnings about the voters of an embedded cluster. Only the leader has any. */
   warnings(): string[] {
-    return this.#dependencies.driver.status().isReady ? voterWarnings(this.members()) : [];
+    return this.#dependencies.driver.status().isReady
+      ? [...voterWarnings(this.members()), ...this.#optionWarnings()]
+      : [];
+  }
+
+  #optionWarnings(): string[] {
+    const { self, own, driver, transport } = this.#dependencies;
+    const versionOf = (name: NodeId): NodeVersion | undefined => (name === self ? own : transport.versionOf(name));
+    const connected = membersOf(driver.status().configuration).filter(versionOf);
+    const without = connected.filter((name) => versionOf(name)?.keepsVoters !== true);
+    if (without.length === 0 || without.length === connected.length) return [];
+    return [
+      `the members differ in \`minVoters\`: an orderly stop can leave only one voter while the leader is ${without.join(' or ')}. Give all instances the same value, and lockd 0.6 or later`,
+    ];
   }
 
   #ownHealth(): Health {

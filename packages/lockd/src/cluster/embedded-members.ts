@@ -2,7 +2,14 @@ import { membersOf, type NodeId } from '@lockd/raft';
 import type { MemberAddress, TurnSchedule } from '@lockd/raft/node';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
-import { type Applicant, type EmbeddedView, hasRoomFor, type JoinStatus, type MemberView } from './autopilot-policy.ts';
+import {
+  type Applicant,
+  type EmbeddedView,
+  hasRoomFor,
+  isKept,
+  type JoinStatus,
+  type MemberView,
+} from './autopilot-policy.ts';
 import type { LevelKeeper } from './level-keeper.ts';
 
 /** A join or leave request expires after this time. A live instance repeats it, so only a dead one's expires. */
@@ -106,6 +113,12 @@ export class EmbeddedMembers implements Roster {
     return 'waiting';
   }
 
+  /** Whether a voter that has asked to leave keeps its vote because of `minVoters`, and may stop. */
+  isKept(name: NodeId): boolean {
+    const view = this.#dependencies.own.keepsVoters && this.autopilot.settledView();
+    return view?.mode === 'embedded' && isKept(view, name);
+  }
+
   leavingMs(name: NodeId): number | undefined {
     const leaving = this.#leaving.get(name);
     if (leaving === undefined) return undefined;
@@ -121,6 +134,7 @@ export class EmbeddedMembers implements Roster {
       ledMs,
       members: members.map((member) => (this.#unreached.has(member.name) ? { ...member, isHealthy: false } : member)),
       applicants: [...this.#applicants.values()],
+      keepsVoters: this.#dependencies.own.keepsVoters,
     };
   }
 

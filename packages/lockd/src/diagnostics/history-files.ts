@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { compact, type HistoryStore, sizesIn } from './history-lines.ts';
@@ -62,11 +63,29 @@ export class HistoryFiles implements HistoryStore {
     const files = (await this.#list().catch((): Numbers[] => [])).filter(isCurrent);
     for (const [place, file] of [...files.entries()].toReversed()) {
       const bytes = await readFile(this.#pathOf(file)).catch(() => undefined);
-      // `isCut` tells the reader that lines before this file are lost. The oldest compacted file does not need the
-      // flag, because one of its lines describes the missing records.
-      const isCut = followsGap(files, place) && !(file.isCompacted && place === 0);
-      yield bytes === undefined ? { bytes: Buffer.alloc(0), isCut: true } : { bytes, isCut };
+      yield bytes === undefined ? { bytes: Buffer.alloc(0), isCut: true } : { bytes, isCut: followsLoss(files, place) };
     }
+  }
+
+  /** Moves the lines of a later history to the end of this one, and deletes that history. Neither may be in use. */
+  async absorb(later: HistoryFiles): Promise<void> {
+    if (!existsSync(later.#directory)) return;
+    if (!existsSync(this.#directory)) return rename(later.#directory, this.#directory);
+    const files = (await later.#list()).filter(isCurrent);
+    for (const [place, file] of files.entries()) {
+      const bytes = await readFile(later.#pathOf(file));
+      // The file numbers change, so a line must record what a missing number showed.
+      await this.append(
+        `${followsLoss(files, place) ? compact(bytes, undefined, true).toString() : bytes.toString()}\n`,
+      );
+      await rm(later.#pathOf(file));
+    }
+    await later.delete();
+  }
+
+  delete(): Promise<void> {
+    this.#files = undefined;
+    return rm(this.#directory, { recursive: true, force: true });
   }
 
   /** Deletes or compacts one file, but never the newest. */
@@ -142,4 +161,9 @@ function isCurrent(file: Numbers, place: number, files: readonly Numbers[]): boo
 
 function followsGap(files: readonly Numbers[], place: number): boolean {
   return files[place]?.first !== (files[place - 1]?.last ?? 0) + 1;
+}
+
+/** Whether lines before this file are lost without a record. The oldest compacted file has a line that describes them. */
+function followsLoss(files: readonly Numbers[], place: number): boolean {
+  return followsGap(files, place) && !(place === 0 && files[place]?.isCompacted === true);
 }

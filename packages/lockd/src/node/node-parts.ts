@@ -119,6 +119,8 @@ export interface ServiceEnvironment {
    * domains. Default: unknown.
    */
   readonly failureDomain?: string | undefined;
+  /** The option of `embed()`. It applies while this node is the leader. Default 1. */
+  readonly minVoters?: 1 | 3 | undefined;
   /** Whether this is a permanent single-node cluster. Default false. */
   readonly isSingleNode?: boolean | undefined;
   /**
@@ -446,7 +448,7 @@ function driverOptions(
 /** Returns the version information that this node sends to its peers. */
 async function softwareOf(
   { clusterLevel = LATEST_LEVEL, autopilot }: ServiceConfiguration,
-  { clock, storage, upgradedSince, isEmbedded = false, tableBudgetBytes, failureDomain }: ServiceEnvironment,
+  { clock, storage, upgradedSince, isEmbedded = false, tableBudgetBytes, failureDomain, minVoters }: ServiceEnvironment,
   driver: ManualDriver,
 ): Promise<NodeVersion> {
   const sinceMs = (await upgradedSince?.(driver.identity()?.incarnation ?? 0)) ?? clock.wallMs();
@@ -458,6 +460,7 @@ async function softwareOf(
     tableBudgetBytes,
     hasAutopilot: autopilot === true ? true : undefined,
     failureDomain,
+    ...(minVoters === 3 && { keepsVoters: true }),
   };
 }
 

@@ -166,7 +166,7 @@ export class NodeService {
   }
 
   /** Handles the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
-  get seats(): Pick<EmbeddedMembers, 'join' | 'leave'> | undefined {
+  get seats(): Pick<EmbeddedMembers, 'join' | 'leave' | 'isKept'> | undefined {
     return this.#parts.embeddedMembers;
   }
 
@@ -255,7 +255,9 @@ export class NodeService {
     const isAlone = driver.status().configuration.voters.length <= 1;
     if (driver.status().role === 'leader' && !isAlone) {
       driver.transferLeadership(undefined);
-      await this.#until(() => driver.status().role !== 'leader', this.#electionTimeoutMs);
+      // A candidate turns clients away. Those of an instance would then try the addresses of instances that are gone.
+      const hasSuccessor = (): boolean => environment.hasSeats !== true || driver.status().leader !== undefined;
+      await this.#until(() => driver.status().role !== 'leader' && hasSuccessor(), this.#electionTimeoutMs);
     }
     const isDone = (): boolean => {
       const { role, lastIndex, appliedIndex } = driver.status();

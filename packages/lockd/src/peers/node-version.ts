@@ -20,6 +20,8 @@ export interface NodeVersion {
   readonly hasAutopilot?: true | undefined;
   /** `machine` or `zone/machine` of an embedded instance. Absent before 0.4. */
   readonly failureDomain?: string | undefined;
+  /** Set if an embedded instance has `minVoters: 3`. */
+  readonly keepsVoters?: true | undefined;
 }
 
 /** The version that is assumed for nodes that advertise none. */
@@ -36,9 +38,8 @@ const FAILURE_DOMAIN_LENGTH_MAX = 512;
 /** Parses the version information in a peer's handshake. Returns FIRST_RELEASE if it is missing or invalid. */
 export function nodeVersionIn(value: unknown): NodeVersion {
   if (typeof value !== 'object' || value === null) return FIRST_RELEASE;
-  const { software, level, sinceMs, isEmbedded, tableBudgetBytes, hasAutopilot, failureDomain } = value as Partial<
-    Record<keyof NodeVersion, unknown>
-  >;
+  const { software, level, sinceMs, isEmbedded, tableBudgetBytes, hasAutopilot, failureDomain, keepsVoters } =
+    value as Partial<Record<keyof NodeVersion, unknown>>;
   const isKnown = Number.isSafeInteger(level) && (level as number) >= FIRST_LEVEL && Number.isFinite(sinceMs);
   if (!isKnown || typeof software !== 'string') return FIRST_RELEASE;
   return {
@@ -49,6 +50,7 @@ export function nodeVersionIn(value: unknown): NodeVersion {
     ...(isCount(tableBudgetBytes) && tableBudgetBytes > 0 ? { tableBudgetBytes } : undefined),
     ...(hasAutopilot === true ? { hasAutopilot } : undefined),
     ...(isFailureDomain(failureDomain) ? { failureDomain } : undefined),
+    ...(keepsVoters === true ? { keepsVoters } : undefined),
   };
 }
 

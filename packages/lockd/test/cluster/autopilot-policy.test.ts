@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import {
   type Change,
   hasRoomFor,
+  isKept,
   type MemberView,
   nextChange,
   voterWarnings,
@@ -218,3 +219,51 @@ test.each([
       expect(shown(nextChange({ ...view, members: order }))).toBe(expected);
   },
 );
+
+describe('minVoters: 3, with A as the leader', () => {
+  const viewOf = (text: string, applicants = '', ledMs = 500) =>
+    ({
+      mode: 'embedded',
+      leader: nodeId('A'),
+      ledMs,
+      members: members(text),
+      applicants: applying(applicants),
+      keepsVoters: true,
+    }) as const;
+
+  test.each([
+    ['A B C:leaving', 'nothing', false],
+    ['A B C:overdue', 'nothing', true],
+    ['A B:gone C:overdue', 'nothing', true],
+    ['A:overdue B:overdue C:overdue', 'nothing', true],
+    ['A B C:overdue d', 'voters A B d', false],
+    ['A B C:overdue d:behind', 'nothing', false],
+    ['A B C:overdue d:silent', 'nothing', true],
+    ['A B C:overdue d:leaving', 'remove d', false],
+    ['A B:behind C:leaving d', 'voters A C d', false],
+    ['A:leaving B:quiet C:leaving d', 'voters A C d', false],
+    ['A:overdue B:overdue C:overdue d e', 'voters A d e', false],
+    ['A B:quiet C d', 'nothing', false],
+    ['A:overdue b', 'voters b', false],
+    ['A:overdue', 'nothing', false],
+    ['A:full B:full C:full d', 'voters d', false],
+  ])('the members %s lead to: %s, and a leaver may stop with its vote: %s', (text, change, mayStop) => {
+    const view = viewOf(text);
+    expect([shown(nextChange(view)), view.members.some(({ name }) => isKept(view, name))]).toEqual([change, mayStop]);
+  });
+
+  test('a leaver waits for an applicant, and for the first decision of a new leader', () => {
+    for (const view of [viewOf('A B C:overdue', 'x'), viewOf('A B C:overdue', '', 499)])
+      expect(isKept(view, nodeId('C'))).toBe(false);
+  });
+
+  test('three voters stay three while the leader has room on its disk', () => {
+    const others = fc.array(fc.constantFrom('', ...Object.keys(STATES)), { minLength: 2, maxLength: 6 });
+    fc.assert(
+      fc.property(fc.constantFrom('', 'leaving', 'overdue'), others, (own, states) => {
+        const change = nextChange(viewOf([own, ...states].map((state, at) => `${'ABCdefg'[at]}:${state}`).join(' ')));
+        expect(change?.type === 'voters' ? new Set(change.voters).size : 3).toBe(3);
+      }),
+    );
+  });
+});

@@ -51,13 +51,18 @@ function unpublish(...gone: readonly string[]): void {
   dns.records.set(NAME, dns.records.get(NAME)?.filter((host) => !gone.includes(host)) ?? []);
 }
 
-type StartOptions = { readonly secret?: string; readonly dataDir?: string; readonly lockd?: string };
+type StartOptions = {
+  readonly secret?: string;
+  readonly dataDir?: string;
+  readonly lockd?: string;
+  readonly minVoters?: number;
+};
 
 async function start(options: StartOptions = {}): Promise<Pod> {
   const host = publish();
   const { secret = SECRET, dataDir = join(directory, host) } = options;
   const worker = await startWorker(
-    { peers: `dns:${NAME}`, secret, host, port, dataDir },
+    { peers: `dns:${NAME}`, secret, host, port, dataDir, minVoters: options.minVoters },
     dns.nodeOptions,
     options.lockd,
   );
@@ -178,9 +183,11 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     for (const withoutLockd of [publish(), publish(), publish()]) {
       pods.push(await start());
       expect(await pods.at(-1)!.call('settled')).toBe('uninitialized');
-      expect(await init()).toEqual({ code: expect.toBeOneOf([1, 69]), output: expect.stringContaining(withoutLockd) });
-      unpublish(withoutLockd);
+      if (pods.length < 3) unpublish(withoutLockd);
     }
+    const [last = ''] = dns.records.get(NAME) ?? [];
+    expect(await init()).toEqual({ code: 69, output: expect.stringContaining(`${last}:${port}`) });
+    unpublish(last);
     // The --pause makes the two commands overlap.
     const results = await Promise.all([init('--pause', '2s'), init('--pause', '2s')]);
     expect(results.filter(({ code }) => code === 0)).toHaveLength(1);
@@ -307,6 +314,59 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
       await expectHeld();
     },
   );
+
+  test('a deploy from 0.5.0 to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', async () => {
+    const release = new Release('d890bd4');
+    onTestFinished(() => release.remove());
+    const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
+    const pods: Pod[] = await createCluster(released);
+    const expectHeld = await hold();
+    const boot = async (at: number, options: StartOptions): Promise<void> => {
+      unpublish(pods[at]!.host);
+      pods[at] = await start({ ...options, dataDir: pods[at]!.dataDir });
+      await expectReady(pods[at]);
+      await expectGrant(pods[at]);
+    };
+    const restartAll = async (options: StartOptions): Promise<void> => {
+      for (const [at, pod] of pods.entries()) {
+        await close(pod);
+        await boot(at, options);
+        await untilVoters(pods);
+      }
+    };
+    await restartAll({ minVoters: 3 });
+    await close(pods[0]!);
+    const { leader, members } = (await statusOf(pods[1]!)).node!;
+    const failing = pods.findIndex(({ host }) =>
+      members.some(({ name, client }) => name === leader && client === `wss://${host}:${port}`),
+    );
+    await kill(pods[failing]!);
+    for (const at of [0, failing]) await boot(at, { minVoters: 3 });
+    await restartAll(released);
+    await expectHeld();
+  });
+
+  test('after a serial shutdown and the loss of the last disk, lockd init --replaces keeps the once records and the history', async () => {
+    const [first, second, last] = await createCluster();
+    const { clusterId } = await statusOf(first);
+    expect(await first.call('once', 'charge')).toBe(true);
+    await first.call('lose', 'report');
+    for (const pod of [first, second]) await close(pod);
+    await kill(last);
+    unpublish(first.host, second.host, last.host);
+    const pods = await Promise.all([first, second].map(({ dataDir }) => start({ dataDir })));
+    expect(await init('--replaces', clusterId!)).toEqual({
+      code: 1,
+      output: expect.stringMatching(/Likely source: \S+member\.left of/),
+    });
+    expect(await init('--replaces', clusterId!, '--force', '--pause', '0s')).toMatchObject({ code: 0 });
+    await expectGrant(pods[0]!);
+    expect(await pods[0]!.call('once', 'charge')).toBe(false);
+    await until('the deletion of member.left', () =>
+      pods.every(({ dataDir }) => !existsSync(join(dataDir, 'member.left'))),
+    );
+    expect(await pods[0]!.call('pastHolds', 'report')).toContain('lease-expired');
+  });
 
   test("an instance that runs on a copy of the only voter's directory moves it aside and joins the original, even if the copy's log is longer", async () => {
     const first = await start();

@@ -143,3 +143,15 @@ test('a second leave inherits neither the wait nor the answer of a cancelled one
   const second = after(...first, { type: 'leave-cancelled' }, 9000, ...LEAVE);
   expect([isReadyToExit(second), awaitsHandover(second, 9000, 5000, 13_999)]).toEqual([false, true]);
 });
+
+test('a kept vote ends the wait of leave(), and close() asks again within the same timeout', () => {
+  const registration = { phase: 'leaving', processes: 1, isKept: true } as const;
+  const kept = nextState(
+    { ...initialState(0), phase: 'leaving' },
+    { type: 'registered', registration, wasLeaving: true },
+    1000,
+  );
+  expect(awaitsHandover(kept, 0, 8000, 1000)).toBe(false);
+  const closing = nextState(kept, { type: 'wait-began' }, 4000);
+  expect([7999, 8000].map((nowMs) => awaitsHandover(closing, 4000, 8000, nowMs))).toEqual([true, false]);
+});

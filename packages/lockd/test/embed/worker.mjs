@@ -21,6 +21,12 @@ const commands = {
   },
   isHeld: (name) => held.get(name).held,
   cycle: (name) => locks.withLock(name, (lock) => lock.token),
+  once: async (name) => (await locks.once(name, { key: name, keep: '1h' }, () => {})).ran,
+  async lose(name) {
+    await locks.keyed.acquire(name, { lease: '1s' });
+    await locks.withLock(name, () => {});
+  },
+  pastHolds: async (name) => (await locks.history(name)).holds.map(({ cause }) => cause),
   isFree: async (name) => (await locks.inspect(name)).holders.length === 0,
   hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
   unref: () => void locks.unref(),

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline/promises';
 import { printable } from '@lockd/client/protocol';
 import { dialControl } from '../../embed/discovery/dial.ts';
-import { initCluster } from '../../embed/discovery/init.ts';
+import { initCluster, STARTUP_MS } from '../../embed/discovery/init.ts';
 import { InitError } from '../../embed/discovery/init-error.ts';
 import { commandDiscoveryOf, realResolver } from '../../embed/discovery/locate.ts';
 import { parsePeers } from '../../embed/discovery/peers.ts';
@@ -33,6 +33,7 @@ export async function init(settings: Settings): Promise<number> {
       discover: commandDiscoveryOf(peers, port, realResolver, realClock),
       notify: (message) => (settings.isJson ? printJson({ event: 'progress', message }) : print(message)),
       confirm: process.stdin.isTTY && !settings.isJson ? confirm : undefined,
+      startupMs: STARTUP_MS,
     });
     const { clusterId, leader, already } = result;
     const outcome = already ? 'has already replaced the lost cluster' : 'was created';

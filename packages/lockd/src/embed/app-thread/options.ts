@@ -42,6 +42,7 @@ const MEANT = {
 const PROBABLY_MEANT = {
   advertise: /^(adverti[sz]e\w*|(public|external|announced?)(host|address|ip|port))$/,
   failureDomain: /^((failure|fault)(domain|zone)s?|(availability)?zone|rack|machine)$/,
+  minVoters: /^(min(imum)?)?vote(rs?|s)$/,
 } as const;
 
 /** Makes the messages of `connect` about unknown options describe `embed`. */
@@ -105,6 +106,14 @@ export interface EmbedOptions extends SessionOptions {
    * @default the host of the advertised address, unless that is a loopback address
    */
   readonly failureDomain?: string | undefined;
+  /**
+   * 1 or 3. With 3, an orderly stop never reduces three voters to one: unless another instance can take its vote, the
+   * instance keeps its vote and its log. Any two of three machines then grant locks, but one alone does not. Set it if
+   * the disks persist. The leader's value applies. Ignored if `peers` is `'this-machine'`. `'kubernetes:…'` rejects 3.
+   *
+   * @default 1
+   */
+  readonly minVoters?: number | string | undefined;
   /** Receives the log of the node, while this process hosts it. @default silent */
   readonly log?: Logger | undefined;
   /**
@@ -131,6 +140,8 @@ export interface InstanceSettings {
   /** `advertise` and `failureDomain` are undefined if they were not given, and for `'this-machine'`. */
   readonly advertise: HostPort | undefined;
   readonly failureDomain: string | undefined;
+  /** Undefined for the default, and for `'this-machine'`. */
+  readonly minVoters?: 3 | undefined;
   readonly log: Logger | undefined;
 }
 
@@ -142,7 +153,7 @@ export function parseOptions(options: EmbedOptions): {
   if (typeof options !== 'object' || options === null || Array.isArray(options))
     throw new ConfigurationError(`embed needs an object with options, such as { peers: '${THIS_MACHINE}' }`);
   const { peers: givenPeers, secret, dataDir: givenDir, host: givenHost, port: givenPort, log, ...others } = options;
-  const { advertise: givenAdvertise, failureDomain: givenDomain, ...rest } = others;
+  const { advertise: givenAdvertise, failureDomain: givenDomain, minVoters, ...rest } = others;
   const session = Object.fromEntries(
     Object.entries(rest).filter(([name, value]) => value === undefined || isSessionOption(name)),
   );
@@ -172,6 +183,7 @@ export function parseOptions(options: EmbedOptions): {
       port,
       advertise,
       failureDomain,
+      minVoters: isLocal ? undefined : parseMinVoters(minVoters, peers),
       log: log && adaptLogger(log),
     },
     session,
@@ -253,6 +265,20 @@ function parseFailureDomain(given: unknown): string | undefined {
         : undefined;
   if (problem !== undefined) throw new ConfigurationError(`\`failureDomain\` ${printableJson(text)}: ${problem}`);
   return parts.join('/');
+}
+
+function parseMinVoters(given: unknown, peers: Peers): 3 | undefined {
+  const value = typeof given === 'string' ? given.trim() : (given ?? '');
+  if (value === '' || value === 1 || value === '1') return undefined;
+  if (value !== 3 && value !== '3')
+    throw new ConfigurationError(
+      '`minVoters` must be 1 or 3, because a cluster has one voter or three. Use 3 for three or more machines with persistent disks',
+    );
+  if (peers.type === 'kubernetes')
+    throw new ConfigurationError(
+      "`minVoters: 3` needs persistent disks, but with peers: 'kubernetes:…' a data directory ends with its pod. Remove the option, or use a StatefulSet with volumes and peers: 'dns:NAME'",
+    );
+  return 3;
 }
 
 /** Whether a template or a manifest has produced this text from a variable that is not set. */

@@ -113,14 +113,20 @@ export async function referenceInstance(
   settings: InstanceSettings,
   start: () => Promise<Instance>,
 ): Promise<InstanceReference> {
-  const { dataDir, peers, secrets, host, port, advertise, failureDomain } = settings;
+  const { dataDir, peers, secrets, host, port, advertise, failureDomain, minVoters } = settings;
   const instances = sharedInstances();
   while (instances.get(dataDir)?.stopped !== undefined) await instances.get(dataDir)?.stopped;
-  const signature = JSON.stringify([peers, secrets, host, port, ...[advertise, failureDomain].filter(Boolean)]);
+  const signature = JSON.stringify([
+    peers,
+    secrets,
+    host,
+    port,
+    ...[advertise, failureDomain, minVoters].filter(Boolean),
+  ]);
   const shared: Shared = instances.get(dataDir) ?? { signature, started: start(), references: 0, closing: 0 };
   if (shared.signature !== signature)
     throw new ConfigurationError(
-      `this process already uses ${dataDir} with other \`peers\`, \`secret\`, \`host\`, \`port\`, \`advertise\` or \`failureDomain\`: close that client first, or use another \`dataDir\``,
+      `this process already uses ${dataDir} with other \`peers\`, \`secret\`, \`host\`, \`port\`, \`advertise\`, \`failureDomain\` or \`minVoters\`: close that client first, or use another \`dataDir\``,
     );
   instances.set(dataDir, shared);
   shared.references++;

@@ -30,7 +30,8 @@ interface MembershipArguments {
 
 /** An argument is undefined rather than optional where possible, so that a sender cannot omit it by misspelling it. */
 interface ControlTable {
-  report: { args: { caller?: Report }; answer: Report };
+  /** With `replaces`, the instance replays its logs of that cluster, and adds `logs` and `leftProblem`. */
+  report: { args: { caller?: Report; replaces?: string }; answer: Report };
   join: { args: MembershipArguments; answer: MembershipAnswer };
   leave: { args: MembershipArguments; answer: MembershipAnswer };
   /** Registers a process that shares the instance's data directory. */

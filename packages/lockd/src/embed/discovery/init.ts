@@ -1,7 +1,7 @@
 /** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
 import { createHash } from 'node:crypto';
 import { thrownText, withGrace } from '@lockd/client/protocol';
-import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../../backup/pause.ts';
+import { keyedReservations, pauseAssumptions, widestCoverage } from '../../backup/pause.ts';
 import { sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import type { RequestFailure } from '../../support/request-connection.ts';
@@ -9,6 +9,7 @@ import { ControlConnection, type Dialer, type Unreachable, unreachableAfter } fr
 import { type Accepted, type ArgumentsOf, type ControlOperation, MALFORMED } from './control-table.ts';
 import { describeCaller, describeOtherSecret, describeSharedAddress, describeUnreachable } from './discovery-result.ts';
 import { InitError } from './init-error.ts';
+import { describeSources, NO_LOG, nameOfLog } from './likely-source.ts';
 import { DISCOVERY_TIMEOUT_MS, type Discover } from './prober.ts';
 import {
   addressOf,
@@ -25,6 +26,9 @@ import {
 const DISK_TIMEOUT_MS = 120_000;
 const LEADER_TIMEOUT_MS = 30_000;
 const POLL_MS = 20;
+/** How long `lockd init` waits for instances that were started just before it. */
+export const STARTUP_MS = 10_000;
+const STARTUP_POLL_MS = 250;
 
 export interface InitRequest {
   /**
@@ -45,8 +49,12 @@ export interface InitEnvironment extends Dialer {
   readonly discover: Discover;
   /** Receives assumptions, losses and progress, one line at a time. */
   readonly notify: (line: string) => void;
+  /** Whether `notify` may reach nobody. The error that asks for `force` then names the source too. Default false. */
+  readonly isSilent?: boolean | undefined;
   /** Asks the operator. Undefined if there is none to ask. */
   readonly confirm?: ((question: string) => Promise<boolean>) | undefined;
+  /** How long to wait at first for instances that do not listen yet. Default 0. */
+  readonly startupMs?: number | undefined;
 }
 
 /** The result of `cluster.init()`. */
@@ -118,7 +126,7 @@ export class Init {
   async run(): Promise<InitResult> {
     const { replaces } = this.#request;
     const { notify } = this.#environment;
-    let done = await this.#reserveAll();
+    let done = await this.#reserveAll(this.#environment.startupMs);
     if (done !== undefined) return done;
     if (replaces === undefined) notify('Assumption: no client still holds a lock from an earlier cluster.');
     else await this.#confirm(replaces);
@@ -186,10 +194,29 @@ export class Init {
     }
   }
 
+  /**
+   * Probes every discovered instance. If the run would fail only because of instances that may be starting, it repeats
+   * that until all respond, for at most `startupMs`.
+   */
+  async #probeAll(startupMs: number): ReturnType<Init['probe']> {
+    const { force, replaces } = this.#request;
+    const { clock, notify } = this.#environment;
+    const endMs = clock.nowMs() + startupMs;
+    for (let isFirst = true; ; isFirst = false) {
+      const probed = await this.probe(new Set([...this.#connections.keys(), ...(await this.#discover())]));
+      const { found, unreachable } = probed;
+      const mayBeStarting = unreachable.length > 0 && !unreachable.some(({ mayBeNode }) => mayBeNode);
+      const isEnough = isFirst && found.size > 0 && (force === true || replaces !== undefined);
+      if (!mayBeStarting || isEnough || clock.nowMs() >= endMs || this.#check([...found.values()])) return probed;
+      if (isFirst)
+        notify(`Waiting up to ${durationText(startupMs)} for instances to start: ${describeUnreachable(unreachable)}.`);
+      await sleep(clock, STARTUP_POLL_MS);
+    }
+  }
+
   /** Reserves every discovered instance. Resolves to a result only if the replacement cluster already exists. */
-  async #reserveAll(): Promise<InitResult | undefined> {
-    const clients = new Set([...this.#connections.keys(), ...(await this.#discover())]);
-    const { found, unreachable } = await this.probe(clients);
+  async #reserveAll(startupMs = 0): Promise<InitResult | undefined> {
+    const { found, unreachable } = await this.#probeAll(startupMs);
     // Check before reserving, so that a mistaken `lockd init` does not disturb a running cluster.
     const done = this.#check([...found.values()]);
     if (done !== undefined) return done;
@@ -299,12 +326,15 @@ export class Init {
     );
     const unreachable = (this.#writtenOff ?? []).map(({ client, reason }) => `${addressOf(client)} (${reason})`);
     if (unreachable.length > 0) notify(`Unreachable instances, which may be voters too: ${unreachable.join(', ')}.`);
+    const asked = [...this.#instances.values()].map((each) => ask(each, 'report', { replaces }, DISK_TIMEOUT_MS));
+    const sources = describeSources(await Promise.all(asked));
+    for (const line of sources) notify(line);
     const risk = 'If a quorum of them is still running, or returns, two clusters grant the same locks';
     if (this.#request.force === true || (await confirm?.(`${risk}. Are they gone for good?`)) === true) return;
     const others = unreachable.length === 0 ? '' : `, and so are the unreachable instances: ${unreachable.join(', ')}`;
     throw new InitError(
       confirm === undefined && unreachable.length > 0 ? 'unreachable' : 'unconfirmed',
-      `nothing was changed. Confirm with --force that the missing voters are gone for good (${missing?.join(', ') ?? 'all of them'})${others}. ${risk}`,
+      `nothing was changed. Confirm with --force that the missing voters are gone for good (${missing?.join(', ') ?? 'all of them'})${others}. ${risk}${this.#environment.isSilent === true ? `. ${sources.join(' ')}` : ''}`,
     );
   }
 
@@ -325,19 +355,11 @@ export class Init {
    * requires, in milliseconds.
    */
   announcePause(): number {
-    const largest = (field: keyof PauseCoverage | 'pauseMs'): number =>
-      Math.max(...this.#summaries.map((summary) => summary[field] ?? 0));
-    const longestKeyedLeaseMs = largest('longestKeyedLeaseMs');
-    const coverage = {
-      coveredTtlMs: largest('coveredTtlMs'),
-      longestTtlMs: largest('longestTtlMs'),
-      ...(longestKeyedLeaseMs > 0 && { longestKeyedLeaseMs }),
-    };
-    for (const line of pauseAssumptions(coverage)) {
+    for (const line of pauseAssumptions(widestCoverage(this.#summaries))) {
       if (!this.#announced.has(line)) this.#environment.notify(line);
       this.#announced.add(line);
     }
-    return largest('pauseMs');
+    return Math.max(...this.#summaries.map(({ pauseMs }) => pauseMs));
   }
 
   #announceReservations(summary: LogSummary): void {
@@ -361,20 +383,26 @@ export class Init {
     const instances = [...this.#instances.values()].sort(byFitness);
     const founder = instances[0] as Reserved;
     const address = addressOf(founder.connection.client);
-    const { index = 0 } = founder.summary ?? {};
+    const { index = 0, left } = founder.summary ?? {};
+    const source = nameOfLog({ ...founder.report, client: founder.connection.client }, left?.leftMs);
     if (replaces !== undefined)
       notify(
         index === 0
-          ? 'No log has survived. All `once` records are lost, so completed work may run again.'
-          : `Recovering from the log of ${address}. \`once\` jobs that were completed after entry ${index} of that log may run again.`,
+          ? NO_LOG
+          : `Recovering from ${source}. \`once\` jobs that were completed after entry ${index} of that log may run again.`,
       );
     if (founder.summary !== undefined) this.#announceReservations(founder.summary);
-    const above = Math.max(...[...this.#reports, ...this.#summaries].map((each) => each.index));
+    const above = Math.max(
+      ...this.#reports.map((each) => each.index),
+      ...this.#summaries.map((each) => each.highestIndex ?? each.index),
+    );
     const pod = instances.find(({ report }) => report.pod !== undefined)?.report.pod;
     // The new cluster needs the lost cluster's family ID, which clients check before they switch. An instance that only
     // discovered the lost cluster, without joining it, may know that ID too.
     const seen = this.#reports.find(({ lastFound }) => lastFound?.id === replaces)?.lastFound;
-    const family = (this.#lostCluster(this.#reports) ?? seen)?.family ?? (pod === undefined ? replaces : familyOf(pod));
+    const family =
+      (this.#lostCluster(this.#reports) ?? seen ?? left?.cluster)?.family ??
+      (pod === undefined ? replaces : familyOf(pod));
     const origin = automatic && { ...automatic.origin, recoveredIndex: index };
     // In Kubernetes, `replaces` is set even for a plain `lockd init`, so that the new cluster supersedes any earlier
     // cluster of these pods.
@@ -394,17 +422,18 @@ export class Init {
 
 /**
  * Comparator for choosing the instance that creates the cluster. The most up-to-date log comes first. Ties go to an
- * instance with free disk space, then to one that is not leaving, and then to the oldest version, which all others can
+ * instance with free disk space, then to one that has not left or is not leaving, and then to the oldest version, which all others can
  * join.
  */
 function byFitness(one: Reserved, other: Reserved): number {
   const rank = ({ report, summary }: Reserved): number[] => {
-    const { index = 0, term = 0 } = summary ?? {};
+    const { index = 0, term = 0, left } = summary ?? {};
     return [
-      index === 0 ? 0 : (report.cluster?.firstIndex ?? 0),
+      index === 0 ? 0 : ((left ?? report).cluster?.firstIndex ?? 0),
       term,
       index,
       Number(report.isDiskFull !== true),
+      Number(left === undefined),
       Number(report.isLeaving !== true),
       -report.level,
     ];

@@ -18,7 +18,7 @@ export interface LocalProcessesDependencies {
    * Whether the instance was a member when it started. If not, it can leave at once, because it has no vote to lose.
    */
   readonly isMember: boolean;
-  readonly controller: { setLeaving(isLeaving: boolean): void; readonly hasLeft: boolean };
+  readonly controller: { setLeaving(isLeaving: boolean): void; readonly hasLeft: boolean; readonly isKept?: boolean };
 }
 
 /**
@@ -70,6 +70,6 @@ export class LocalProcesses {
     const isUnanimous = this.#isHostLeaving && [...this.#guests.values()].every(Boolean);
     controller.setLeaving(isUnanimous && this.#isComplete);
     const phase = controller.hasLeft ? 'left' : isUnanimous ? 'leaving' : 'staying';
-    return { phase, processes: this.count };
+    return { phase, processes: this.count, ...(controller.isKept === true && { isKept: true }) };
   }
 }

@@ -91,6 +91,25 @@ export interface LogReport {
   readonly isServing: boolean;
 }
 
+/** Where a log ends from which `lockd init --replaces` could recover. */
+export interface LogEnd {
+  readonly cluster: ClusterRecord;
+  readonly term: number;
+  readonly index: number;
+  /** For the log in `member.left`, the time since the instance left. */
+  readonly leftMs?: number | undefined;
+}
+
+/** Sorts the most up-to-date log first. Among equal logs, `member.left` is last. */
+export function byRecency(one: LogEnd, other: LogEnd): number {
+  return (
+    other.cluster.firstIndex - one.cluster.firstIndex ||
+    other.term - one.term ||
+    other.index - one.index ||
+    (one.leftMs ?? -1) - (other.leftMs ?? -1)
+  );
+}
+
 export const STATES = ['ready', 'uninitialized', 'no-quorum', 'pending'] as const;
 
 /** An instance's status, and what it knows about its cluster. The answer to `report` and `reserve`. */
@@ -142,6 +161,10 @@ export interface Report {
   /** Null unless the instance's node has opened its log. Absent before 0.4.0. */
   readonly log?: LogReport | null | undefined;
   readonly pod?: PodReport | undefined;
+  /** The instance's usable logs, if the request had `replaces`. Absent before 0.6.0. */
+  readonly logs?: readonly LogEnd[] | undefined;
+  /** Why `logs` lacks an existing `member.left`. */
+  readonly leftProblem?: string | undefined;
 }
 
 /**
@@ -150,14 +173,23 @@ export interface Report {
  */
 export interface MembershipAnswer extends Pick<Report, 'term' | 'members' | 'index'>, Partial<PortCheck> {
   readonly seat: JoinStatus;
+  /**
+   * Set with `waiting` if the leaver remains a voter because of `minVoters`, and need not wait. It is not a `seat`,
+   * because versions before 0.6.0 reject an unknown one.
+   */
+  readonly isKept?: true | undefined;
 }
 
 /** What a stopped node's log contains. The answer to `quarantine`, which `lockd init --replaces` sends. */
 export interface LogSummary extends PauseCoverage {
-  /** Last index of the instance's log. `index` and `term` are 0 if there is no usable log. */
+  /** Last index of the instance's best log. `index` and `term` are 0 if there is no usable log. */
   readonly index: number;
   readonly term: number;
-  /** Time until the locks in this log have expired, unless the request gave its own `pauseMs`. */
+  /** Set if that log is in `member.left`. */
+  readonly left?: LogEnd | undefined;
+  /** Set if the instance has two logs: the higher of their last indexes. */
+  readonly highestIndex?: number | undefined;
+  /** Time until the locks in the instance's logs have expired, unless the request gave its own `pauseMs`. */
   readonly pauseMs: number;
   /**
    * Some names of the HTTP or Redis locks in this log that never expire. `withoutExpiryCount` has the total. Absent if
@@ -180,6 +212,8 @@ export interface Registration {
   readonly phase: (typeof MACHINE_PHASES)[number];
   /** Number of registered processes, the host included. */
   readonly processes: number;
+  /** Set with `leaving` if the instance remains a member because of `minVoters`. Absent before 0.6.0. */
+  readonly isKept?: true | undefined;
 }
 
 /** Returns the peer address of the instance with this client URL. */
@@ -235,6 +269,11 @@ function isLogReport(value: unknown): value is LogReport {
   return isCount(index) && [isCopy, isSoleVoter, hasLeader, isServing].every((flag) => typeof flag === 'boolean');
 }
 
+function isLogEnd(value: unknown): value is LogEnd {
+  const { cluster, term, index, leftMs = 0 } = (value ?? {}) as Fields;
+  return isClusterRecord(cluster) && [term, index, leftMs].every(isCount);
+}
+
 function isPodReport(value: unknown): value is PodReport {
   const { namespace, uid, selector, sessionTtlMs, finding } = (value ?? {}) as Fields;
   const { type = '', reason = '', blockers = '' } = (finding ?? {}) as Fields;
@@ -243,12 +282,15 @@ function isPodReport(value: unknown): value is PodReport {
 
 export function isReport(fields: Fields): fields is Fields & Report {
   const { id, client, directory, level, state, reason, warnings, cluster, name, leader, leaderlessMs } = fields;
+  const { logs = [], leftProblem = null } = fields;
   return (
     [id, client, directory].every(isText) &&
-    [reason, name, leader, fields['calledBy'] ?? null].every(isTextOrNull) &&
+    [reason, name, leader, leftProblem, fields['calledBy'] ?? null].every(isTextOrNull) &&
     [level, leaderlessMs].every(isCount) &&
     STATES.some((known) => known === state) &&
     Array.isArray(warnings) &&
+    Array.isArray(logs) &&
+    logs.every(isLogEnd) &&
     (cluster === null || isClusterRecord(cluster)) &&
     (fields['lastFound'] === undefined || isClusterRecord(fields['lastFound'])) &&
     (fields['log'] === undefined || fields['log'] === null || isLogReport(fields['log'])) &&
@@ -267,11 +309,12 @@ export function isRegistration(fields: Fields): fields is Fields & Registration 
 
 export function isLogSummary(fields: Fields): fields is Fields & LogSummary {
   const { index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs = 0 } = fields;
-  const { withoutExpiry = [], withoutExpiryCount = 0 } = fields;
+  const { withoutExpiry = [], withoutExpiryCount = 0, highestIndex = 0, left } = fields;
   return (
-    [index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs, withoutExpiryCount].every(
+    [index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs, withoutExpiryCount, highestIndex].every(
       Number.isFinite,
     ) &&
+    (left === undefined || isLogEnd(left)) &&
     Array.isArray(withoutExpiry) &&
     withoutExpiry.every(isText)
   );

@@ -55,6 +55,11 @@ describe('the choice of the first voter', () => {
     ['a log of the lost cluster to a later term of its predecessor', {}, { cluster: earlier, end: { term: 9 } }],
     ['a log of an earlier cluster to no log', { cluster: earlier }, { end: { term: 0, index: 0 } }],
     ['a longer log to free disk space', { isDiskFull: true, end: { index: 201 } }, {}],
+    [
+      'a member.left of the lost cluster to a shorter log',
+      { cluster: null, end: { index: 201, left: { cluster: OLD, term: 1, index: 201, leftMs: 0 } } },
+      {},
+    ],
     ['free disk space to an instance that stays', { isLeaving: true }, { isDiskFull: true }],
     ['an instance that stays to an older version', { level: 4 }, { isLeaving: true }],
     ['the oldest version among equal logs', { level: 3 }, { level: 4 }],
@@ -124,7 +129,7 @@ describe('values that depend on all instances', () => {
     ];
     const world = new World(survivor('a'), survivor('b', { members, index: 201 }), empty('d', { index: 900 }));
     const { lines, outcome } = await init(world, { replaces: OLD.id });
-    expect(lines).toEqual(['Missing voters of cluster old: x (x:7101), y.']);
+    expect(lines).toEqual(['Missing voters of cluster old: x (x:7101), y.', 'Likely source: the log of b:7101.']);
     expect(outcome).toMatchObject(failure('unconfirmed', '(x (x:7101), y). If a quorum'));
     expect(quarantines(world)).toEqual([]);
   });
@@ -337,5 +342,47 @@ test('lockd init does not recommend --force beside an instance with another secr
   world.withOtherSecret.add(clientOf('b'));
   expect((await init(world, {})).outcome).toMatchObject({
     message: expect.stringMatching(/^another secret(?!.*force)/),
+  });
+});
+
+test('lockd init --replaces starts above the worse log of an instance that has two', async () => {
+  const world = new World(survivor('a'));
+  world.summaries.set(clientOf('a'), { highestIndex: 900 });
+  await init(world, AT_ONCE);
+  expect(world.bootstrap?.args).toMatchObject({ above: 900 });
+});
+
+test('without a log, cluster.init() names the source in the error that asks for force', async () => {
+  const { outcome } = await init(new World(empty('a')), { replaces: OLD.id }, 0, { isSilent: true });
+  expect(outcome).toMatchObject(failure('unconfirmed', 'No log has survived'));
+});
+
+describe('lockd init directly after the start of the instances', () => {
+  const waiting = { startupMs: 10_000, discover: async () => ['a', 'b'].map(clientOf) };
+
+  test.each([{}, { force: true }])('waits until all listen (%o)', async (request) => {
+    const world = new World();
+    const run = await init(world, request, 1000, waiting);
+    for (const name of ['a', 'b']) {
+      expect(run.outcome).toBeUndefined();
+      world.add(empty(name));
+      await world.pass(1000);
+    }
+    expect(run.outcome).toMatchObject({ already: false });
+    expect(run.lines.filter((line) => line.startsWith('Waiting up to 10 s'))).toHaveLength(1);
+  });
+
+  test('fails if an instance does not start in time', async () => {
+    const { outcome } = await init(new World(empty('a')), {}, 10_000, waiting);
+    expect(outcome).toMatchObject(failure('unreachable', 'b:7101'));
+  });
+
+  test('does not wait if that cannot change the outcome', async () => {
+    const outcomeOf = async (world: World, request = {}) => (await init(world, request, 0, waiting)).outcome;
+    expect(await outcomeOf(new World(survivor('a')))).toMatchObject({ code: 'initialized' });
+    expect(await outcomeOf(new World(survivor('a')), AT_ONCE)).toMatchObject({ already: false });
+    const world = new World(empty('a'));
+    world.withOtherSecret.add(clientOf('b'));
+    expect(await outcomeOf(world)).toMatchObject(failure('unreachable', 'another secret'));
   });
 });

@@ -25,7 +25,7 @@ function survivor(client: string, log: readonly Command[], more: Partial<Report>
   const handler = new InitHandler({
     clock: new FakeClock(),
     log: silentLogger,
-    member: { readLog: async () => ({ index: 1, term: 1, table: fixture.table }) } as unknown as Member,
+    member: { readLogs: async () => [{ index: 1, term: 1, table: fixture.table }] } as unknown as Member,
     report: () => report,
     newName: () => 'name',
     onReleased: () => {},

@@ -186,10 +186,10 @@ describe('joining', () => {
 });
 
 describe('leaving', () => {
-  test('the only voter hands its vote over, records the cluster, deletes its log, and redirects clients', async () => {
+  test('the only voter hands its vote over, records the cluster, keeps its last log, and redirects clients', async () => {
     const [a, b] = await fleet.cluster('a', 'b');
     await fleet.finish(a.controller.leave(10_000), 3000);
-    expect(a.changes).toEqual(['create', 'remember', 'discard']);
+    expect(a.changes).toEqual(['create', 'remember', 'keep']);
     expect(await hasEnded(a.controller.leave(10_000))).toBe(true);
     await fleet.time.pass(1100);
     const { term, index, name } = b.report();
@@ -422,10 +422,10 @@ describe('copied data directories', () => {
 
 describe("a member's data", () => {
   test.each([
-    ['nothing has changed', {}, ['create', 'remember', 'discard']],
+    ['nothing has changed', {}, ['create', 'remember', 'keep']],
     ['its log has grown', { lastIndex: 1e15 }, ['create']],
     ['its node was replaced', { name: 'other' }, ['create']],
-  ])('is deleted only if the answer "removed" is still current (%s)', async (_, change, changes) => {
+  ])('is given up only if the answer "removed" is still current (%s)', async (_, change, changes) => {
     const [, b] = await fleet.cluster('a', 'b');
     await fleet.time.pass(500);
     const identity = vi.spyOn(Member.prototype, 'identity');

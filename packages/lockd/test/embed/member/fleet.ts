@@ -22,6 +22,7 @@ const LAN = { minDelayUs: 500, maxDelayUs: 500, retransmitPerMille: 0, extraDela
 /** A data directory, which outlives its instance. */
 export interface Volume {
   member?: { readonly record: MemberRecord; readonly disk: SimulatedDisk; isCopy?: boolean } | undefined;
+  left?: Volume['member'];
   remembered?: ClusterRecord;
   freeBytes?: number;
 }
@@ -37,6 +38,10 @@ export class Fleet {
   readonly listed = new Set<string>();
   readonly blockedPeerPorts = new Set<string>();
   readonly #operator = this.#partyAt('operator');
+  /** The option of the instances that start from now on. */
+  minVoters: 3 | undefined;
+  /** The output of the last `init`. */
+  initLines: string[] = [];
   #ids = 0;
 
   /** Starts a cluster whose leader is the first host. Up to three of the hosts become voters. */
@@ -72,6 +77,7 @@ export class Fleet {
         dialPeer: (peer) => this.#dial(party, this.blockedPeerPorts.has(hostOf(peer)) ? 'firewall:1' : peer, ''),
         newClusterId: () => `cluster-${++this.#ids}`,
         failureDomain: host,
+        minVoters: this.minVoters,
         firstIndexMin: 1,
         pid: 1,
       },
@@ -122,7 +128,9 @@ export class Fleet {
 
   init(request: InitRequest = {}, hosts = [...this.listed]): Promise<InitResult> {
     const discover = async () => hosts.map(clientOf);
-    return this.finish(initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify() {} }));
+    this.initLines = [];
+    const notify = (line: string): void => void this.initLines.push(line);
+    return this.finish(initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify }));
   }
 
   control(host: string): ControlConnection {
@@ -198,6 +206,13 @@ export class Fleet {
       },
       openLog,
       readLog: () => readDisk(mounted()),
+      left: {
+        keep: () => change('keep', { left: member(), member: undefined }),
+        read: async () => volume.left && { cluster: volume.left.record.cluster, leftAtMs: Date.UTC(2026, 11, 29) },
+        readLog: () => readDisk(mounted(volume.left?.disk)),
+        discard: async () => void (volume.left = undefined),
+      },
+      prepareHistory: async () => {},
       setAside: () => change('set aside', { member: undefined }),
       discard: () => change('discard', { member: undefined }),
       isCopy: async () => member().isCopy === true,

@@ -4,6 +4,7 @@ import { InitHandler } from '../../../src/embed/worker-thread/member/init-handle
 import type { Member } from '../../../src/embed/worker-thread/member/member.ts';
 import type { Connection } from '../../../src/gateway/connection.ts';
 import { silentLogger } from '../../../src/support/log.ts';
+import { TableFixture } from '../../lock-table/table-fixture.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { OLD } from '../kubernetes/examples.ts';
 
@@ -39,7 +40,7 @@ function setUp(report: Partial<Report> = {}) {
     record: { cluster: OLD },
     quarantine: vi.fn<Member['quarantine']>().mockResolvedValue(),
     bootstrap: vi.fn<Member['bootstrap']>().mockResolvedValue(OLD),
-    readLog: async () => ({ index: 200, term: 7 }),
+    readLogs: async () => [{ index: 200, term: 7 }] as object[],
   };
   const handler = new InitHandler({
     clock,
@@ -121,3 +122,20 @@ test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
     );
   },
 );
+
+test('the worse of the two logs of an instance counts for the pause and the first index', async () => {
+  const { member, handler, own } = setUp();
+  const table = Object.defineProperty(new TableFixture().table, 'longestTtlMs', { value: 120_000 });
+  member.readLogs = async () => [
+    { index: 200, term: 7 },
+    { index: 900, term: 6, table, leftMs: 1 },
+  ];
+  handler.reserve(own);
+  expect(await handler.quarantine(REPLACEMENT, own)).toMatchObject({
+    index: 200,
+    highestIndex: 900,
+    pauseMs: 140_000,
+    longestTtlMs: 120_000,
+    left: undefined,
+  });
+});

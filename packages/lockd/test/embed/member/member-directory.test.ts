@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { lockDirectory } from '@lockd/raft/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { HistoryFiles } from '../../../src/diagnostics/history-files.ts';
+import { search, spanLine } from '../../../src/diagnostics/history-lines.ts';
 import { MemberDirectory } from '../../../src/embed/worker-thread/member/member-directory.ts';
 import { realClock } from '../../../src/support/clock.ts';
 import { replaceBuiltin } from '../helpers.ts';
@@ -121,4 +123,58 @@ test('each record, rename and mark is synced, so that it survives a power failur
 test('free space excludes the blocks that are reserved for root', async () => {
   replaceBuiltin(promises, 'statfs', async () => ({ bavail: 2, bfree: 3, bsize: 512 }));
   expect(await store.freeBytes()).toBe(1024);
+});
+
+test('member.left has the last leaver and its time of leaving, and is never the member', async () => {
+  const later = new MemberDirectory(dataDir, { ...realClock, wallMs: () => 1_900_000_000_000 });
+  expect(await store.left.read()).toBeUndefined();
+  await store.left.keep();
+  await store.create({ name: 'new', cluster: { ...cluster, id: 'y' } });
+  await later.left.keep();
+  expect([await store.read(), readdirSync(dataDir)]).toEqual([undefined, ['member.left']]);
+  expect(await store.left.read()).toMatchObject({ cluster: { id: 'y' }, leftAtMs: 1_900_000_000_000 });
+  writeFileSync(join(dataDir, 'member.left', 'member.json'), '{');
+  await expect(store.left.read()).rejects.toThrow('member.json is corrupt');
+  await store.left.discard();
+  expect(readdirSync(dataDir)).toEqual([]);
+});
+
+const spanAt = (since: number): string => spanLine({ since, until: since + 1 });
+
+/** Returns the starts of the periods that the instance's history covers. */
+async function covered(): Promise<number[]> {
+  const records = await search(store.openHistory(), { name: 'a', since: 0, until: 99, limit: 9 }, undefined);
+  return records.covered.map(({ since }) => since);
+}
+
+test('the history outlasts the member, and takes in what earlier versions wrote before an upgrade and during a rollback', async () => {
+  await new HistoryFiles(store.path).append(spanAt(10));
+  await store.prepareHistory('x');
+  await store.openHistory().append(spanAt(20));
+  await store.discard();
+  await store.create({ name: 'new', cluster });
+  await new HistoryFiles(store.path).append(spanAt(30));
+  await store.prepareHistory('x');
+  expect(await covered()).toEqual([10, 20, 30]);
+  expect(readdirSync(store.path)).not.toContain('history');
+});
+
+test('a missing file in the history of an earlier version remains a gap', async () => {
+  await store.prepareHistory('x');
+  await store.openHistory().append(spanAt(10));
+  await new HistoryFiles(store.path).append(spanAt(30));
+  renameSync(join(store.path, 'history', '0000000001.jsonl'), join(store.path, 'history', '0000000002.jsonl'));
+  await store.prepareHistory('x');
+  expect(await covered()).not.toContain(30);
+});
+
+test.each([
+  ['x', [10]],
+  ['y', []],
+  [undefined, []],
+])('a history that 0.6.0 wrote for family x is prepared for family %s', async (family, expected) => {
+  writeFileSync(join(dataDir, 'history.json'), '{"family":"x"}\n');
+  await store.openHistory().append(spanAt(10));
+  await store.prepareHistory(family);
+  expect(await covered()).toEqual(expected);
 });

@@ -85,7 +85,7 @@ test('a damaged log is not opened again, and does not prevent lockd init --repla
 test('only a damaged log counts as lost: one that cannot be read now is not replaced', async () => {
   const { member, cluster, store, changes } = await restarted();
   vi.spyOn(store, 'readLog').mockRejectedValueOnce({ code: 'STORAGE_DAMAGED' }).mockRejectedValue(new Error('EMFILE'));
-  expect(await member.readLog()).toBeUndefined();
+  expect(await member.readLogs(cluster.id)).toEqual([]);
   await expect(member.bootstrap('new', cluster, 0)).rejects.toThrow('EMFILE');
   expect(changes).toEqual(['create']);
 });
@@ -95,7 +95,7 @@ test.each([
   [1, 4e15],
 ])("a successor's tokens start above its log (%d) and above what others have seen (%d)", async (index, above) => {
   const { fleet, member, cluster, store } = await restarted();
-  const read = (await fleet.finish(member.readLog())) ?? expect.unreachable();
+  const read = (await fleet.finish(store.readLog())) ?? expect.unreachable();
   vi.spyOn(store, 'readLog').mockResolvedValue({ ...read, index });
   await fleet.finish(member.bootstrap('new', cluster, above));
   expect(member.record?.cluster.firstIndex).toBeGreaterThan(4e15);

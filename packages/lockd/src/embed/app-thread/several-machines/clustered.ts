@@ -10,7 +10,7 @@ import { sleep, within } from '../../../support/clock.ts';
 import { instanceWarnings } from '../../../support/conditions.ts';
 import { ControlConnection } from '../../discovery/control-connection.ts';
 import { hostIn } from '../../discovery/directory-id.ts';
-import { type InitRequest, type InitResult, initCluster } from '../../discovery/init.ts';
+import { type InitRequest, type InitResult, initCluster, STARTUP_MS } from '../../discovery/init.ts';
 import {
   type Choice,
   type ClusterPeers,
@@ -144,7 +144,14 @@ export class Clustered implements Instance {
     const { clock, dial, resolver, keptAlive } = this.#machine;
     const discover = commandDiscoveryOf(this.#peers, this.#peersPort, resolver, clock);
     const result = await keptAlive(
-      initCluster(request, { clock, dial: (client) => dial(this.#routeTo(client)), discover, notify }),
+      initCluster(request, {
+        clock,
+        dial: (client) => dial(this.#routeTo(client)),
+        discover,
+        notify,
+        isSilent: true,
+        startupMs: STARTUP_MS,
+      }),
     );
     await keptAlive(within(clock, FIND_CLUSTER_MS, this.#untilClusterIsFound(result.clusterId)));
     return result;
@@ -381,7 +388,7 @@ export class Clustered implements Instance {
   }
 
   #host(): Promise<HostedInstance> {
-    const { dataDir, secrets, port, log } = this.#settings;
+    const { dataDir, secrets, port, minVoters, log } = this.#settings;
     const { pod, resolver } = this.#machine;
     const peers = this.#peers;
     const { host, aliases = [] } = this.#state.choice as Choice;
@@ -398,7 +405,7 @@ export class Clustered implements Instance {
     };
     this.#apply({ type: 'hosting' });
     return this.#machine.startInstance(
-      { dataDir, address, advertise, failureDomain, secrets, initCommand, fixedPeers },
+      { dataDir, address, advertise, failureDomain, minVoters, secrets, initCommand, fixedPeers },
       { log, discover: discoveryOf(peers, this.#peersPort, resolver), onFatal },
     );
   }

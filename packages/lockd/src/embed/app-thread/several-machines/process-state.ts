@@ -120,8 +120,11 @@ function changeOf(state: ProcessState, event: ProcessEvent): Partial<ProcessStat
     case 'leave-cancelled':
       return { phase: 'staying' };
     case 'wait-began':
-      // The process that kept the instance may have exited since.
-      return phase === 'kept' ? { phase: 'leaving' } : {};
+      // The process that kept the instance may have exited since, and a successor for a kept vote may have started.
+      return {
+        phase: phase === 'kept' ? 'leaving' : phase,
+        registration: state.registration && { ...state.registration, isKept: undefined },
+      };
     case 'wait-ended':
       return { hasWaited: true };
     case 'stopped':
@@ -136,9 +139,9 @@ export function isLeaving({ phase }: ProcessState): boolean {
 
 /** Whether a wait for the handover, which began at `calledMs`, must go on. */
 export function awaitsHandover(state: ProcessState, calledMs: number, timeoutMs: number, nowMs: number): boolean {
-  const { phase, sinceMs } = state;
+  const { phase, sinceMs, registration } = state;
   if (phase === 'delayed') return nowMs < calledMs + timeoutMs;
-  return phase === 'leaving' && nowMs < Math.min(calledMs, sinceMs) + timeoutMs;
+  return phase === 'leaving' && registration?.isKept !== true && nowMs < Math.min(calledMs, sinceMs) + timeoutMs;
 }
 
 /** Whether the process has asked to leave and has waited for the handover, as it should before it exits. */

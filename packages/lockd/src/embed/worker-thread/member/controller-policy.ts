@@ -45,6 +45,8 @@ export const TIMING = {
    * starting or stopping.
    */
   missingMs: 3000,
+  /** With `minVoters: 3`, a leaver waits this long for a leader. The last of three machines to stop has none. */
+  leaderlessLeaveMs: 3000,
   /** A call counts for this long. Members call every 10 s, and one call may fail. */
   callerMs: 25_000,
 } as const;
@@ -241,6 +243,15 @@ export function withLeaving(state: InstanceState, view: LocalView, isLeaving: bo
   if (!isLeaving) return { ...state, phase: 'staying' };
   const mayBeMember = view.record !== undefined || joinStatusOf(state, view) !== undefined;
   return { ...state, phase: mayBeMember ? 'leaving' : 'left' };
+}
+
+/**
+ * Whether a leaving instance remains a member, and has nothing to wait for. The leader's last answer stays valid
+ * without that leader, which may have stopped for the same reason.
+ */
+export function isKept(state: InstanceState, view: LocalView, minVoters: number | undefined): boolean {
+  if (state.phase === 'staying' || state.phase === 'left') return false;
+  return state.contact?.isKept === true || (minVoters === 3 && leaderlessMs(state, view) >= TIMING.leaderlessLeaveMs);
 }
 
 /** Returns the instance's state, updated from its node's status. No change of the data directory may be in progress. */

@@ -49,6 +49,7 @@ import {
   freshContact,
   type InstanceState,
   initialState,
+  isKept,
   joinStatusOf,
   type LeaderRequest,
   type LocalView,
@@ -88,7 +89,9 @@ export interface Platform {
 }
 
 /** An instance's external dependencies. Time and randomness are those of its node. */
-export interface ControllerEnvironment extends Omit<MemberEnvironment, 'beforeStart'>, Pick<Dialer, 'dial'> {
+export interface ControllerEnvironment
+  extends Omit<MemberEnvironment, 'beforeStart' | 'ignoresLeftLog'>,
+    Pick<Dialer, 'dial'> {
   readonly discover: Discover;
   /** Returns a member name that was never used. */
   readonly newName: () => string;
@@ -162,7 +165,12 @@ export class Controller {
     this.#pause = new Pause(clock);
     const node = { ...environment.node, log, status: () => this.status(), onChange: () => this.#pause.shorten() };
     this.#member = new Member(
-      { ...environment, node, beforeStart: (onlyVoter) => this.#beforeStart(onlyVoter) },
+      {
+        ...environment,
+        node,
+        ignoresLeftLog: environment.platform !== undefined,
+        beforeStart: (onlyVoter) => this.#beforeStart(onlyVoter),
+      },
       record,
       remembered,
     );
@@ -260,8 +268,14 @@ export class Controller {
     return this.#state.phase === 'left';
   }
 
+  /** Whether the instance was asked to leave, but remains a member because of `minVoters`, and may stop. */
+  get isKept(): boolean {
+    return isKept(this.#state, this.#view(), this.#environment.node.minVoters);
+  }
+
   /**
-   * Starts to leave the cluster. Resolves when the instance has left, or after `timeoutMs`, while leaving continues.
+   * Starts to leave the cluster. Resolves when the instance has left or is kept, or after `timeoutMs`, while leaving
+   * continues.
    */
   async leave(timeoutMs: number): Promise<void> {
     this.setLeaving(true);
@@ -447,6 +461,8 @@ export class Controller {
   async #round(): Promise<number> {
     await this.#member.maintain();
     void this.#member.measureDisk();
+    const { diskShortage } = this.#member;
+    if (diskShortage !== undefined && !this.#init.isReserved) this.#member.discardLeftLog(diskShortage);
     this.#prober.closeIdle(this.#member.hasLeader ? TIMING.keepWatchedMs : undefined);
     if (this.#state.phase === 'stopped') return 0;
     this.#observe();
@@ -459,7 +475,7 @@ export class Controller {
     this.#state = observe(this.#state, this.#view());
     const { service } = this;
     if (service !== undefined) this.#earlyPeers.release((socket) => service.acceptPeer(socket));
-    if (this.hasLeft) for (const onLeft of this.#onLeft) onLeft();
+    if (this.#onLeft.size > 0 && (this.hasLeft || this.isKept)) for (const onLeft of this.#onLeft) onLeft();
   }
 
   /**
@@ -489,19 +505,22 @@ export class Controller {
     const { state, change, delayMs } = afterAnswer(this.#state, this.#view(), request, answer);
     this.#state = state;
     if (answer.ok && answer.isReached === true) this.#onReachedBy(target.leader);
+    const status = joinStatusOf(state, this.#view());
+    if (status === 'caught-up' || status === 'full') this.#member.discardLeftLog();
     if (change === undefined || now?.lastIndex !== before?.lastIndex) return delayMs;
-    await this.#changeDirectory(change);
+    await this.#changeDirectory(change, op === 'leave');
     this.#observe();
     return delayMs;
   }
 
-  async #changeDirectory(change: DirectoryChange): Promise<void> {
+  async #changeDirectory(change: DirectoryChange, isLeaver: boolean): Promise<void> {
     const member = this.#member;
     // If the previous directory was damaged, the disk may be at fault. Record that as a failure, which delays the next
     // join if the new directory fails too.
     let reason = member.outage?.role === 'damaged' ? member.outage.reason : undefined;
     try {
-      if (change.type === 'vacate') return await member.vacate(change.cluster, 'this instance is no longer a member');
+      if (change.type === 'vacate')
+        return await member.vacate(change.cluster, 'this instance is no longer a member', isLeaver);
       this.#log.info('joining the cluster', { name: this.#nextName, clusterId: change.cluster.id });
       member.onDiscovered(change.members);
       await member.join({ name: this.#nextName, cluster: change.cluster });
@@ -604,7 +623,7 @@ export class Controller {
   // Requests from other instances and from lockd init ----------------------------------------------------------------
 
   readonly #handlers: ControlHandlers = {
-    report: (args) => this.#answerProbe(args),
+    report: (args) => (args.replaces === undefined ? this.#answerProbe(args) : this.#init.reportLogs(args)),
     join: (args) => this.#answerMembership('join', args),
     leave: (args) => this.#answerMembership('leave', args),
     process: (args, from) => this.#environment.processes?.answer(args, from) ?? unsupported('process'),
@@ -667,7 +686,8 @@ export class Controller {
     if (service === undefined || seat === undefined)
       return refused('not-leader', 'it is not the leader', { leader: view.leaderUrl });
     const { term, lastIndex: index } = service.driver.status();
-    return { ok: true, seat, term, members: service.members(), index, ...check };
+    const keepsVote = op === 'leave' && service.seats?.isKept(request.name) === true;
+    return { ok: true, seat, term, members: service.members(), index, isKept: keepsVote || undefined, ...check };
   }
 
   #checkPort({ client, peer }: MembershipRequest): PortCheck {

@@ -1,5 +1,5 @@
 import { originalName } from '@lockd/client/protocol';
-import { pauseAfter, pauseCoverage } from '../../../backup/pause.ts';
+import { pauseAfter, pauseCoverage, widestCoverage } from '../../../backup/pause.ts';
 import { refused } from '../../../cluster/admin-operation.ts';
 import type { Connection } from '../../../gateway/connection.ts';
 import { isCount } from '../../../lock-table/commands/shape.ts';
@@ -8,7 +8,7 @@ import type { Clock } from '../../../support/clock.ts';
 import type { Logger } from '../../../support/log.ts';
 import type { AnswerTo, Received } from '../../discovery/control-table.ts';
 import { describeCaller } from '../../discovery/discovery-result.ts';
-import { isOrigin, type LogSummary, RESERVATION_MS, type Report } from '../../discovery/protocol.ts';
+import { isOrigin, type LogEnd, type LogSummary, RESERVATION_MS, type Report } from '../../discovery/protocol.ts';
 import type { Member } from './member.ts';
 
 export interface InitHandlerDependencies {
@@ -33,6 +33,8 @@ export class InitHandler {
    * ends, even if that command is interrupted, because it reports no cluster until then.
    */
   #founder: Connection | undefined;
+  /** The last index that `quarantine` has answered on a connection. The choice of the founder relies on it. */
+  readonly #offered = new WeakMap<Connection, number>();
 
   constructor(dependencies: InitHandlerDependencies) {
     this.#dependencies = dependencies;
@@ -52,6 +54,14 @@ export class InitHandler {
     return { ok: true, ...report() };
   }
 
+  /** Answers with the logs from which a cluster could be recovered. Unlike `quarantine`, it changes nothing. */
+  async reportLogs({ replaces }: Received<'report'>): Promise<AnswerTo<'report'>> {
+    const { member, report } = this.#dependencies;
+    const { logs, leftProblem, open } = await member.previewLogs(replaces);
+    const ends = [...(open === undefined ? [] : [open]), ...logs.map(endOf)];
+    return { ok: true, ...report(), logs: ends.filter(({ index }) => index > 0), leftProblem };
+  }
+
   /** Stops the node of a cluster that is being replaced, and answers with a summary of its log. */
   async quarantine(
     { replaces, pauseMs: given }: Received<'quarantine'>,
@@ -62,14 +72,19 @@ export class InitHandler {
     if (report().leader !== null) return refused('has-leader', 'the cluster has a leader');
     const reason = `lockd init --replaces ${String(replaces)} has stopped this node`;
     if (member.record !== undefined) await member.quarantine(member.record.cluster.id, reason);
-    const { index = 0, term = 0, table = new LockTable() } = (await member.readLog()) ?? {};
-    const pauseMs = isCount(given) ? given : pauseAfter(table);
+    const [best, other] = await member.readLogs(replaces);
+    const { index = 0, term = 0, table = new LockTable() } = best ?? {};
+    this.#offered.set(connection, index);
+    const tables = other === undefined ? [table] : [table, other.table];
+    const pauseMs = isCount(given) ? given : Math.max(...tables.map(pauseAfter));
     const names = table.namesWithoutExpiry();
     const summary: LogSummary = {
       index,
       term,
       pauseMs,
-      ...pauseCoverage(table, pauseMs),
+      left: best?.leftMs === undefined ? undefined : endOf(best),
+      highestIndex: other && Math.max(index, other.index),
+      ...widestCoverage(tables.map((each) => pauseCoverage(each, pauseMs))),
       ...(names.length > 0 && {
         withoutExpiry: names.slice(0, MAX_NAMES_REPORTED).map(originalName),
         withoutExpiryCount: names.length,
@@ -84,7 +99,10 @@ export class InitHandler {
   ): Promise<AnswerTo<'bootstrap'>> {
     const { log, member, report, newName } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;
-    const replaced = typeof replaces === 'string' && typeof family === 'string' ? { id: replaces, family } : undefined;
+    const replaced =
+      typeof replaces === 'string' && typeof family === 'string'
+        ? { id: replaces, family, index: this.#offered.get(connection) }
+        : undefined;
     const { cluster, isRemembered = false, calledBy } = report();
     const isFree = cluster === null || (isRemembered && replaced !== undefined);
     if (!isFree && cluster.family !== replaced?.family)
@@ -111,6 +129,10 @@ export class InitHandler {
   abort(): void {
     this.#reservation?.connection.cut();
   }
+}
+
+function endOf({ cluster, term, index, leftMs }: LogEnd): LogEnd {
+  return { cluster, term, index, leftMs };
 }
 
 const NOT_RESERVED = refused('not-reserved', 'this run of lockd init has not reserved the instance');

@@ -38,6 +38,7 @@ export interface InstanceConfiguration {
   readonly advertise?: HostPort | undefined;
   /** The machine of this instance, or `zone/machine`. */
   readonly failureDomain?: string | undefined;
+  readonly minVoters?: 3 | undefined;
   readonly secrets: readonly string[];
   /** The `lockd init` command for these instances, for use in messages. */
   readonly initCommand: string;
@@ -62,10 +63,20 @@ export interface InstanceServer {
  * leaves nothing open.
  */
 export async function startInstanceServer(
-  { dataDir, address, advertise = address, failureDomain, secrets, initCommand, fixedPeers }: InstanceConfiguration,
+  configuration: InstanceConfiguration,
   openController: (environment: Omit<ControllerEnvironment, 'discover'>) => Promise<Controller>,
   log: Logger,
 ): Promise<InstanceServer> {
+  const {
+    dataDir,
+    address,
+    advertise = address,
+    failureDomain,
+    minVoters,
+    secrets,
+    initCommand,
+    fixedPeers,
+  } = configuration;
   const listeners: Listener[] = [];
   let unlock: (() => Promise<void>) | undefined;
   const close = async (): Promise<void> => {
@@ -98,6 +109,7 @@ export async function startInstanceServer(
         firstIndexMin: FIRST_INDEX_MIN,
         pid: process.pid,
         failureDomain,
+        minVoters,
         tableBudgetBytes: tableBudgetBytes(),
       },
     });

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdir, open, readFile, rename, rm, statfs, writeFile } from 'node:fs/promises';
+import { mkdir, open, readFile, rename, rm, stat, statfs, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type LogStorage, levelStorage, syncDirectory } from '@lockd/raft/node';
 import { type RecoverySource, readDirectory } from '../../../backup/recovery-source.ts';
@@ -8,12 +8,15 @@ import { HistoryFiles } from '../../../diagnostics/history-files.ts';
 import { LATEST_LEVEL } from '../../../lock-table/commands/levels.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
 import type { Clock } from '../../../support/clock.ts';
-import { type ClusterRecord, isClusterRecord } from '../../discovery/protocol.ts';
+import { type ClusterRecord, type Fields, isClusterRecord } from '../../discovery/protocol.ts';
+import type { LeftStore } from './left-log.ts';
 import type { MemberRecord, MemberStore } from './member.ts';
 
 const RECORD_FILE = 'member.json';
 /** Stores the instance's last cluster. The file is outside the member's directory, and version 0.3 ignores it. */
 const CLUSTER_FILE = 'cluster.json';
+/** Names the family of clusters that `DIR/history` belongs to. It is outside that folder, which may be deleted at any time. */
+const HISTORY_FILE = 'history.json';
 /** The presence of this empty file records that the member's directory was detected as a copy. */
 const COPY_FILE = 'copied';
 
@@ -29,6 +32,7 @@ export class MemberDirectory implements MemberStore {
   /** Path of a member directory under construction. That directory is complete once it contains member.json. */
   readonly #next: string;
   readonly #previous: string;
+  readonly #left: string;
   readonly #trash: string;
 
   constructor(dataDir: string, clock: Clock) {
@@ -37,6 +41,7 @@ export class MemberDirectory implements MemberStore {
     this.path = join(dataDir, 'member');
     this.#next = `${this.path}.next`;
     this.#previous = `${this.path}.previous`;
+    this.#left = `${this.path}.left`;
     this.#trash = `${this.path}.trash`;
   }
 
@@ -69,8 +74,42 @@ export class MemberDirectory implements MemberStore {
   }
 
   openHistory(): HistoryFiles {
-    return new HistoryFiles(this.path);
+    return new HistoryFiles(this.#dataDir);
   }
+
+  async prepareHistory(family: string | undefined): Promise<void> {
+    const history = this.openHistory();
+    const file = join(this.#dataDir, HISTORY_FILE);
+    const record = (existsSync(file) ? parseJson(await readFile(file, 'utf8')) : undefined) as Fields | undefined;
+    if (family === undefined || record?.['family'] !== family) {
+      await history.delete();
+      await remove(file);
+      if (family === undefined) return;
+      await writeJson(this.#dataDir, HISTORY_FILE, { family });
+    }
+    // Versions before 0.6.0 write the history inside the member's directory, also after a rollback.
+    await history.absorb(new HistoryFiles(this.path));
+  }
+
+  /** The time of leaving is the modification time of member.json, which can be set on a full disk too. */
+  readonly left: LeftStore = {
+    keep: async () => {
+      const seconds = this.#clock.wallMs() / 1000;
+      // Without the time, the log only seems older than it is.
+      await utimes(join(this.path, RECORD_FILE), seconds, seconds).catch(() => undefined);
+      await this.#discard(this.#left);
+      await this.#move(this.path, this.#left);
+    },
+    read: async () => {
+      if (!existsSync(this.#left)) return undefined;
+      const file = join(this.#left, RECORD_FILE);
+      const record = parseRecord(await readFile(file, 'utf8'));
+      if (record === undefined) throw new Error(`${file} is corrupt`);
+      return { cluster: record.cluster, leftAtMs: (await stat(file)).mtimeMs };
+    },
+    readLog: () => readDirectory(logDirectory(this.#left)),
+    discard: () => this.#discard(this.#left),
+  };
 
   readLog(): Promise<RecoverySource | undefined> {
     return readDirectory(logDirectory(this.path));
@@ -82,9 +121,13 @@ export class MemberDirectory implements MemberStore {
     await this.#move(this.path, this.#previous);
   }
 
-  async discard(): Promise<void> {
-    if (!existsSync(this.path)) return;
-    await this.#move(this.path, this.#trash);
+  discard(): Promise<void> {
+    return this.#discard(this.path);
+  }
+
+  async #discard(directory: string): Promise<void> {
+    if (!existsSync(directory)) return;
+    await this.#move(directory, this.#trash);
     await remove(this.#trash);
   }
 

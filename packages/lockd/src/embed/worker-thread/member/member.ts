@@ -16,7 +16,15 @@ import type { HistoryStore } from '../../../diagnostics/history-lines.ts';
 import { LockTable } from '../../../lock-table/lock-table.ts';
 import type { ServiceEnvironment } from '../../../node/node-parts.ts';
 import { NodeService } from '../../../node/node-service.ts';
-import { type ClusterRecord, type LogReport, type Origin, peerAddressOf } from '../../discovery/protocol.ts';
+import {
+  byRecency,
+  type ClusterRecord,
+  type LogEnd,
+  type LogReport,
+  type Origin,
+  peerAddressOf,
+} from '../../discovery/protocol.ts';
+import { LeftLog, type LeftStore, type SurvivingLog, type SurvivingLogs } from './left-log.ts';
 import type { Verdict } from './split-brain.ts';
 
 const MIB = 1024 * 1024;
@@ -51,7 +59,11 @@ export interface MemberStore {
    */
   create(record: MemberRecord, fill?: (storage: LogStorage) => Promise<void>): Promise<void>;
   openLog(): LogStorage;
+  /** The history outlasts the member's directory. Call `prepareHistory` first. */
   openHistory?(): HistoryStore;
+  /** Deletes the history unless it belongs to this family of clusters. With `undefined`, always deletes it. */
+  prepareHistory?(family: string | undefined): Promise<void>;
+  readonly left?: LeftStore;
   /** Replays the log of the stopped node. Resolves to undefined if it is empty. */
   readLog(): Promise<RecoverySource | undefined>;
   /** Moves the member directory aside for an operator to inspect. It replaces the previous such directory. */
@@ -78,6 +90,8 @@ export interface MemberEnvironment {
    * not start.
    */
   readonly beforeStart?: ((onlyVoter: OnlyVoter | undefined) => Promise<Verdict | undefined>) | undefined;
+  /** Set where clusters are replaced without an operator, who could decline a stale log. Default false. */
+  readonly ignoresLeftLog?: boolean | undefined;
   readonly node: Omit<ServiceEnvironment, 'storage' | 'onFatal'>;
 }
 
@@ -102,6 +116,7 @@ export interface Outage {
 export class Member {
   readonly #environment: MemberEnvironment;
   readonly #startedMs: number;
+  readonly #left: LeftLog | undefined;
   #record: MemberRecord | undefined;
   #remembered: ClusterRecord | undefined;
   #service: NodeService | undefined;
@@ -121,6 +136,8 @@ export class Member {
     this.#remembered = remembered;
     this.#record = record;
     this.#startedMs = environment.node.clock.wallMs();
+    const { store, node, ignoresLeftLog = false } = environment;
+    this.#left = ignoresLeftLog ? undefined : store.left && new LeftLog(store.left, node);
   }
 
   get record(): MemberRecord | undefined {
@@ -234,19 +251,24 @@ export class Member {
   }
 
   /**
-   * Creates a cluster with this member as its only voter. A replacement cluster is recovered from this member's log, if
-   * there is one. The new log starts after `above`, the highest index that any instance has seen.
+   * Creates a cluster with this member as its only voter. A replacement cluster is recovered from the instance's best
+   * log, which must end at `replaced.index` if that is set. The new log starts after `above`, the highest index that any
+   * instance has seen.
    */
   bootstrap(
     name: string,
-    replaced: Pick<ClusterRecord, 'id' | 'family'> | undefined,
+    replaced: (Pick<ClusterRecord, 'id' | 'family'> & { readonly index?: number | undefined }) | undefined,
     above: number,
     origin?: Origin,
   ): Promise<ClusterRecord> {
     return this.#enqueue(async () => {
       const { clock, newClusterId } = this.#environment.node;
       if (this.#service !== undefined) throw new Error('its node is running');
-      const log = (await this.#readLog()) ?? { index: 0, term: 0, table: new LockTable() };
+      const [log = { index: 0, term: 0, table: new LockTable() }] = await this.#readLogs(replaced?.id);
+      if (log.index !== (replaced?.index ?? log.index))
+        throw new Error(
+          'the log to recover from was deleted or changed, so no cluster was created. Run the command again',
+        );
       const known = { wallMs: clock.wallMs(), sourceIndex: log.index, writtenMs: undefined };
       const first = firstIndex({ ...known, above: Math.max(above, log.index) });
       if ('problem' in first) throw new Error(first.problem);
@@ -280,19 +302,39 @@ export class Member {
     });
   }
 
-  /** Replays the log of a node that has stopped. Resolves to undefined if it is empty or corrupt. */
-  readLog(): Promise<RecoverySource | undefined> {
-    return this.#enqueue(() => this.#readLog());
+  /** Replays the usable logs for a replacement of this cluster, the best first. The node must have stopped. */
+  readLogs(clusterId: unknown): Promise<SurvivingLog[]> {
+    return this.#enqueue(() => this.#readLogs(clusterId));
+  }
+
+  /** Like `readLogs`, but a node may be running. The end of its log is then in `open`. */
+  previewLogs(clusterId: unknown): Promise<SurvivingLogs & { readonly open: LogEnd | undefined }> {
+    return this.#enqueue(async () => {
+      const open = this.#openLogEnd();
+      const { logs = [], leftProblem } = (await this.#left?.read(clusterId)) ?? {};
+      return { open, logs: open === undefined ? [...(await this.#readOwnLog()), ...logs] : logs, leftProblem };
+    });
+  }
+
+  /** Deletes `member.left` in the background. `warning` is the reason, if that log may still have been of use. */
+  discardLeftLog(warning?: string): void {
+    const left = this.#left;
+    if (left?.mayExist === true) void this.#enqueue(() => left.discard(warning));
   }
 
   /**
-   * Stops the node, deletes its directory, and stores `cluster` as the instance's last cluster. The directory of a node
-   * that had failed is moved aside for an operator instead.
+   * Stops the node, gives up its directory, and stores `cluster` as the instance's last cluster. The directory of a node
+   * that had failed is moved aside for an operator, that of a leaver becomes `member.left`, and any other is deleted.
    */
-  vacate(cluster: ClusterRecord, reason: string): Promise<void> {
+  vacate(cluster: ClusterRecord, reason: string, isLeaver = false): Promise<void> {
     return this.#enqueue(async () => {
+      const { store } = this.#environment;
+      const end = isLeaver ? this.#openLogEnd() : undefined;
       await this.#stopNode(reason);
-      await this.#giveUp(cluster, this.#outage !== undefined);
+      await this.#giveUp(cluster, async () => {
+        if (this.#outage !== undefined) await store.setAside();
+        else if (end === undefined || (await this.#left?.keep(end)) !== true) await store.discard();
+      });
     });
   }
 
@@ -307,10 +349,11 @@ export class Member {
     // Quarantine stops the node at once, without a leadership transfer, and permanently even if a later step fails.
     await this.#service?.driver.quarantine({ cause: 'fork', reason });
     await this.#stopNode(reason);
-    await this.#giveUp(cluster, true);
+    await this.#prepareHistory(undefined);
+    await this.#giveUp(cluster, () => this.#environment.store.setAside());
   }
 
-  async #giveUp(cluster: ClusterRecord, isKept: boolean): Promise<void> {
+  async #giveUp(cluster: ClusterRecord, removeDirectory: () => Promise<void>): Promise<void> {
     const { store } = this.#environment;
     const remember = async (): Promise<void> => {
       if (this.#remembered?.id !== cluster.id) await store.writeCluster?.(cluster);
@@ -321,18 +364,40 @@ export class Member {
       // report that no cluster exists, and allow a second one. If the disk is full, the write is repeated below, after
       // the removal.
       await remember().catch(() => undefined);
-      await (isKept ? store.setAside() : store.discard());
+      await removeDirectory();
       this.#record = undefined;
       this.#outage = undefined;
     }
     await remember();
   }
 
-  async #readLog(): Promise<RecoverySource | undefined> {
-    if (this.#record === undefined) return undefined;
-    return this.#environment.store.readLog().catch((error: NodeJS.ErrnoException) => {
+  #openLogEnd(): LogEnd | undefined {
+    const driver = this.#service?.driver;
+    const cluster = this.#record?.cluster;
+    return driver && cluster && { cluster, term: driver.lastTerm() ?? 0, index: driver.status().lastIndex };
+  }
+
+  async #readLogs(clusterId: unknown): Promise<SurvivingLog[]> {
+    const { logs = [], leftProblem: reason } = (await this.#left?.read(clusterId)) ?? {};
+    if (reason !== undefined) this.#environment.node.log.warn('member.left cannot be read', { reason });
+    return [...(await this.#readOwnLog()), ...logs].sort(byRecency);
+  }
+
+  /** Resolves to no log if the member's is empty or corrupt. */
+  async #readOwnLog(): Promise<SurvivingLog[]> {
+    if (this.#record === undefined) return [];
+    const log = await this.#environment.store.readLog().catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'STORAGE_DAMAGED') return undefined;
       throw error;
+    });
+    return log === undefined ? [] : [{ ...log, cluster: this.#record.cluster }];
+  }
+
+  /** Never rejects, because the history must not keep a node from starting. */
+  async #prepareHistory(family: string | undefined): Promise<void> {
+    const { store, node } = this.#environment;
+    await store.prepareHistory?.(family).catch((error: unknown) => {
+      node.log.warn('the earlier history cannot be moved or deleted', { reason: (error as Error).message });
     });
   }
 
@@ -346,6 +411,7 @@ export class Member {
   async #start(): Promise<void> {
     const { client, node, beforeStart } = this.#environment;
     if (this.#record === undefined || this.#isStopped) return;
+    await this.#prepareHistory(this.#record.cluster.family);
     try {
       let log: LogMembers | undefined;
       this.#unstarted = await this.#open(this.#record, (recovered) => {

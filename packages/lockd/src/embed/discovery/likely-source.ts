@@ -1,0 +1,46 @@
+/** What `lockd init --replaces` prints about the surviving logs, before it changes anything. */
+import { durationText } from '../../support/duration-text.ts';
+import { addressOf, byRecency, type LogEnd, type Report } from './protocol.ts';
+
+export const NO_LOG = 'No log has survived. All `once` records are lost, so completed work may run again.';
+
+const LEFT_RISK =
+  'A member.left lacks all changes since its instance left. Later `once` jobs may run again, and later keyed locks are lost. Keyed locks that were released since then are reserved again, some until lockd release --force. To decline such a log, delete its directory before you confirm.';
+
+/** Returns the lines that name the log from which the cluster will probably be recovered. */
+export function describeSources(reports: readonly Report[]): string[] {
+  const skipped = reports.flatMap((report) =>
+    report.leftProblem === undefined
+      ? []
+      : `Skipping ${leftPathOf(report)}, which cannot be read: ${report.leftProblem}.`,
+  );
+  const [best, ...others] = reports
+    .flatMap((report) => logsOf(report).map((log) => ({ ...log, name: nameOfLog(report, log.leftMs) })))
+    .sort(byRecency);
+  if (best === undefined) return [...skipped, NO_LOG];
+  // Each of these is the source if the better ones are deleted, or turn out to be unusable.
+  const left = others.filter(({ leftMs }) => leftMs !== undefined);
+  return [
+    ...skipped,
+    `Likely source: ${best.name}.`,
+    ...left.map(({ name }) => `Fallback: ${name}.`),
+    ...(best.leftMs !== undefined || left.length > 0 ? [LEFT_RISK] : []),
+  ];
+}
+
+export function nameOfLog(report: Pick<Report, 'client' | 'directory'>, leftMs: number | undefined): string {
+  if (leftMs === undefined) return `the log of ${addressOf(report.client)}`;
+  return `${leftPathOf(report)}, which left the cluster ${durationText(leftMs)} ago`;
+}
+
+function leftPathOf({ client, directory }: Pick<Report, 'client' | 'directory'>): string {
+  return `${directory}.left of ${addressOf(client)}`;
+}
+
+/** An instance before 0.6.0 does not list its logs, so the end of its member's log is estimated. */
+function logsOf({ logs, name, cluster, term, index, log }: Report): readonly LogEnd[] {
+  return (
+    logs ??
+    (name === null || cluster === null || log?.index === 0 ? [] : [{ cluster, term, index: log?.index ?? index }])
+  );
+}
