@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { Fleet } from '../../src/sim/embedded/fleet.ts';
 import { SHORT_PAUSE_MS } from '../../src/sim/embedded/operator.ts';
 import type { Pod } from '../../src/sim/embedded/pod.ts';
+import { loseAnyMachine } from '../../src/sim/embedded/restarts.ts';
 import { BEGINNINGS, SCENARIOS } from '../../src/sim/embedded/scenarios.ts';
 import { runOf, simulateEmbedded } from '../../src/sim/embedded/simulation.ts';
 import { runOnce } from '../../src/sim/world/run.ts';
@@ -59,4 +60,17 @@ test('a partitioned embedded instance gets locks again after its cluster was rep
   );
   expect(result.failure?.message).toBeUndefined();
   expect(result.counts['cluster replaced']).toBe(2);
+}, 240_000);
+
+test('without minVoters, the check that any two of three machines grant fails', async () => {
+  const scenario = { instances: 3, mayLoseLocks: true, run: loseAnyMachine } as const;
+  let failure: string | undefined;
+  // The lost machine is the only voter in some of the runs.
+  for (let seed = 1; seed <= 40 && failure === undefined; seed++) {
+    const result = await runOnce({ seed }, undefined, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+      runOf({ seed }, new Fleet(seed, parts), BEGINNINGS, { scenario }, 1),
+    );
+    failure = result.failure?.message;
+  }
+  expect(failure).toMatch(/all machines but one grant.*has no leader/);
 }, 240_000);

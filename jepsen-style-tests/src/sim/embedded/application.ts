@@ -63,6 +63,23 @@ export class Application {
     });
   }
 
+  /** Repeats a `once` job until the cluster has acknowledged its completion, or until the process ends. */
+  runJob(name: string, onDone: (hasRun: boolean) => void): void {
+    let hasRun = false;
+    const attempt = async (): Promise<void> => {
+      const result = await this.#client
+        ?.once(name, { key: name, wait: 1000, keep: KEEP_MS }, () => {
+          hasRun = true;
+        })
+        .catch((error: unknown) => {
+          if (!(error instanceof LockdError)) throw error;
+        });
+      if (result === undefined) this.#inMs(500, attempt);
+      else onDone(hasRun);
+    };
+    this.#inMs(0, attempt);
+  }
+
   #inMs(delayMs: number, work: () => Promise<void>): void {
     const { world } = this.#context;
     this.process.clock.after(delayMs, () => {
@@ -72,7 +89,7 @@ export class Application {
   }
 
   async #run(): Promise<void> {
-    const { host, peers: listed, startup } = this.#setup;
+    const { host, peers: listed, startup, minVoters } = this.#setup;
     const peers: ClusterPeers = listed
       ? { type: 'list', addresses: listed.map((each) => ({ host: each, port: PORT })) }
       : { type: 'dns', name: 'shop' };
@@ -84,6 +101,7 @@ export class Application {
       isDataDirGiven: true,
       host: listed ? undefined : host,
       port: PORT,
+      minVoters,
     };
     this.#instance = await Clustered.start(settings, peers, this.#machine());
     const { transport } = this.#instance.target;

@@ -31,6 +31,7 @@ export interface PodSetup {
   readonly volume: Volume;
   /** The `failureDomain` option of `embed()`. */
   readonly domain?: string | undefined;
+  readonly minVoters?: 3 | undefined;
   /**
    * If false, the instance is an older release of the application that does not embed lockd, and listens on no port.
    */

@@ -61,6 +61,8 @@ export class Fleet {
   /** New instances are placed in one of these failure domains. If it is empty, they have none. */
   domains: readonly string[];
   reusesAddresses = true;
+  /** The option of new instances. */
+  minVoters: PodSetup['minVoters'];
   #freeHosts: string[] = [];
   #started = 0;
 
@@ -130,7 +132,7 @@ export class Fleet {
     this.#freeHosts = this.#freeHosts.filter((free) => free !== host);
     const volume = setup.volume ?? new Volume(this.context, chance.split('volume'));
     const domain = setup.domain ?? (this.domains.length === 0 ? undefined : chance.pick(this.domains));
-    return this.launch({ ...setup, host, volume, domain }, chance);
+    return this.launch({ ...setup, host, volume, domain, minVoters: this.minVoters }, chance);
   }
 
   launch(setup: PodSetup, chance: Chance): Pod {

@@ -47,6 +47,8 @@ export class Judge {
    * disk was full.
    */
   mayShrink = false;
+  /** Whether every instance has `minVoters: 3`. */
+  keepsVoters = false;
   /** When an operator last declared that the unreachable voters are permanently lost. */
   confirmedUs: number | undefined;
   /** Set if the disks of all clusters are lost, so that `lockd init` without `--replaces` may create a new cluster. */
@@ -183,6 +185,7 @@ export class Judge {
     if (voters.length !== 1 && voters.length !== 3) this.fail('one or three voters', `the voters are ${voters.join()}`);
     if (voters.length >= before.voters.length) return;
     this.#parts.counters.add('shrunk to one voter');
+    if (this.keepsVoters) this.fail('three voters stay three', `only ${voters.join()} votes`);
     if (!this.mayShrink) this.fail('silence shrank the quorum', `only ${voters.join()} votes, and nobody left`);
   }
 

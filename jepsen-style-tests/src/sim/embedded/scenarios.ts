@@ -5,6 +5,7 @@ import type { Fleet, Scenario } from './fleet.ts';
 import { MACHINE_SCENARIOS } from './machines.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
 import type { Pod } from './pod.ts';
+import { RESTART_SCENARIOS } from './restarts.ts';
 import { ROLLOUT_SCENARIOS } from './rollouts.ts';
 import type { Volume } from './volume.ts';
 
@@ -277,6 +278,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...ROLLOUT_SCENARIOS,
   ...MACHINE_SCENARIOS,
   ...BOOT_SCENARIOS,
+  ...RESTART_SCENARIOS,
 };
 
 export const EMBEDDED_FAULTS: readonly string[] = [...Object.keys(BEGINNINGS), ...Object.keys(SCENARIOS)];

@@ -2,6 +2,7 @@ import type { NodeId } from '@lockd/raft';
 import { LogStore } from '@lockd/raft/node';
 import { type Chance, diskOf, newDisk, type SimulatedDisk, type SimulatedProcess } from '@lockd/raft/testing';
 import { LATEST_LEVEL, type MemberRecord, type MemberStore, readDisk } from 'lockd/service';
+import { wallClockOf } from '../service/restores/machine.ts';
 import type { RunParts } from '../world/run.ts';
 import type { Cluster, Judge } from './judge.ts';
 
@@ -20,6 +21,9 @@ export class Volume {
   readonly #parts: RunParts & { readonly judge: Judge };
   readonly #chance: Chance;
   #member: { readonly record: MemberRecord; readonly disk: SimulatedDisk; readonly copy?: Copy } | undefined;
+  #left:
+    | { readonly cluster: MemberRecord['cluster']; readonly disk: SimulatedDisk; readonly leftAtMs: number }
+    | undefined;
   #isMarkedAsCopy = false;
   #remembered: MemberRecord['cluster'] | undefined;
   #freeBytes = Number.MAX_SAFE_INTEGER;
@@ -42,6 +46,20 @@ export class Volume {
   /** Set while the volume holds a copy of another member's data directory. */
   get copy(): Copy | undefined {
     return this.#member?.copy;
+  }
+
+  get hasLeftLog(): boolean {
+    return this.#left !== undefined;
+  }
+
+  /** Copies the member's log of a volume. Returns a function that makes the copy this volume's `member.left`. */
+  prepareLeftLog(from: Volume, owner: 'own' | 'foreign'): () => void {
+    const { cluster } = from.record as MemberRecord;
+    const disk = this.#newDisk();
+    disk.copyFrom(from.disk as SimulatedDisk);
+    return () => {
+      this.#left = { cluster: owner === 'own' ? cluster : { ...cluster, id: owner }, disk, leftAtMs: 0 };
+    };
   }
 
   get isFull(): boolean {
@@ -109,7 +127,21 @@ export class Volume {
       if (this.#member !== undefined) counters.add('directory set aside');
       this.#member = undefined;
     };
-    let source: Cluster['source'];
+    const giveUp = (): void => {
+      if (this.copy === undefined) judge.discarded(this.record as MemberRecord);
+      this.#member = undefined;
+    };
+    const ends = new Map<SimulatedDisk | undefined, { cluster: Cluster; term: number; index: number }>();
+    const readLog = async (disk: SimulatedDisk | undefined): ReturnType<MemberStore['readLog']> => {
+      const log = await readDisk(mounted(disk));
+      if (log !== undefined) ends.set(disk, { cluster: judge.clusterAt(log.index), term: log.term, index: log.index });
+      return log;
+    };
+    /** Returns the log that a replacement must continue. If it takes a worse one, the check of `once` fails. */
+    const sourceOf = ({ cluster: { replaces } }: MemberRecord): Cluster['source'] =>
+      [this.disk, this.#left?.cluster.id === replaces ? this.#left.disk : undefined]
+        .flatMap((disk) => ends.get(disk) ?? [])
+        .sort((one, other) => (one.cluster === other.cluster && other.term - one.term) || other.index - one.index)[0];
     return {
       path: '/simulated',
       read: async () => this.record,
@@ -117,9 +149,8 @@ export class Volume {
         const disk = this.#newDisk();
         await fill?.(logOn(disk));
         await rename(() => {
+          if (fill !== undefined) judge.founded(record, sourceOf(record));
           setAside();
-          if (fill !== undefined) judge.founded(record, source);
-          source = undefined;
           this.#member = { record, disk };
           this.#isMarkedAsCopy = false;
           this.clusterIds.add(record.cluster.id);
@@ -127,10 +158,27 @@ export class Volume {
         });
       },
       openLog: () => logOn(),
-      readLog: async () => {
-        const log = await readDisk(mounted());
-        source = log && { cluster: judge.clusterAt(log.index), index: log.index };
-        return log;
+      readLog: () => readLog(this.disk),
+      left: {
+        keep: () =>
+          rename(() => {
+            counters.add('directory kept as member.left');
+            const { cluster } = this.record as MemberRecord;
+            this.#left = { cluster, disk: this.disk as SimulatedDisk, leftAtMs: wallClockOf(world)() };
+            giveUp();
+          }),
+        read: async () => this.#left,
+        readLog: () => {
+          // A process that died while it read this log has not closed it.
+          this.#left?.disk.kill();
+          return readLog(this.#left?.disk);
+        },
+        discard: async () => {
+          if (this.#left === undefined) return;
+          await rename(() => {
+            this.#left = undefined;
+          });
+        },
       },
       isCopy: async () => this.#isMarkedAsCopy,
       markCopy: () =>
@@ -147,8 +195,7 @@ export class Volume {
       discard: () =>
         rename(() => {
           counters.add('directory discarded');
-          if (this.copy === undefined) judge.discarded(this.record as MemberRecord);
-          this.#member = undefined;
+          giveUp();
         }),
     };
   }
