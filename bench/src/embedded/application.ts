@@ -22,6 +22,7 @@ export interface ApplicationSettings {
   readonly secret?: string;
   readonly port?: number;
   readonly dataDir?: string;
+  readonly minVoters?: number;
 }
 
 type OwnSettings = Omit<ApplicationSettings, 'history' | 'library'>;

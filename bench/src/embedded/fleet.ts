@@ -12,25 +12,30 @@ export type Role = 'leader' | 'follower' | 'learner' | 'no node';
 export interface Instance {
   readonly child: Child;
   readonly address: string;
+  readonly port: number;
 }
 
 /**
  * Starts and stops embedded instances like an orchestrator. Each instance gets a new address and an empty data
- * directory.
+ * directory, except in `restart`.
  */
 export class Fleet {
   /** The instances that are listed in the peer discovery file, oldest first. */
   instances: readonly Instance[] = [];
   readonly #application: Application;
   readonly #isLoaded: boolean;
-  readonly #shared: { readonly peersFile: string; readonly secret: string };
+  readonly #shared: { readonly peersFile: string; readonly secret: string; readonly minVoters: number };
   #ports: number[] = [];
   #operator: LockClient | undefined;
 
-  constructor(application: Application, isLoaded: boolean) {
+  constructor(application: Application, isLoaded: boolean, minVoters = 1) {
     this.#application = application;
     this.#isLoaded = isLoaded;
-    this.#shared = { peersFile: join(application.directory, 'peers'), secret: randomBytes(32).toString('hex') };
+    this.#shared = {
+      peersFile: join(application.directory, 'peers'),
+      secret: randomBytes(32).toString('hex'),
+      minVoters,
+    };
   }
 
   /** Starts the first instances, runs `lockd init`, and waits for three voters. */
@@ -62,6 +67,13 @@ export class Fleet {
       await waitUntil(`an instance to exit\n${tailOf(child.logFile)}`, () => !child.isRunning, DEADLINE_MS, 10);
     }
     this.#publish(this.instances.filter((instance) => !instances.includes(instance)));
+  }
+
+  /** Stops an instance, starts it with the same address and directory, and waits until it is ready. */
+  async restart(instance: Instance): Promise<void> {
+    await this.stop([instance]);
+    this.#ports.unshift(instance.port);
+    await this.add(1);
   }
 
   async kill(victim: Instance): Promise<void> {
@@ -99,7 +111,7 @@ export class Fleet {
     const dataDir = join(this.#application.directory, `instance-${port}`);
     const roles = { isEmbedded: true, isLoaded: this.#isLoaded, isWitness: false };
     const child = this.#application.start({ ...this.#shared, ...roles, port, dataDir });
-    this.#publish([...this.instances, { child, address: `127.0.0.1:${port}` }]);
+    this.#publish([...this.instances, { child, port, address: `127.0.0.1:${port}` }]);
   }
 
   #publish(instances: readonly Instance[]): void {

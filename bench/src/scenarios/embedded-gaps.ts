@@ -101,6 +101,18 @@ function eventsOf(deploys: number): readonly Event[] {
     deploy(true),
     deploy(false),
     {
+      name: `rolling restart with minVoters: 3, ${deploys} in a row`,
+      targetMs: 300,
+      run: onFleet(
+        3,
+        async (fleet) => {
+          for (let restarted = 0; restarted < 3 * deploys; restarted++)
+            await fleet.restart(fleet.instances[0] as Instance);
+        },
+        3,
+      ),
+    },
+    {
       name: 'scale 3 → 12 → 3, stopping all voters',
       targetMs: 500,
       run: onFleet(3, async (fleet) => {
@@ -142,9 +154,9 @@ async function withApplication<Result>(
   }
 }
 
-function onFleet(instances: number, event: (fleet: Fleet) => Promise<void>): Event['run'] {
+function onFleet(instances: number, event: (fleet: Fleet) => Promise<void>, minVoters?: number): Event['run'] {
   return async (application) => {
-    const fleet = new Fleet(application, true);
+    const fleet = new Fleet(application, true, minVoters);
     try {
       await fleet.create(instances);
       return await application.measure(fleet.startClient(true), () => event(fleet));
@@ -244,7 +256,7 @@ function gapTable(rows: readonly Row[]): Table {
       'Every process takes a lock of its own and one that all compete for, each with a pause of 20 ms between cycles. The gap is the longest time between two grants of any one name, so one stalled process is enough. A process stops using the shared name before it is killed.',
       `The target is the longest gap that lockd aims for. It is no guarantee, and a miss does not fail the run. Missed: ${missed.join('; ') || 'none'}.`,
       'One more client held a lock throughout each event, and kept it. No two holders overlapped, and every fencing token was higher than the one before.',
-      "Every instance starts with a new address and an empty data directory. A deploy replaces three, and waits for `cluster.settled()` and `close()`. Under PM2, `peers` is `'this-machine'`.",
+      "Every instance starts with a new address and an empty data directory, except in the rolling restart, which keeps both. A deploy replaces three, and waits for `cluster.settled()` and `close()`. Under PM2, `peers` is `'this-machine'`.",
       'All processes share this machine, so those that start compete with the voters for its cores. They load the bundle that users install.',
     ],
   };
