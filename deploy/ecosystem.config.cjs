@@ -5,6 +5,7 @@
 //                   Reload one machine at a time.
 //
 // The application must:
+// - pass `minVoters: 3` to embed() if it runs on three or more machines;
 // - call process.send('ready') after `await locks.cluster.settled()`;
 // - run the handler of docs/guides/graceful-shutdown.md on SIGINT.
 module.exports = {

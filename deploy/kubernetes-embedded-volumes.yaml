@@ -24,7 +24,7 @@ kind: PodDisruptionBudget
 metadata:
   name: shop
 spec:
-  # Draining machines must leave a pod to hand the cluster over to.
+  # Draining machines must leave a quorum of the voters.
   maxUnavailable: 1
   selector:
     matchLabels: { app: shop }
@@ -35,7 +35,8 @@ metadata:
   name: shop
 spec:
   serviceName: shop-headless
-  # A deploy stops a pod before it starts the successor. With a fourth pod, the cluster keeps three voters meanwhile.
+  # A deploy stops a pod before it starts the successor. With a fourth pod, another may fail meanwhile.
+  # Before you scale to one or two, deploy with LOCKD_MIN_VOTERS set to 1.
   replicas: 3
   # After a full stop, the first pod may need the others for a quorum.
   podManagementPolicy: Parallel
@@ -92,6 +93,8 @@ spec:
             # The application passes this to embed() as `failureDomain`.
             - name: LOCKD_FAILURE_DOMAIN
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            # The application passes this to embed() as `minVoters`, so that a stopped pod keeps its vote and its log.
+            - { name: LOCKD_MIN_VOTERS, value: "3" }
             # The default `dataDir` is below this directory.
             - { name: XDG_STATE_HOME, value: /state }
           ports:

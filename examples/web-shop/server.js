@@ -5,12 +5,15 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { embed } from 'lockd';
 
 const { LOCKD_PEERS, LOCKD_SECRET, LOCKD_FAILURE_DOMAIN, LOCKS_PORT, HOST, PORT = 3000, DATABASE_URL } = process.env;
+// 3 is for persistent disks, which the pods of a Kubernetes Deployment do not have.
+const { LOCKD_MIN_VOTERS = LOCKD_PEERS?.startsWith('kubernetes:') ? 1 : 3 } = process.env;
 
 const locks = await embed({
   peers: LOCKD_PEERS,
   secret: LOCKD_SECRET,
   port: LOCKS_PORT,
   failureDomain: LOCKD_FAILURE_DOMAIN,
+  minVoters: LOCKD_MIN_VOTERS, // any two of three machines grant locks, also around a reboot
   sessionTtl: '5s', // the lock of a crashed instance is free after this time, by default 15 s
   releaseTimeout: '2s', // keeps the shutdown within Docker's 10 s
 });
