@@ -78,6 +78,8 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'DNS answer: empty',
     'shrunk to one voter',
     'directory discarded',
+    'directory kept as member.left',
+    'record survived a lost disk',
     'directory set aside',
     'init interrupted',
     'operator followed advice',

@@ -56,6 +56,26 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
       replace: "seat === 'full'",
     },
   ),
+  bug(
+    'departed-voter-not-replaced',
+    'a quick deploy with minVoters: 3 loses the quorum',
+    'minVoters: quick deploy onto empty disks',
+    {
+      module: POLICY,
+      find: 'return partialHandover(voters, eligible);',
+      replace: 'return undefined;',
+    },
+  ),
+  bug(
+    'foreign-left-log',
+    "a cluster is recovered from another cluster's member.left",
+    'the last machine of a serial shutdown is lost',
+    {
+      module: 'lockd/dist/embed/worker-thread/member/left-log',
+      find: '|| record.cluster.id !== clusterId',
+      replace: '',
+    },
+  ),
   bug('voters-not-spread', 'one machine or zone keeps a quorum of the voters', 'a machine or a zone is lost', {
     module: 'lockd/dist/cluster/failure-domains',
     find: 'addsNew(zoneOf) ?? addsNew(machineOf) ?? rest[0]',
