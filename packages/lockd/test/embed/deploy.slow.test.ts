@@ -365,7 +365,11 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await until('the deletion of member.left', () =>
       pods.every(({ dataDir }) => !existsSync(join(dataDir, 'member.left'))),
     );
-    expect(await pods[0]!.call('pastHolds', 'report')).toContain('lease-expired');
+    const history = new LockdProcess(['history', 'report', '--peers', `${pods[0]!.host}:${port}`, '-o', 'json'], {
+      LOCKD_SECRET: SECRET,
+    });
+    await history.ended();
+    expect(history.stdout + history.stderr).toContain('lease-expired');
   });
 
   test("an instance that runs on a copy of the only voter's directory moves it aside and joins the original, even if the copy's log is longer", async () => {

@@ -26,7 +26,6 @@ const commands = {
     await locks.keyed.acquire(name, { lease: '1s' });
     await locks.withLock(name, () => {});
   },
-  pastHolds: async (name) => (await locks.history(name)).holds.map(({ cause }) => cause),
   isFree: async (name) => (await locks.inspect(name)).holders.length === 0,
   hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
   unref: () => void locks.unref(),
