@@ -50,7 +50,9 @@ interface ControlTable {
 export type ControlOperation = keyof ControlTable;
 export type ArgumentsOf<Op extends ControlOperation> = Readonly<ControlTable[Op]['args']>;
 /** The arguments as a handler gets them. It must validate each, because the sender may run any version. */
-export type Received<Op extends ControlOperation> = { readonly [Field in keyof ArgumentsOf<Op>]?: unknown };
+export type Received<Op extends ControlOperation> = Op extends unknown
+  ? { readonly [Field in keyof ArgumentsOf<Op>]?: unknown }
+  : never;
 
 export type Accepted<Op extends ControlOperation> = { readonly ok: true } & Readonly<ControlTable[Op]['answer']>;
 /** `leader` is the client URL of the leader, in a `not-leader` refusal. */
@@ -76,5 +78,5 @@ export function isControlOperation(op: string): op is ControlOperation {
 
 /** Validates an instance's answer. Returns `MALFORMED` if it has the wrong fields. */
 export function parseAnswer<Op extends ControlOperation>(op: Op, answer: AdminAnswer): AnswerTo<Op> {
-  return !answer.ok || ANSWER_CHECKS[op](answer) ? (answer as AnswerTo<Op>) : MALFORMED;
+  return !answer.ok || ANSWER_CHECKS[op](answer) ? answer : MALFORMED;
 }

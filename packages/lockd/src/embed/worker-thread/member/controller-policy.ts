@@ -434,7 +434,7 @@ function afterRefusal(state: InstanceState, target: Target, { leader, message }:
       ...state,
       // Forget the leader that refused, but keep another leader that a probe has found meanwhile.
       target: state.target?.leader === target.leader ? undefined : state.target,
-      askFailure: ` at ${addressOf(target.leader)}: ${String(message)}`,
+      askFailure: ` at ${addressOf(target.leader)}: ${message}`,
     },
     delayMs: TIMING.maxRepeatLeavingMs,
   };
