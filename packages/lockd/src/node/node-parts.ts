@@ -1,5 +1,5 @@
 import type { Condition, NodeStatus } from '@lockd/client/protocol';
-import { membersOf, type NodeId, nodeId, type Random } from '@lockd/raft';
+import { FIRST_FORMAT, membersOf, type NodeId, nodeId, type Random } from '@lockd/raft';
 import {
   bootstrapHash,
   type DriverOptions,
@@ -454,7 +454,8 @@ async function softwareOf(
   const sinceMs = (await upgradedSince?.(driver.identity()?.incarnation ?? 0)) ?? clock.wallMs();
   return {
     software: VERSION,
-    level: Math.min(clusterLevel, LATEST_LEVEL, storage.latestFormat),
+    // A storage that was written for 0.1 lacks `latestFormat`.
+    level: Math.min(clusterLevel, LATEST_LEVEL, storage.latestFormat ?? FIRST_FORMAT),
     sinceMs,
     isEmbedded,
     tableBudgetBytes,
