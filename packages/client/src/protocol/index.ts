@@ -113,6 +113,7 @@ export {
 export {
   type ExistsNote,
   HOLD_METADATA,
+  MAX_HOLD_ERROR,
   noteKey,
   noteOf,
   notesOf,

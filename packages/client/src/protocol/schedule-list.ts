@@ -42,6 +42,11 @@ export interface ScheduleInfo {
   readonly pattern: string | null;
   /** The latest tick that is recorded as a success, or null. */
   readonly lastSuccess: number | null;
+  /**
+   * The name and code of the error of the latest failure, until a run succeeds. The name is `maxHold` for a run that
+   * exceeded that limit. Absent if neither is recorded. Messages are never stored.
+   */
+  readonly lastError?: { readonly name: string | null; readonly code: string | null };
   /** Null if no run is recorded. */
   readonly latestRun: ScheduleRun | null;
   /** The tick after the recorded ones, which is in the past if nothing has started it. Null if it is unknown. */

@@ -18,6 +18,9 @@ export const HOLD_METADATA = {
   maxHold: 'lockd.maxHold',
 } as const;
 
+/** The `error` of a run that has exceeded its `maxHold`. */
+export const MAX_HOLD_ERROR = 'maxHold';
+
 /** The schedule exists. Replaced after each tick. Times are milliseconds since the Unix epoch. */
 export interface ExistsNote {
   readonly type: 'exists';
@@ -29,6 +32,11 @@ export interface ExistsNote {
   readonly ms?: number | undefined;
   /** The latest tick that failed, crashed or was missed, unless a run has succeeded since. */
   readonly failing?: number | undefined;
+  /** The latest tick that succeeded. 0.5 drops this field and the next two when it rewrites the note. */
+  readonly succeeded?: number | undefined;
+  /** The name and code of the error of the run that `ended` names. A value that is no `WORD` is left out. */
+  readonly error?: string | undefined;
+  readonly code?: string | undefined;
   /** The pattern and the time zone, such as `0 3 * * * UTC`. */
   readonly pattern: string;
 }
@@ -48,7 +56,7 @@ export type ScheduleNote =
   /** Hides the schedule from the listing, until it has a newer record. */
   | { readonly type: 'forgotten' };
 
-type Field = readonly [name: string, kind: 'time' | 'number' | 'text', presence?: 'required'];
+type Field = readonly [name: string, kind: 'time' | 'number' | 'word' | 'text', presence?: 'required'];
 
 /** The fields of each note, in order. A text comes last, and extends to the end of the key. */
 const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
@@ -58,6 +66,9 @@ const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
     ['attempt', 'number'],
     ['ms', 'number'],
     ['failing', 'time'],
+    ['succeeded', 'time'],
+    ['error', 'word'],
+    ['code', 'word'],
     ['pattern', 'text', 'required'],
   ],
   gap: [
@@ -73,6 +84,8 @@ const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
   forgotten: [],
 };
 
+/** Too narrow for a message, which may hold secrets, and for anything that would start another field. */
+const WORD = /^[\w.-]{1,40}$/;
 const KEY = /^lockd:schedule (exists|gap|ran-now|forgotten)( .*)?$/s;
 const FIELD = / (pattern|host)=(.*)| (\w+)=(\S+)/gs;
 
@@ -80,7 +93,8 @@ const FIELD = / (pattern|host)=(.*)| (\w+)=(\S+)/gs;
 export function noteKey(note: ScheduleNote): string {
   const fields = FIELDS[note.type].flatMap(([name, kind]) => {
     const value = Reflect.get(note, name) as number | string | undefined;
-    return value === undefined ? [] : `${name}=${kind === 'time' ? new Date(value).toISOString() : value}`;
+    if (value === undefined || (kind === 'word' && !WORD.test(String(value)))) return [];
+    return `${name}=${kind === 'time' ? new Date(value).toISOString() : value}`;
   });
   return ['lockd:schedule', note.type, ...fields].join(' ');
 }
@@ -93,7 +107,8 @@ export function noteOf(key: string): ScheduleNote | undefined {
   const note: Record<string, unknown> = { type };
   for (const [name, kind, presence] of FIELDS[type as ScheduleNote['type']]) {
     const text = texts.get(name);
-    const value = kind === 'text' ? text : kind === 'time' ? Date.parse(text ?? '') : Number(text);
+    if (kind === 'word' && !WORD.test(text ?? '')) continue;
+    const value = kind === 'time' ? Date.parse(text ?? '') : kind === 'number' ? Number(text) : text;
     if (typeof value === 'string' || Number.isFinite(value)) note[name] = value;
     else if (presence === 'required') return undefined;
   }
