@@ -7,4 +7,4 @@ export { type ClusterPeers, type Resolver } from './embed/discovery/locate.ts';
 export { findOwnPod } from './embed/kubernetes/own-pod.ts';
 export type { Pod, PodApi, PodListener, PodQuery } from './embed/kubernetes/pod.ts';
 export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
-export { chainFrom, explain } from './support/lock-text.ts';
+export { chainFrom, explain } from './explain/lock-text.ts';

@@ -1,7 +1,7 @@
 import type { Condition } from '@lockd/client/protocol';
+import { condition } from '../explain/conditions.ts';
 import { RECENT_MS } from '../requests/refusals.ts';
 import type { Clock } from '../support/clock.ts';
-import { condition } from '../support/conditions.ts';
 import type { Logger } from '../support/log.ts';
 
 const LINES_PER_MINUTE = 10;

@@ -1,8 +1,8 @@
 import type { Condition } from '@lockd/client/protocol';
+import { condition } from '../explain/conditions.ts';
 import type { ClientTokens } from '../gateway/credentials.ts';
 import type { Certificates } from '../security/certificates.ts';
 import type { Clock } from '../support/clock.ts';
-import { condition } from '../support/conditions.ts';
 
 /** Status requests re-read the certificate and auth token files at most once in this interval. */
 const MIN_CHECK_INTERVAL_MS = 1000;

@@ -2,6 +2,7 @@ import type { Condition, ConditionCode, Member, NodeStatus } from '@lockd/client
 import { membersOf, type NodeId, type RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
 import type { Autopilot } from '../cluster/autopilot.ts';
+import { condition as conditionOf } from '../explain/conditions.ts';
 import type { RefusalLog } from '../gateway/refusal-log.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
@@ -16,7 +17,6 @@ import type { StatusSource } from '../requests/queries.ts';
 import type { RecordAdmission } from '../requests/record-admission.ts';
 import type { Refusals } from '../requests/refusals.ts';
 import type { AccessFile } from '../security/access-file.ts';
-import { condition as conditionOf } from '../support/conditions.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
 import {

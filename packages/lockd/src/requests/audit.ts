@@ -1,7 +1,7 @@
 import { type AdminAnswer, type Identity, originalName, shortened } from '@lockd/client/protocol';
+import { identityWords } from '../explain/owner-text.ts';
 import type { Clock } from '../support/clock.ts';
 import { auditLoggerOf, type LogFields, type Logger } from '../support/log.ts';
-import { identityWords } from '../support/owner-text.ts';
 import type { Caller } from './responder.ts';
 
 /** Client name that the `lockd` CLI sends in its `hello` message. `lockd run` sends another name. */

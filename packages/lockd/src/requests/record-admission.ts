@@ -6,6 +6,7 @@
 import { type Condition, type CredentialUsage, HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
+import { condition } from '../explain/conditions.ts';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../lock-table/commands/definitions.ts';
 import type { LockTable, RecordCounts } from '../lock-table/lock-table.ts';
 import { BYTES, recordsOfJob, recordsOfRequest } from '../lock-table/state/footprint.ts';
@@ -15,7 +16,6 @@ import type { AccessFile } from '../security/access-file.ts';
 import type { Credential } from '../security/credential.ts';
 import { NO_CREDENTIAL, RecordAccounts } from '../security/record-accounts.ts';
 import type { Clock } from '../support/clock.ts';
-import { condition } from '../support/conditions.ts';
 import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
 import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVERY_MS } from './memory-guard.ts';

@@ -1,7 +1,7 @@
 import type { Condition } from '@lockd/client/protocol';
+import { condition } from '../explain/conditions.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
-import { condition } from '../support/conditions.ts';
 
 /** A refused request is reported in the node's health status for this long. */
 export const RECENT_MS = 60_000;

@@ -7,9 +7,9 @@ import {
   type ScheduleQuery,
   type ScheduleState,
 } from '@lockd/client/protocol';
+import { historyOf, type Progress, rowOf, scheduleOf, stateOf, TICKS_LISTED } from '../explain/schedule-report.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
-import { historyOf, type Progress, rowOf, scheduleOf, stateOf, TICKS_LISTED } from '../support/schedule-report.ts';
 import type { ListQuery } from './lock-search.ts';
 
 /** The work between two yields, of which a grant may wait for a few. Visiting a name costs 1. */

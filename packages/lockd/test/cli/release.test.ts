@@ -4,8 +4,8 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { release } from '../../src/cli/commands/release.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { main } from '../../src/cli/main.ts';
+import { explain } from '../../src/explain/lock-text.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
-import { explain } from '../../src/support/lock-text.ts';
 import { TestNodes } from '../support/nodes.ts';
 
 let cluster: TestNodes | undefined;

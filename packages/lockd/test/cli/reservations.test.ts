@@ -2,8 +2,8 @@ import { expect, test, vi } from 'vitest';
 import { recoveredState } from '../../src/backup/recovered-state.ts';
 import { release } from '../../src/cli/commands/release.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
+import { explain } from '../../src/explain/lock-text.ts';
 import { MODE, OP } from '../../src/lock-table/commands/definitions.ts';
-import { explain } from '../../src/support/lock-text.ts';
 import { TableFixture } from '../lock-table/table-fixture.ts';
 
 const client = vi.hoisted(() => ({ inspect: vi.fn<() => unknown>(), unreserve: () => {} }));

@@ -9,7 +9,7 @@ import type { ClusterStatus, StatusRow } from '../../src/cli/client/cluster-stat
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { main } from '../../src/cli/main.ts';
 import { verdictOf } from '../../src/dashboard/browser/health.ts';
-import { describeSlowness } from '../../src/support/slowness.ts';
+import { describeSlowness } from '../../src/explain/slowness.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { TestNodes } from '../support/nodes.ts';
 

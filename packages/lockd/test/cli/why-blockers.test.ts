@@ -3,8 +3,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import * as connection from '../../src/cli/client/connection.ts';
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
+import { chainFrom, explain } from '../../src/explain/lock-text.ts';
 import { redacted } from '../../src/security/credential.ts';
-import { chainFrom, explain } from '../../src/support/lock-text.ts';
 import { type TestConnectOptions, testCluster } from '../../src/testing/test-cluster.ts';
 
 const forever = (): Promise<never> => new Promise(() => {});

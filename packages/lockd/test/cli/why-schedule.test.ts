@@ -1,12 +1,12 @@
 import { type NameInfo, type TickRecord, tickKey } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
+import { explain } from '../../src/explain/lock-text.ts';
+import { type ScheduleReport, scheduleOf } from '../../src/explain/schedule-report.ts';
+import { explainSchedule, ticksToList } from '../../src/explain/schedule-text.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { inspection } from '../../src/requests/queries.ts';
 import { isoTime } from '../../src/support/clock.ts';
-import { explain } from '../../src/support/lock-text.ts';
-import { type ScheduleReport, scheduleOf } from '../../src/support/schedule-report.ts';
-import { explainSchedule, ticksToList } from '../../src/support/schedule-text.ts';
 import { chunksOf, restored, TableFixture } from '../lock-table/table-fixture.ts';
 
 const MINUTE_MS = 60_000;

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { inspect, list } from '../../src/cli/commands/inspect.ts';
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
-import { chainFrom, explain } from '../../src/support/lock-text.ts';
+import { chainFrom, explain } from '../../src/explain/lock-text.ts';
 import { TestNodes } from '../support/nodes.ts';
 
 const MINUTE_MS = 60_000;

@@ -2,7 +2,7 @@ import type { Member, NodeStatus } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { disksIn, troubleIn, verdictOf } from '../../src/dashboard/browser/health.ts';
 import type { DashboardStatus } from '../../src/dashboard/dashboard-status.ts';
-import { condition } from '../../src/support/conditions.ts';
+import { condition } from '../../src/explain/conditions.ts';
 
 const voters = (count: number): Member[] =>
   Array.from({ length: count }, (_, at) => ({ name: `n${at + 1}`, client: null, role: 'voter' }));

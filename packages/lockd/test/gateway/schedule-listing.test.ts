@@ -1,6 +1,7 @@
 import { type AcquireOptions, noteKey, type SchedulePage, type ScheduleQuery } from '@lockd/client/protocol';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
+import { scheduleOf } from '../../src/explain/schedule-report.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { SortedNames } from '../../src/lock-table/state/sorted-names.ts';
@@ -10,7 +11,6 @@ import { declareScheduleMetrics } from '../../src/metrics/schedule-metrics.ts';
 import { inspection } from '../../src/requests/queries.ts';
 import { ScheduleListing } from '../../src/requests/schedule-listing.ts';
 import { optionsOf } from '../../src/requests/validation.ts';
-import { scheduleOf } from '../../src/support/schedule-report.ts';
 import { chunksOf, restored, TableFixture } from '../lock-table/table-fixture.ts';
 import { AccessFixture, type Client, kindOf, ROOT } from '../security/access-fixture.ts';
 import { ScheduleKeys } from '../support/schedule-keys.ts';

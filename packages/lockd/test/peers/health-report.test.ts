@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { condition } from '../../src/explain/conditions.ts';
 import { decodeHealthReport, encodeHealthReport } from '../../src/peers/health-report.ts';
-import { condition } from '../../src/support/conditions.ts';
 
 const REST = { refusedCount: 7, accessFileHash: null };
 

@@ -11,9 +11,9 @@ import {
   type Period,
   printable,
 } from '@lockd/client/protocol';
+import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
-import { ownerText } from '../../support/owner-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';

@@ -1,9 +1,9 @@
 import type { NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
+import { isBreak, keyList, RECOVERED, reservedText } from '../../explain/lock-text.ts';
+import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { durationText, elapsedText } from '../../support/duration-text.ts';
-import { isBreak, keyList, RECOVERED, reservedText } from '../../support/lock-text.ts';
-import { ownerText } from '../../support/owner-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';

@@ -1,7 +1,7 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
 import { LIMITS, printable, withGrace } from '@lockd/client/protocol';
-import { BREAK_MARK, describeBreak, RECOVERED } from '../../support/lock-text.ts';
-import { ownerText } from '../../support/owner-text.ts';
+import { BREAK_MARK, describeBreak, RECOVERED } from '../../explain/lock-text.ts';
+import { ownerText } from '../../explain/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';

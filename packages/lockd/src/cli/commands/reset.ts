@@ -1,6 +1,6 @@
 import { decisiveTicks, type NameInfo, printable, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/protocol';
+import { scheduleOf } from '../../explain/schedule-report.ts';
 import { realClock } from '../../support/clock.ts';
-import { scheduleOf } from '../../support/schedule-report.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';

@@ -1,8 +1,8 @@
 import { type LockClient, LockdError } from '@lockd/client';
 import { LIMITS, noteKey, printable, type ScheduleInfo } from '@lockd/client/protocol';
+import { scheduleOf } from '../../explain/schedule-report.ts';
+import { placeOf, relativeText, runText } from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
-import { scheduleOf } from '../../support/schedule-report.ts';
-import { placeOf, relativeText, runText } from '../../support/schedule-text.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson, table } from '../common/output.ts';

@@ -8,9 +8,9 @@ import {
   shortened,
   withGrace,
 } from '@lockd/client/protocol';
+import { ownerText, ownerWords } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { durationText, elapsedText } from '../../support/duration-text.ts';
-import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';

@@ -1,5 +1,5 @@
+import { conditionText, sharedConditions } from '../../explain/conditions.ts';
 import { pause, realClock } from '../../support/clock.ts';
-import { conditionText, sharedConditions } from '../../support/conditions.ts';
 import { askCluster } from '../client/admin-client.ts';
 import { type ClusterStatus, type StatusRow, statusExitCode } from '../client/cluster-status.ts';
 import { withClient } from '../client/connection.ts';

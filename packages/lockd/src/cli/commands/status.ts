@@ -1,10 +1,10 @@
 import { printable, withoutSecrets } from '@lockd/client/protocol';
+import { conditionText, sharedConditions } from '../../explain/conditions.ts';
+import { describeSlowness } from '../../explain/slowness.ts';
 import { FIRST_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { realClock } from '../../support/clock.ts';
-import { conditionText, sharedConditions } from '../../support/conditions.ts';
 import { latencyText } from '../../support/duration-text.ts';
-import { describeSlowness } from '../../support/slowness.ts';
 import { VERSION } from '../../support/version.ts';
 import { accessOf } from '../client/access.ts';
 import { describeClusters } from '../client/admin-client.ts';

@@ -8,9 +8,9 @@ import {
   type TopReport,
   type TopRow,
 } from '@lockd/client/protocol';
+import { ownerText, ownerWords } from '../../explain/owner-text.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { durationText, elapsedText, preciseDurationText } from '../../support/duration-text.ts';
-import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson, table } from '../common/output.ts';

@@ -1,7 +1,7 @@
+import { explain } from '../../explain/lock-text.ts';
+import { scheduleOf } from '../../explain/schedule-report.ts';
+import { explainSchedule } from '../../explain/schedule-text.ts';
 import { isoTime, realClock } from '../../support/clock.ts';
-import { explain } from '../../support/lock-text.ts';
-import { scheduleOf } from '../../support/schedule-report.ts';
-import { explainSchedule } from '../../support/schedule-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { zonedTime } from '../common/local-time.ts';

@@ -1,8 +1,8 @@
 import { LockdError, type NameInfo } from '@lockd/client';
+import { chainFrom, explain, isCycle } from '../../explain/lock-text.ts';
+import { type ScheduleReport, scheduleOf } from '../../explain/schedule-report.ts';
+import { explainSchedule, placesOf, ticksToList } from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
-import { chainFrom, explain, isCycle } from '../../support/lock-text.ts';
-import { type ScheduleReport, scheduleOf } from '../../support/schedule-report.ts';
-import { explainSchedule, placesOf, ticksToList } from '../../support/schedule-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { zonedTime } from '../common/local-time.ts';

@@ -1,7 +1,7 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
+import { ownerText } from '../../explain/owner-text.ts';
 import { pause, realClock } from '../../support/clock.ts';
-import { ownerText } from '../../support/owner-text.ts';
 import { printError } from '../common/output.ts';
 
 /** The "waiting for" message is printed only after this time. */

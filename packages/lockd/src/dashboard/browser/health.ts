@@ -1,6 +1,6 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
-import { conditionText, reportsIn, sharedConditions } from '../../support/conditions.ts';
-import { describeSlowDisks, type Latencies } from '../../support/slowness.ts';
+import { conditionText, reportsIn, sharedConditions } from '../../explain/conditions.ts';
+import { describeSlowDisks, type Latencies } from '../../explain/slowness.ts';
 import { type DashboardStatus, isServing } from '../dashboard-status.ts';
 
 export interface Verdict {

@@ -10,8 +10,8 @@ import {
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { ownerParts } from '../../explain/owner-text.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
-import { ownerParts } from '../../support/owner-text.ts';
 import { connection } from './connection.ts';
 import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Table, type Tone, Who } from './parts.tsx';
 import { usePoll } from './polling.ts';

@@ -1,9 +1,9 @@
 import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { chainFrom, explain } from '../../support/lock-text.ts';
-import { scheduleOf } from '../../support/schedule-report.ts';
-import { explainSchedule } from '../../support/schedule-text.ts';
+import { chainFrom, explain } from '../../explain/lock-text.ts';
+import { scheduleOf } from '../../explain/schedule-report.ts';
+import { explainSchedule } from '../../explain/schedule-text.ts';
 import { connection } from './connection.ts';
 import { History } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';

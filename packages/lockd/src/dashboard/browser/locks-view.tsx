@@ -1,7 +1,7 @@
 import { canonicalName, type LockOrder, type LockSearchResult, type NameInfo } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { reservedText } from '../../support/lock-text.ts';
+import { reservedText } from '../../explain/lock-text.ts';
 import { connection } from './connection.ts';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table, Who } from './parts.tsx';
 import { useViewData } from './polling.ts';

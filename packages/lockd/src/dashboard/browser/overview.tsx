@@ -12,8 +12,8 @@ import {
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { ownerParts } from '../../explain/owner-text.ts';
 import { durationText, latencyText, preciseDurationText } from '../../support/duration-text.ts';
-import { ownerParts } from '../../support/owner-text.ts';
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
 import { Chart, type Point } from './chart.tsx';
 import { connection, IS_FROM_COMMAND } from './connection.ts';

@@ -1,8 +1,8 @@
 /** Components and formats that several views share. Users' text is only ever inserted as text, escaped as in the output of the CLI. */
 import { type Owner, printable } from '@lockd/client/protocol';
 import type { ComponentChildren, JSX } from 'preact';
+import { ownerParts } from '../../explain/owner-text.ts';
 import { elapsedText } from '../../support/duration-text.ts';
-import { ownerParts } from '../../support/owner-text.ts';
 import type { Polled } from './polling.ts';
 import { linkTo } from './route.ts';
 

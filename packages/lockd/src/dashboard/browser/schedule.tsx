@@ -1,7 +1,7 @@
 import type { ScheduleState, TickOutcome } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import type { ScheduleReport, TickReport } from '../../support/schedule-report.ts';
-import { placesOf, ticksToList } from '../../support/schedule-text.ts';
+import type { ScheduleReport, TickReport } from '../../explain/schedule-report.ts';
+import { placesOf, ticksToList } from '../../explain/schedule-text.ts';
 import { Badge, Card, type Column, clockText, Table, type Tone } from './parts.tsx';
 
 export const TONES: Readonly<Record<TickOutcome | ScheduleState, Tone>> = {

@@ -11,8 +11,8 @@ import {
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { TICKS_LISTED } from '../../support/schedule-report.ts';
-import { placeOf, relativeText, runText } from '../../support/schedule-text.ts';
+import { TICKS_LISTED } from '../../explain/schedule-report.ts';
+import { placeOf, relativeText, runText } from '../../explain/schedule-text.ts';
 import { connection } from './connection.ts';
 import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { usePoll, useViewData } from './polling.ts';

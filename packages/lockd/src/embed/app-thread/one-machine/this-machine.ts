@@ -8,11 +8,11 @@ import {
   webSocketTransport,
 } from '@lockd/client';
 import { EMBEDDING } from '@lockd/client/node';
+import { instanceWarnings } from '../../../explain/conditions.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, within } from '../../../support/clock.ts';
-import { instanceWarnings } from '../../../support/conditions.ts';
 import { isListening } from '../../../support/listening.ts';
 import { warn } from '../../../support/log.ts';
 import type { NodeAnswer } from '../../../support/node-connection.ts';

@@ -1,5 +1,5 @@
 /** The sentences of `lockd status` and the dashboard that name what is slow. */
-import { latencyText } from './duration-text.ts';
+import { latencyText } from '../support/duration-text.ts';
 
 /** What a node has measured, in milliseconds. `roundTrips` is by peer. */
 export interface Latencies {

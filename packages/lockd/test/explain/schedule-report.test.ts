@@ -1,6 +1,6 @@
 import { type HolderInfo, noteKey, tickKey } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
-import { rowOf, type ScheduleReport, scheduleOf } from '../../src/support/schedule-report.ts';
+import { rowOf, type ScheduleReport, scheduleOf } from '../../src/explain/schedule-report.ts';
 import { ScheduleKeys } from '../support/schedule-keys.ts';
 
 const keys = new ScheduleKeys(Date.UTC(2026, 0, 1), 60_000);

@@ -9,9 +9,9 @@ import {
   printable,
   type ReservationInfo,
 } from '@lockd/client/protocol';
-import { durationText, elapsedText } from './duration-text.ts';
+import { durationText, elapsedText } from '../support/duration-text.ts';
+import { shellWord } from '../support/shell-word.ts';
 import { ownerText } from './owner-text.ts';
-import { shellWord } from './shell-word.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
 const LINKS_MAX = 20;

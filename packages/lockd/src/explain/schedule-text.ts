@@ -1,6 +1,6 @@
 /** Reports the runs of a schedule. The CLI and the dashboard share this wording, so it must run in a browser too. */
 import { printable, type ScheduleRun } from '@lockd/client/protocol';
-import { durationText, elapsedText, preciseDurationText } from './duration-text.ts';
+import { durationText, elapsedText, preciseDurationText } from '../support/duration-text.ts';
 import type { ScheduleReport, TickReport } from './schedule-report.ts';
 
 /** Formats a time like `in 5 min` or `3 h ago`. */
