@@ -135,6 +135,9 @@ describe('the architecture rules', () => {
     expect(check({ ...down, ...up, 'packages/client/src/api/c.ts': '' })).toEqual([
       'imports packages/client/src/time/clock.ts',
     ]);
+    const [api, connect] = ['packages/client/src/api/a.ts', 'packages/client/src/api/connect/b.ts'];
+    expect(check({ [connect]: `import '../a.ts';`, [api]: '' })).toEqual([]);
+    expect(check({ [api]: `import './connect/b.ts';`, [connect]: '' })).toEqual([`imports ${api}`]);
   });
 
   test('the architecture check rejects a source file that imports a test file', () => {

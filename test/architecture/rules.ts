@@ -18,9 +18,18 @@ export interface CycleException {
 const cycleFilesMax = 3;
 
 /** The layers of the SDK, highest first. Each folder may import only those after it in this list. */
-const clientLayers = ['api', 'core', 'locks', 'calls', 'session', 'connection', 'time', 'errors', 'protocol'].map(
-  (name) => `packages/client/src/${name}/`,
-);
+const clientLayers = [
+  'api/connect',
+  'api',
+  'core',
+  'locks',
+  'calls',
+  'session',
+  'connection',
+  'time',
+  'errors',
+  'protocol',
+].map((name) => `packages/client/src/${name}/`);
 
 /** The import rules for the modules under `path`. The first matching area applies. */
 interface Area {

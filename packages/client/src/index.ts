@@ -1,19 +1,20 @@
 /** `@lockd/client`: the SDK. Start with {@link connect}. */
 // The declarations use AsyncDisposable, which the `lib` setting of many browser projects lacks.
 /// <reference lib="esnext.disposable" preserve="true" />
-export type { CallOptions, ForceOptions, RevokeOptions } from './api/call-options.ts';
-export { connect } from './api/connect.ts';
-export type { ConnectOptions } from './api/connect-options.ts';
-export type { CronJobOptions } from './api/cron-job.ts';
+
+export { connect } from './api/connect/connect.ts';
+export { type EndpointsFunction, endpointsFrom } from './api/connect/endpoints.ts';
 export type { CandidateOptions, Election } from './api/election.ts';
-export { type EndpointsFunction, endpointsFrom } from './api/endpoints.ts';
 export type { HeldLock, HeldLockInfo, LockBody, LockState, ReleaseOptions } from './api/held-lock.ts';
 export type { KeyedAcquireOptions, KeyedLock, KeyedLocks } from './api/keyed-locks.ts';
 export type { Latch, LatchWaitOptions } from './api/latch.ts';
 export type { LockClient, OnceResult } from './api/lock-client.ts';
-export type { AcquireLockOptions, OnceOptions } from './api/options.ts';
+export type { CallOptions, ForceOptions, RevokeOptions } from './api/options/call-options.ts';
+export type { ConnectOptions } from './api/options/connect-options.ts';
+export type { CronJobOptions } from './api/options/cron-job-options.ts';
+export type { AcquireLockOptions, OnceOptions } from './api/options/lock-options.ts';
 export type { TryResult } from './api/results.ts';
-export type { ScheduledJob, ScheduleOptions, Tick } from './api/schedule.ts';
+export type { ScheduledJob, ScheduleOptions, Tick } from './api/schedule/schedules.ts';
 export type { PermitOptions, Semaphore } from './api/semaphore.ts';
 export type { CloseOptions } from './api/shutdown.ts';
 export type { WatchOptions } from './api/watch.ts';

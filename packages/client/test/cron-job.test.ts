@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { rememberedFor, warnOfKey } from '../src/api/cron-job.ts';
+import { rememberedFor, warnOfKey } from '../src/api/options/cron-job-options.ts';
 import { connected, outcome } from './support/setup.ts';
 
 const DAY_MS = 24 * 3600 * 1000;

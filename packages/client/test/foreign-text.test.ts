@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net';
 import { connect, LockdError, LockLost } from '@lockd/client';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { checkOptions } from '../src/api/known-options.ts';
+import { checkOptions } from '../src/api/options/known-options.ts';
 import { parseHello } from '../src/protocol/index.ts';
 import { connected } from './support/setup.ts';
 

@@ -5,14 +5,13 @@ import type { Answers } from '../locks/answers.ts';
 import type { Hold } from '../locks/hold.ts';
 import { firstWireName, type OwnHold, type RequestSpec } from '../locks/request-spec.ts';
 import { type AcquireOptions, LIMITS } from '../protocol/index.ts';
-import { checkDuration, checkIsObject, checkSignal } from './checks.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { askUntilAnswered, ResponseTimeout } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
-import { checkOptions, warnOfLongWait } from './known-options.ts';
 import type { Names } from './names.ts';
-import type { OuterCall } from './option-names.ts';
+import { checkDuration, checkIsObject, checkSignal } from './options/checks.ts';
+import { checkOptions, warnOfLongWait } from './options/known-options.ts';
 import {
   type AcquireLockOptions,
   checkLease,
@@ -21,7 +20,8 @@ import {
   type Extra,
   stealAfterOf,
   wireOptions,
-} from './options.ts';
+} from './options/lock-options.ts';
+import type { OuterCall } from './options/option-names.ts';
 import { LOCK } from './results.ts';
 import type { Shutdown } from './shutdown.ts';
 

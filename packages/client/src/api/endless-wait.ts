@@ -1,7 +1,7 @@
 import { LockdError } from '../errors/errors.ts';
 import type { Duration, ErrorCode } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
-import { checkWait, DEFAULT_WAIT_MS } from './options.ts';
+import { checkWait, DEFAULT_WAIT_MS } from './options/lock-options.ts';
 
 /**
  * Error codes that, if the error is retryable, mean that the acquire request is no longer in the lock's wait queue, for

@@ -8,8 +8,8 @@ import type { Hold } from '../locks/hold.ts';
 import type { Duration } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import { MIN_LEASE_MS } from '../time/lease-clock.ts';
-import { type CallOptions, checkCallOptions } from './call-options.ts';
-import { checkDuration, shown } from './checks.ts';
+import { type CallOptions, checkCallOptions } from './options/call-options.ts';
+import { checkDuration, shown } from './options/checks.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** The function that `withLock` runs while it holds the lock. */

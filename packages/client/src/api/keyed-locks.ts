@@ -4,11 +4,11 @@ import type { ClientCore } from '../core/client-core.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { describeBlocker } from '../locks/blockers.ts';
 import { type Duration, type ErrorDetail, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
-import { type CallOptions, checkCallOptions } from './call-options.ts';
-import { checkDuration, checkSignal } from './checks.ts';
 import type { Names } from './names.ts';
-import { checkNames, type Kinds } from './option-names.ts';
-import { checkWait, DEFAULT_WAIT_MS, wireOptions } from './options.ts';
+import { type CallOptions, checkCallOptions } from './options/call-options.ts';
+import { checkDuration, checkSignal } from './options/checks.ts';
+import { checkWait, DEFAULT_WAIT_MS, wireOptions } from './options/lock-options.ts';
+import { checkNames, type Kinds } from './options/option-names.ts';
 import { lossesFirst } from './public-calls.ts';
 import { checkLimit } from './semaphore.ts';
 

@@ -1,6 +1,7 @@
 import { invalid } from '../errors/errors.ts';
 import { type Duration, LIMITS } from '../protocol/index.ts';
 import type { ClientParts } from './acquiring.ts';
+import { withinWait } from './endless-wait.ts';
 import {
   auditMetadataOf,
   boundsOf,
@@ -8,11 +9,10 @@ import {
   checkCallOptions,
   existed,
   type ForceOptions,
-} from './call-options.ts';
-import { checkIsObject, checkName } from './checks.ts';
-import { withinWait } from './endless-wait.ts';
-import { checkOptions } from './known-options.ts';
-import { checkKeep } from './options.ts';
+} from './options/call-options.ts';
+import { checkIsObject, checkName } from './options/checks.ts';
+import { checkOptions } from './options/known-options.ts';
+import { checkKeep } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK } from './results.ts';
 

@@ -17,6 +17,13 @@ import {
 } from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
 import { Acquiring, type ClientParts } from './acquiring.ts';
+import { CriticalSections } from './critical-sections.ts';
+import { Election } from './election.ts';
+import { HeldLock, type LockBody } from './held-lock.ts';
+import type { HoldingContext } from './holding.ts';
+import { KeyedLocks } from './keyed-locks.ts';
+import { Latch } from './latch.ts';
+import { Names } from './names.ts';
 import {
   auditMetadataOf,
   boundsOf,
@@ -25,22 +32,15 @@ import {
   existed,
   type ForceOptions,
   type RevokeOptions,
-} from './call-options.ts';
-import { checkDuration, checkIsObject, checkName, checkSignal } from './checks.ts';
-import { CriticalSections } from './critical-sections.ts';
-import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
-import { Election } from './election.ts';
-import { HeldLock, type LockBody } from './held-lock.ts';
-import type { HoldingContext } from './holding.ts';
-import { KeyedLocks } from './keyed-locks.ts';
-import { checkOptions } from './known-options.ts';
-import { Latch } from './latch.ts';
-import { Names } from './names.ts';
-import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options.ts';
+} from './options/call-options.ts';
+import { checkDuration, checkIsObject, checkName, checkSignal } from './options/checks.ts';
+import { type CronJobOptions, rememberedFor, warnOfKey } from './options/cron-job-options.ts';
+import { checkOptions } from './options/known-options.ts';
+import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
-import { type ScheduledJob, type ScheduleOptions, Schedules, type Tick } from './schedule.ts';
+import { type ScheduledJob, type ScheduleOptions, Schedules, type Tick } from './schedule/schedules.ts';
 import { Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';

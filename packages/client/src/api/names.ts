@@ -1,7 +1,7 @@
 import { finalError, invalid } from '../errors/errors.ts';
 import { ownName, shownInfo } from '../errors/shown.ts';
 import type { NameInfo } from '../protocol/index.ts';
-import { checkName } from './checks.ts';
+import { checkName } from './options/checks.ts';
 
 /**
  * Converts between lock names as the application writes them and as they are sent to the server: escaped, and with the

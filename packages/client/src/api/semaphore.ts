@@ -3,10 +3,10 @@ import { invalid, LockdError } from '../errors/errors.ts';
 import type { Answers } from '../locks/answers.ts';
 import { LIMITS } from '../protocol/index.ts';
 import type { ClientParts } from './acquiring.ts';
-import { type CallOptions, checkCallOptions } from './call-options.ts';
-import { checkIsObject, shown } from './checks.ts';
 import type { HeldLock } from './held-lock.ts';
-import type { AcquireLockOptions } from './options.ts';
+import { type CallOptions, checkCallOptions } from './options/call-options.ts';
+import { checkIsObject, shown } from './options/checks.ts';
+import type { AcquireLockOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK, TRY, type TryResult } from './results.ts';
 

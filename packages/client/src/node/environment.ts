@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { EnvironmentSettings } from '../api/target.ts';
+import type { EnvironmentSettings } from '../api/connect/target.ts';
 import { fileFailure, parseSettings, readHeaders, settingIn, variableName } from '../protocol/index.ts';
 import { takesSecretVariable } from './secret.ts';
 

@@ -1,5 +1,5 @@
 import type { LockClient } from '../api/lock-client.ts';
-import { checkNames, type Kinds } from '../api/option-names.ts';
+import { checkNames, type Kinds } from '../api/options/option-names.ts';
 import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
 import { countAsHandled, isExpected } from '../errors/deferred.ts';
 import { invalid, type LockdError } from '../errors/errors.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
-import { checkOptions } from '../src/api/known-options.ts';
-import { connected, connecting, outcome } from './support/setup.ts';
+import { checkOptions } from '../../../src/api/options/known-options.ts';
+import { connected, connecting, outcome } from '../../support/setup.ts';
 
 let warnings: MockInstance<typeof process.emitWarning>;
 beforeEach(() => {

@@ -1,5 +1,5 @@
-import { countAsHandled } from '../errors/deferred.ts';
-import { LockdError } from '../errors/errors.ts';
+import { countAsHandled } from '../../errors/deferred.ts';
+import { LockdError } from '../../errors/errors.ts';
 import {
   type ExistsNote,
   LIMITS,
@@ -10,10 +10,10 @@ import {
   type ScheduleNote,
   type TickRecord,
   tickKey,
-} from '../protocol/index.ts';
-import { dateOf } from '../time/clock.ts';
-import { checkName } from './checks.ts';
-import type { HeldLock } from './held-lock.ts';
+} from '../../protocol/index.ts';
+import { dateOf } from '../../time/clock.ts';
+import type { HeldLock } from '../held-lock.ts';
+import { checkName } from '../options/checks.ts';
 import {
   DAY_MS,
   type Decision,
@@ -24,8 +24,8 @@ import {
   MINUTE_MS,
   mayHaveLostTick,
   type Situation,
-} from './schedule-plan.ts';
-import { type RunResult, runFunction, type Schedule } from './schedule-run.ts';
+} from './plan.ts';
+import { type RunResult, runFunction, type Schedule } from './run.ts';
 
 /** How often a run that does not end renews the `exists` note, which lasts a week. */
 const RENEW_MS = 6 * DAY_MS;

@@ -3,11 +3,11 @@
  */
 import { credentialsIn } from '#credentials-file';
 import { settingsOfEnvironment } from '#environment';
-import type { Transport } from '../connection/transport.ts';
-import { type TlsOptions, webSocketTransport } from '../connection/websocket-transport.ts';
-import { invalid } from '../errors/errors.ts';
-import { fileFailure, type HttpHeaders, passwordIn } from '../protocol/index.ts';
-import type { ConnectOptions } from './connect-options.ts';
+import type { Transport } from '../../connection/transport.ts';
+import { type TlsOptions, webSocketTransport } from '../../connection/websocket-transport.ts';
+import { invalid } from '../../errors/errors.ts';
+import { fileFailure, type HttpHeaders, passwordIn } from '../../protocol/index.ts';
+import type { ConnectOptions } from '../options/connect-options.ts';
 import { type EndpointsFunction, type ParsedEndpoints, parseEndpoints } from './endpoints.ts';
 
 /** Options of `connect`, where `endpoints` may also be a single string. */

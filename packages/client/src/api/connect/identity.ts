@@ -1,5 +1,5 @@
-import { canonicalName, type Hello, LIMITS, shortened } from '../protocol/index.ts';
-import { nodeModule } from '../time/node-module.ts';
+import { canonicalName, type Hello, LIMITS, shortened } from '../../protocol/index.ts';
+import { nodeModule } from '../../time/node-module.ts';
 
 interface Process {
   readonly pid: number;

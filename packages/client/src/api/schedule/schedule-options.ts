@@ -1,11 +1,11 @@
 /** The arguments and the result of `schedule`. */
-import { invalid } from '../errors/errors.ts';
-import { type Duration, LIMITS } from '../protocol/index.ts';
-import { CronTimes } from '../time/cron-times.ts';
-import { MIN_LEASE_MS } from '../time/lease-clock.ts';
-import { checkDuration, checkIsObject, shown } from './checks.ts';
-import type { HeldLock } from './held-lock.ts';
-import { checkOptions } from './known-options.ts';
+import { invalid } from '../../errors/errors.ts';
+import { type Duration, LIMITS } from '../../protocol/index.ts';
+import { CronTimes } from '../../time/cron-times.ts';
+import { MIN_LEASE_MS } from '../../time/lease-clock.ts';
+import type { HeldLock } from '../held-lock.ts';
+import { checkDuration, checkIsObject, shown } from '../options/checks.ts';
+import { checkOptions } from '../options/known-options.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions {

@@ -1,8 +1,8 @@
 /** Parses the `endpoints` of `connect`, and resolves those that come from DNS or from a function. */
 import { addressesOf } from '#node-only';
-import { invalid } from '../errors/errors.ts';
-import { warnOnce } from '../errors/warnings.ts';
-import { expandEndpoints, isDnsEndpoint, readEndpoints, withoutSecrets } from '../protocol/index.ts';
+import { invalid } from '../../errors/errors.ts';
+import { warnOnce } from '../../errors/warnings.ts';
+import { expandEndpoints, isDnsEndpoint, readEndpoints, withoutSecrets } from '../../protocol/index.ts';
 
 type EndpointList = string | readonly string[];
 /** Returns the current addresses of some nodes. The client calls it again whenever it needs another node. */

@@ -1,7 +1,7 @@
 /** Argument validation. Every failure is a LOCKD_INVALID error that describes the valid input. */
-import { invalid } from '../errors/errors.ts';
-import { canonicalMetadata } from '../errors/shown.ts';
-import { canonicalName, DURATION_UNITS, durationMs, LIMITS, nameProblem } from '../protocol/index.ts';
+import { invalid } from '../../errors/errors.ts';
+import { canonicalMetadata } from '../../errors/shown.ts';
+import { canonicalName, DURATION_UNITS, durationMs, LIMITS, nameProblem } from '../../protocol/index.ts';
 
 /** Returns the canonical form of a name or key, or throws LOCKD_INVALID. `what` names the argument in the error. */
 export function checkName(name: unknown, what = 'a name'): string {

@@ -9,10 +9,10 @@ import {
   mayHaveLostTick,
   type Rival,
   rivalOf,
-} from '../src/api/schedule-plan.ts';
-import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
-import { CronTimes } from '../src/time/cron-times.ts';
-import { connected, ScheduleKeys } from './support/setup.ts';
+} from '../../../src/api/schedule/plan.ts';
+import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../../../src/protocol/index.ts';
+import { CronTimes } from '../../../src/time/cron-times.ts';
+import { connected, ScheduleKeys } from '../../support/setup.ts';
 
 const at = (time: string): number => Date.parse(`2027-${time}Z`);
 const NOW = at('03-26T12:00');

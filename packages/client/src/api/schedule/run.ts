@@ -1,12 +1,12 @@
 /** Calls a scheduled function once, within its `maxHold`. */
-import { Deferred } from '../errors/deferred.ts';
-import { closedError, LockdError } from '../errors/errors.ts';
-import type { WarnOfSchedule } from '../errors/warnings.ts';
-import { publishRun, type RanMessage } from '../locks/diagnostics-channels.ts';
-import type { NameInfo } from '../protocol/index.ts';
-import { dateOf } from '../time/clock.ts';
-import type { ClientParts } from './acquiring.ts';
-import { HeldLock } from './held-lock.ts';
+import { Deferred } from '../../errors/deferred.ts';
+import { closedError, LockdError } from '../../errors/errors.ts';
+import type { WarnOfSchedule } from '../../errors/warnings.ts';
+import { publishRun, type RanMessage } from '../../locks/diagnostics-channels.ts';
+import type { NameInfo } from '../../protocol/index.ts';
+import { dateOf } from '../../time/clock.ts';
+import type { ClientParts } from '../acquiring.ts';
+import { HeldLock } from '../held-lock.ts';
 import type { ScheduleSettings } from './schedule-options.ts';
 
 /** The parts of the client that `schedule` uses. */

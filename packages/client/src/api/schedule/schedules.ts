@@ -1,8 +1,8 @@
-import { closedError } from '../errors/errors.ts';
-import { scheduleWarner } from '../errors/warnings.ts';
+import { closedError } from '../../errors/errors.ts';
+import { scheduleWarner } from '../../errors/warnings.ts';
+import type { Schedule, ScheduleParts } from './run.ts';
+import { checkLevel, ScheduleRunner } from './runner.ts';
 import { type ScheduledJob, settingsOf } from './schedule-options.ts';
-import type { Schedule, ScheduleParts } from './schedule-run.ts';
-import { checkLevel, ScheduleRunner } from './schedule-runner.ts';
 
 export type { ScheduledJob, ScheduleOptions, Tick } from './schedule-options.ts';
 

@@ -1,7 +1,7 @@
 /** Detects unknown options. Many come from other lock libraries, and would otherwise be ignored silently. */
-import { invalid } from '../errors/errors.ts';
-import { warnOnce } from '../errors/warnings.ts';
-import { durationMs } from '../protocol/index.ts';
+import { invalid } from '../../errors/errors.ts';
+import { warnOnce } from '../../errors/warnings.ts';
+import { durationMs } from '../../protocol/index.ts';
 import { shown } from './checks.ts';
 
 /** The type of a known option. Options of kind `any` are validated where they are used. */

@@ -13,8 +13,8 @@ import {
   ticksOf,
   unfinishedTick,
   type Welcome,
-} from '../protocol/index.ts';
-import type { CronTimes } from '../time/cron-times.ts';
+} from '../../protocol/index.ts';
+import type { CronTimes } from '../../time/cron-times.ts';
 
 export const MINUTE_MS = 60_000;
 export const DAY_MS = 86_400_000;

@@ -1,8 +1,8 @@
-import type { Transport } from '../connection/transport.ts';
-import type { TlsOptions } from '../connection/websocket-transport.ts';
-import type { Duration } from '../protocol/index.ts';
-import type { Clock } from '../time/clock.ts';
-import type { Random } from '../time/random.ts';
+import type { Transport } from '../../connection/transport.ts';
+import type { TlsOptions } from '../../connection/websocket-transport.ts';
+import type { Duration } from '../../protocol/index.ts';
+import type { Clock } from '../../time/clock.ts';
+import type { Random } from '../../time/random.ts';
 
 /** Options of `connect`. */
 export interface ConnectOptions {

@@ -1,9 +1,9 @@
 /** Options of a lock request, and their conversion to the wire form. */
-import { invalid } from '../errors/errors.ts';
-import { type AcquireOptions, type Duration, durationMs, LIMITS } from '../protocol/index.ts';
-import { MIN_LEASE_MS } from '../time/lease-clock.ts';
+import { invalid } from '../../errors/errors.ts';
+import { type AcquireOptions, type Duration, durationMs, LIMITS } from '../../protocol/index.ts';
+import { MIN_LEASE_MS } from '../../time/lease-clock.ts';
+import type { HeldLock } from '../held-lock.ts';
 import { checkDuration, checkMetadata } from './checks.ts';
-import type { HeldLock } from './held-lock.ts';
 
 /** Options of `acquire`, `withLock` and the other calls that take a lock. */
 export interface AcquireLockOptions {

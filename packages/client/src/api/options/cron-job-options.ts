@@ -1,6 +1,6 @@
-import { warnOnce } from '../errors/warnings.ts';
-import type { Duration } from '../protocol/index.ts';
-import type { AcquireLockOptions } from './options.ts';
+import { warnOnce } from '../../errors/warnings.ts';
+import type { Duration } from '../../protocol/index.ts';
+import type { AcquireLockOptions } from './lock-options.ts';
 
 /** Options of `cronJob`. */
 export interface CronJobOptions extends AcquireLockOptions {

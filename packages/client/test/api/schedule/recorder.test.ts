@@ -2,10 +2,10 @@
 import type { ConnectOptions, ScheduleOptions, Tick } from '@lockd/client';
 import { type ErrorCode, HOLD_METADATA, noteKey, notesOf, tickKey, ticksOf } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
-import { finalError } from '../src/errors/errors.ts';
-import { ScriptedCluster } from './support/scripted-cluster.ts';
-import { connecting, outcome, soon } from './support/setup.ts';
-import { World } from './support/world.ts';
+import { finalError } from '../../../src/errors/errors.ts';
+import { ScriptedCluster } from '../../support/scripted-cluster.ts';
+import { connecting, outcome, soon } from '../../support/setup.ts';
+import { World } from '../../support/world.ts';
 
 const OFTEN = '*/2 * * * * *';
 /** The clock starts at 22:13:20, so the first tick of this pattern is due after a second. */

@@ -1,13 +1,12 @@
-import type { ClientCore } from '../core/client-core.ts';
-import { markExpected, rejection, settledAs } from '../errors/deferred.ts';
-import { finalError, LockdError } from '../errors/errors.ts';
-import { warnOfError } from '../errors/warnings.ts';
-import { type ErrorCode, HOLD_METADATA, LIMITS, type NameInfo, tickKey, unfinishedTick } from '../protocol/index.ts';
-import { dateOf } from '../time/clock.ts';
-import { Alarm } from '../time/deadline-heap.ts';
-import type { HeldLock } from './held-lock.ts';
-import { LOCK } from './results.ts';
-import type { ScheduledJob } from './schedule-options.ts';
+import type { ClientCore } from '../../core/client-core.ts';
+import { markExpected, rejection, settledAs } from '../../errors/deferred.ts';
+import { finalError, LockdError } from '../../errors/errors.ts';
+import { warnOfError } from '../../errors/warnings.ts';
+import { type ErrorCode, HOLD_METADATA, LIMITS, type NameInfo, tickKey, unfinishedTick } from '../../protocol/index.ts';
+import { dateOf } from '../../time/clock.ts';
+import { Alarm } from '../../time/deadline-heap.ts';
+import type { HeldLock } from '../held-lock.ts';
+import { LOCK } from '../results.ts';
 import {
   decide,
   gapOf,
@@ -19,9 +18,10 @@ import {
   type Rival,
   rivalOf,
   type Situation,
-} from './schedule-plan.ts';
-import type { Schedule } from './schedule-run.ts';
-import { iso, Turn } from './schedule-turn.ts';
+} from './plan.ts';
+import { iso, Turn } from './recorder.ts';
+import type { Schedule } from './run.ts';
+import type { ScheduledJob } from './schedule-options.ts';
 
 const MIN_RETRY_MS = 500;
 const MAX_RETRY_MS = 15_000;
