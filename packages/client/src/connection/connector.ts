@@ -294,7 +294,7 @@ export class Connector implements LinkOwner {
     if (!this.#failureDetector.takeProbe(now.monotonicMs)) return;
     this.#resolver?.refresh(now.monotonicMs);
     if (this.#dials.length >= MAX_DIALS) return;
-    const endpoint = this.#failureDetector.isOwnTurn
+    const endpoint = this.#failureDetector.isRedialDue
       ? link.endpoint
       : this.#routing.next(now.monotonicMs, this.#busy());
     if (endpoint === undefined) return;

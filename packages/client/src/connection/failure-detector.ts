@@ -20,7 +20,7 @@ const LEADERLESS_MS = 1500;
  * While the connected node knows no leader, every third probe dials the same address again. Behind a load balancer,
  * that may reach another node.
  */
-const OWN_TURN = 3;
+const PROBES_PER_REDIAL = 3;
 /** The upper bound of the exponential backoff between two probes. */
 const PROBE_MAX_MS = 4000;
 
@@ -113,7 +113,7 @@ export class FailureDetector {
    * Whether the current search for a leader should dial the connected address again, which behind a load balancer may
    * reach another node.
    */
-  get isOwnTurn(): boolean {
-    return this.#leaderlessSinceMs !== undefined && this.#probeCount % OWN_TURN === 0;
+  get isRedialDue(): boolean {
+    return this.#leaderlessSinceMs !== undefined && this.#probeCount % PROBES_PER_REDIAL === 0;
   }
 }

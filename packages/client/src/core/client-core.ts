@@ -62,7 +62,7 @@ export interface CoreParts {
 }
 
 /**
- * The core of a client. It sends all requests of an event-loop turn in one frame, and dispatches the responses.
+ * The core of a client. It sends all requests of an event loop iteration in one frame, and dispatches the responses.
  * `CallPipeline` manages calls, `Connector` connections, `SessionManager` sessions, and `TimerQueue` deadlines.
  */
 export class ClientCore implements RequestHost {

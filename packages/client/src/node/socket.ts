@@ -61,14 +61,14 @@ export function openSocket(
   const streams: Socket[] = [];
   let isUnreferenced = false;
   let isClosing = false;
-  let firstTurn: number | undefined;
+  let firstDial: number | undefined;
   let cancelHedge: (() => void) | undefined;
 
   /** Returns the index of the host's IP address to dial first, and schedules a parallel dial to the next address. */
-  function takeTurn(hedges: number, count: number): number {
-    firstTurn ??= dialCounts.get(endpoint) ?? 0;
+  function chooseAddress(hedges: number, count: number): number {
+    firstDial ??= dialCounts.get(endpoint) ?? 0;
     if (dialCounts.size >= MAX_REMEMBERED) dialCounts.clear();
-    dialCounts.set(endpoint, firstTurn + hedges + 1);
+    dialCounts.set(endpoint, firstDial + hedges + 1);
     if (hedges < Math.min(count - 1, MAX_HEDGES))
       cancelHedge = realClock.after(
         HEDGE_MS,
@@ -77,7 +77,7 @@ export function openSocket(
         },
         false,
       );
-    return firstTurn + hedges;
+    return firstDial + hedges;
   }
 
   function finishRequest(request: ClientRequest): void {
@@ -89,7 +89,7 @@ export function openSocket(
   }
 
   function dial(hedges: number): void {
-    const lookup = rotatedLookUp((count) => takeTurn(hedges, count));
+    const lookup = rotatedLookUp((count) => chooseAddress(hedges, count));
     const options: Options = {
       ...(isSteady ? STEADY : OPTIONS),
       lookup,

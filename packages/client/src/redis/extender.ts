@@ -53,7 +53,7 @@ export class Extender {
    * one lock take effect in call order.
    */
   extend(keys: RedisKeys, grant: Grant, durationMs: number): Promise<boolean> {
-    return this.#inTurn(grant, async () => {
+    return this.#inOrder(grant, async () => {
       if (!(await this.#extendBoth(keys, grant, durationMs, this.timeoutOf(grant, durationMs)))) return false;
       // The new lease counts from when the extend began. If an outage has used up half of it, extend once more.
       if (grant.restMs > grant.lengthMs / 2) return true;
@@ -63,10 +63,10 @@ export class Extender {
 
   /** Restarts the lease of a newly granted lock, before the caller of the acquire receives it. */
   restart(keys: RedisKeys, grant: Grant, durationMs: number): Promise<boolean> {
-    return this.#inTurn(grant, () => this.#extendBoth(keys, grant, durationMs, this.#port.requestTimeoutMs));
+    return this.#inOrder(grant, () => this.#extendBoth(keys, grant, durationMs, this.#port.requestTimeoutMs));
   }
 
-  async #inTurn(grant: Grant, extend: () => Promise<boolean>): Promise<boolean> {
+  async #inOrder(grant: Grant, extend: () => Promise<boolean>): Promise<boolean> {
     const result = grant.extending?.then(extend, extend) ?? extend();
     grant.extending = result;
     try {

@@ -31,7 +31,7 @@ export class NameQueues {
       return Promise.reject(
         overloadedError(`${this.#waitingCount} Redis commands wait for earlier ones: raise \`maxPending\``),
       );
-    const result = earlier === undefined ? command() : this.#waitForTurn(earlier, timeoutMs).then(command);
+    const result = earlier === undefined ? command() : this.#waitForEarlier(earlier, timeoutMs).then(command);
     this.#setTail(names, result, earlier);
     return result;
   }
@@ -45,7 +45,7 @@ export class NameQueues {
     return Promise.all(names.flatMap((name) => this.#tails.get(name) ?? []));
   }
 
-  async #waitForTurn(earlier: Promise<unknown>, timeoutMs: number): Promise<void> {
+  async #waitForEarlier(earlier: Promise<unknown>, timeoutMs: number): Promise<void> {
     this.#waitingCount++;
     try {
       await this.#port.within(timeoutMs, earlier, () =>

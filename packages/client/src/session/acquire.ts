@@ -18,7 +18,7 @@ export abstract class Acquire extends Operation {
 
   /**
    * Called when the lock is granted. `isImmediate` means that the grant is the direct response to an acquire that was
-   * sent only once. `isLeadersPush` means that the leader itself sent it when a waiter's turn came.
+   * sent only once. `isLeadersPush` means that the leader itself sent it to a waiter.
    */
   abstract granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void;
   /** Called when the request has been queued. */

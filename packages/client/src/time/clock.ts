@@ -7,7 +7,7 @@ export interface Instant {
   readonly wallMs: number;
 }
 
-/** The SDK's source of time and event-loop turns. Tests and the simulator replace it. */
+/** The SDK's source of time and event loop iterations. Tests and the simulator replace it. */
 export interface Clock {
   now(): Instant;
   /**
@@ -15,7 +15,7 @@ export interface Clock {
    * `keepsAlive`, the timer keeps the process alive.
    */
   after(delayMs: number, callback: () => void, keepsAlive: boolean): () => void;
-  /** Calls `callback` at the end of the current event loop turn, after socket reads and microtasks have run. */
+  /** Calls `callback` at the end of the current event loop iteration, after socket reads and microtasks have run. */
   endOfTurn(callback: () => void): void;
   /**
    * Needed only for a virtual clock that a test advances, like that of `lockd/testing`. Calls `callback` once if the

@@ -167,7 +167,7 @@ export class TimerQueue {
     return this.#clock.after(delayMs, () => this.#clock.endOfTurn(callback), keepsAlive);
   }
 
-  /** Resolves at the end of the current event loop turn. */
+  /** Resolves at the end of the current event loop iteration. */
   endOfTurn(): Promise<void> {
     return new Promise((resolve) => this.#clock.endOfTurn(resolve));
   }

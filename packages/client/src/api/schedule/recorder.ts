@@ -30,8 +30,8 @@ import { type RunResult, runFunction, type Schedule } from './run.ts';
 /** How often a run that does not end renews the `exists` note, which lasts a week. */
 const RENEW_MS = 6 * DAY_MS;
 
-/** One hold of a schedule's lock, during which an instance carries out a decision and writes its records. */
-export class Turn {
+/** Carries out a decision and writes its records, during one hold of a schedule's lock. */
+export class Recorder {
   readonly situation: Situation;
   /** What `onError` must get once the lock is released. */
   failure: { readonly error: unknown; readonly tick: number; readonly what: string } | undefined;
@@ -43,7 +43,7 @@ export class Turn {
   readonly #ended = new AbortController();
   #note: ExistsNote;
 
-  /** `existsKey` is that of the previous turn. It is needed if ticks of 0.4 have pushed the note out of `info`. */
+  /** `existsKey` is that of the previous hold. It is needed if ticks of 0.4 have pushed the note out of `info`. */
   constructor(schedule: Schedule, lock: HeldLock, info: NameInfo, situation: Situation, existsKey: string | undefined) {
     this.#schedule = schedule;
     this.#lock = lock;

@@ -19,7 +19,7 @@ import {
   rivalOf,
   type Situation,
 } from './plan.ts';
-import { iso, Turn } from './recorder.ts';
+import { iso, Recorder } from './recorder.ts';
 import type { Schedule } from './run.ts';
 import type { ScheduledJob } from './schedule-options.ts';
 
@@ -140,26 +140,26 @@ export class ScheduleRunner implements ScheduledJob {
     });
   }
 
-  /** Takes a turn for whatever is due, unless `tick` has finished. Resolves with false if `tick` needs another turn. */
+  /** Does whatever is due, unless `tick` has finished. Resolves with false if `tick` needs another hold of the lock. */
   async #contend(tick: number, mustWait?: true): Promise<boolean> {
-    const isSettled = await this.#takeTurn(tick, mustWait, async (turn) => {
-      const { situation } = turn;
+    const isSettled = await this.#underLock(tick, mustWait, async (recorder) => {
+      const { situation } = recorder;
       const decision = decide(situation);
       this.#recordedIn = this.#clusterId;
       if (decision === undefined) {
-        if (!isNoteCurrent(situation)) turn.announce();
+        if (!isNoteCurrent(situation)) recorder.announce();
         return true;
       }
-      // Announcing takes a turn of its own, because a node of 0.4 reserves room for a turn's first four records. It is
+      // Announcing takes a hold of its own, because a node of 0.4 reserves room for a hold's first four records. It is
       // tried once, so that a refused note does not hold up the tick.
       const needsNotes = ownNote(situation) === undefined || gapOf(situation) !== undefined;
       if (needsNotes && this.#announcedFor !== tick) {
         this.#announcedFor = tick;
-        turn.announce();
+        recorder.announce();
         return false;
       }
       this.#announcedFor = undefined;
-      return (await turn.carryOut(decision)) && decision.scheduledAt === tick;
+      return (await recorder.carryOut(decision)) && decision.scheduledAt === tick;
     });
     return isSettled ?? true;
   }
@@ -172,8 +172,8 @@ export class ScheduleRunner implements ScheduledJob {
     if (unfinished !== undefined) await this.#resume(unfinished.scheduledAt);
     const staysForgotten = situation.isForgotten && clusterId === this.#recordedIn;
     if (!staysForgotten && !isNoteCurrent(situation))
-      await this.#takeTurn('notes', undefined, async (turn) => {
-        if (!isNoteCurrent(turn.situation)) turn.announce();
+      await this.#underLock('notes', undefined, async (recorder) => {
+        if (!isNoteCurrent(recorder.situation)) recorder.announce();
       });
     this.#recordedIn = clusterId;
   }
@@ -184,13 +184,13 @@ export class ScheduleRunner implements ScheduledJob {
 
   async #runNow(): Promise<unknown> {
     for (let resumed: number | undefined; ; ) {
-      const result = await this.#takeTurn('runNow', true, async (turn) => {
-        const { ticks, times, nowMs } = turn.situation;
+      const result = await this.#underLock('runNow', true, async (recorder) => {
+        const { ticks, times, nowMs } = recorder.situation;
         const latest = times.latest(nowMs);
         const first = unfinishedTick(ticks, nowMs)?.scheduledAt ?? latest;
         if (first !== latest && first !== resumed) return first;
-        if (gapOf(turn.situation) !== undefined) turn.announce();
-        return turn.runNow(latest);
+        if (gapOf(recorder.situation) !== undefined) recorder.announce();
+        return recorder.runNow(latest);
       });
       if (typeof result !== 'number') {
         if (result?.outcome === 'succeeded') return result.value;
@@ -205,10 +205,10 @@ export class ScheduleRunner implements ScheduledJob {
    * Acquires the lock, reads the records, and calls `action`. If `purpose` is a tick, resolves with undefined instead as
    * soon as that tick has finished. Rejects after `stop()`.
    */
-  async #takeTurn<Value>(
+  async #underLock<Value>(
     purpose: number | 'runNow' | 'notes',
     mustWait: true | undefined,
-    action: (turn: Turn) => Promise<Value>,
+    action: (recorder: Recorder) => Promise<Value>,
   ): Promise<Value | undefined> {
     const { core, acquiring, sections, inspect, name, maxHoldMs } = this.#schedule;
     const { signal } = this.#stopping;
@@ -228,7 +228,7 @@ export class ScheduleRunner implements ScheduledJob {
     const lock = await acquiring.acquire('schedule', LOCK, name, { wait, signal, metadata }, job, { onWaiting });
     if (lock === undefined) return undefined;
     this.#locks.add(lock);
-    let turn: Turn | undefined;
+    let recorder: Recorder | undefined;
     try {
       return await sections.within(lock, async () => {
         checkLevel(core);
@@ -238,15 +238,15 @@ export class ScheduleRunner implements ScheduledJob {
           ...this.#observe(info),
           queuedAt: queued?.session === lock.session ? queued.at : undefined,
         };
-        turn = new Turn(this.#schedule, lock, info, situation, this.#existsKey);
-        return action(turn);
+        recorder = new Recorder(this.#schedule, lock, info, situation, this.#existsKey);
+        return action(recorder);
       });
     } finally {
       this.#locks.delete(lock);
-      this.#existsKey = turn?.existsKey ?? this.#existsKey;
-      turn?.end();
+      this.#existsKey = recorder?.existsKey ?? this.#existsKey;
+      recorder?.end();
       // Report a failure only after it is recorded and the lock is released, because `onError` may exit the process.
-      if (turn?.failure !== undefined) this.#report(turn.failure);
+      if (recorder?.failure !== undefined) this.#report(recorder.failure);
     }
   }
 
@@ -268,7 +268,7 @@ export class ScheduleRunner implements ScheduledJob {
     return situation;
   }
 
-  #report({ error, tick, what }: NonNullable<Turn['failure']>): void {
+  #report({ error, tick, what }: NonNullable<Recorder['failure']>): void {
     const { name, onError } = this.#schedule;
     const subject = `the tick ${iso(tick)} of the schedule ${JSON.stringify(name)}`;
     if (onError === undefined) return warnOfError(`${subject} ${what} (set \`onError\` to handle this)`, error);

@@ -1,4 +1,4 @@
-/** A schedule's turns, with faults between their steps. */
+/** The holds of a schedule's lock, with faults between their steps. */
 import type { ConnectOptions, ScheduleOptions, Tick } from '@lockd/client';
 import { type ErrorCode, HOLD_METADATA, noteKey, notesOf, tickKey, ticksOf } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
@@ -58,7 +58,7 @@ async function setUp(options?: Partial<ConnectOptions>) {
   };
 }
 
-describe('a turn', () => {
+describe('a hold', () => {
   test('costs one acquire and one read for each tick, and names its purpose and limit', async () => {
     const { world, cluster, schedule, sleep, info } = await setUp();
     schedule(OFTEN, () => sleep(500), { maxHold: '1s' });
