@@ -4,6 +4,7 @@ import { encodeCommand } from '../lock-table/commands/command.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
+import { EarliestTimer } from '../support/earliest-timer.ts';
 import { type Proposer, proposeEncoded } from '../support/proposer.ts';
 import type { LeaseManager } from './lease-manager.ts';
 
@@ -21,16 +22,13 @@ export interface LeaseDriverDependencies {
 /** Delay before expiries are retried, if Raft refused them or this node has not applied all committed entries. */
 const RETRY_MS = 50;
 
-/** Node.js turns timer delays above 2^31 - 1 ms into 1 ms, and a `once` completion record may last up to a year. */
-const LONGEST_TIMER_MS = 24 * 3600 * 1000;
-
 /**
  * Passes the time and the leadership status to the lease manager. Proposes the expiries that it returns, at once and
  * only to this node's own Raft. Expiries must never be queued or forwarded to another leader.
  */
 export class LeaseDriver {
   readonly #dependencies: LeaseDriverDependencies;
-  #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
+  readonly #timer: EarliestTimer;
   readonly #delayedMs: Counter;
   #notBeforeMs = 0;
   /** When the deadline timer fired. Undefined once `proposeExpiries` has handled that firing. */
@@ -39,7 +37,13 @@ export class LeaseDriver {
 
   constructor(dependencies: LeaseDriverDependencies) {
     this.#dependencies = dependencies;
-    const { metrics } = dependencies;
+    const { clock, metrics, turns } = dependencies;
+    // Node.js runs timers before it reads sockets. The timer therefore only wakes the main loop, which runs after the
+    // reads. A renewal that arrived in time then counts, however long this process was paused.
+    this.#timer = new EarliestTimer(clock, () => {
+      this.#firedAtMs = clock.nowMs();
+      turns.wake();
+    });
     metrics.collectedCounter(
       'lockd_lease_extension_seconds_total',
       'Total time by which this leader delayed lease expiry to read pending messages.',
@@ -65,26 +69,12 @@ export class LeaseDriver {
 
   /** Sets the timer for the next deadline. Call this at the end of each turn. */
   arm(): void {
-    const { leases, clock, turns } = this.#dependencies;
-    const nextMs = leases.nextDeadlineMs();
-    if (nextMs === undefined) return;
-    const earliestMs = Math.max(nextMs, this.#notBeforeMs);
-    if (this.#timer !== undefined && this.#timer.dueMs <= earliestMs) return;
-    const dueMs = Math.min(earliestMs, clock.nowMs() + LONGEST_TIMER_MS);
-    this.#timer?.cancel();
-    // Node.js runs timers before it reads sockets. The timer therefore only wakes the main loop, which runs after the
-    // reads. A renewal that arrived in time then counts, however long this process was paused.
-    const cancel = clock.after(Math.max(0, dueMs - clock.nowMs()), () => {
-      this.#timer = undefined;
-      this.#firedAtMs = clock.nowMs();
-      turns.wake();
-    });
-    this.#timer = { dueMs, cancel };
+    const nextMs = this.#dependencies.leases.nextDeadlineMs();
+    if (nextMs !== undefined) this.#timer.set(Math.max(nextMs, this.#notBeforeMs));
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#timer.stop();
     this.#dependencies.leases.lostLeadership();
   }
 
