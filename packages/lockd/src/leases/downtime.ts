@@ -13,6 +13,7 @@ import type { Deadline, Proposal } from './lease-types.ts';
 import {
   decodeRecord,
   encodeRecord,
+  isAtHome,
   isOtherHost,
   isWithin,
   type Machine,
@@ -181,8 +182,8 @@ export class Downtime {
     this.#earlier = undefined;
     const record = decodeRecord(machine.readRecord() ?? '');
     const previous = this.#previousTerm;
-    if (record?.home !== machine.home() || previous === undefined || !record.terms.includes(previous)) return;
-    if (isOtherHost(record.at, this.#read())) return;
+    if (record === undefined || previous === undefined || !record.terms.includes(previous)) return;
+    if (!isAtHome(record, machine) || isOtherHost(record.at, this.#read())) return;
     this.#earlier = record;
     // Make the serving record (see serving-record.ts) valid for both the previous and the new term. If this process is
     // killed before it serves, the log may end in either term.

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 
 /** Access to the machine's clocks and to the serving record's file, which all outlast a process. */
 export interface Machine {
-  /** Identifies the host and this copy of the data directory. */
+  /** Returns the host name, a space, and the identity of this copy of the data directory. */
   home(): string;
   /** Identifies the current boot. Empty if the system has no such ID. */
   readonly bootId: string;
@@ -105,6 +105,21 @@ export function momentAfter(earlier: Moment, reading: Reading): Moment {
 export function isWithin(earlier: Reading, reading: Reading, lengthMs: number): boolean {
   const elapsed = [reading.wallMs - earlier.wallMs, reading.uptimeMs - earlier.uptimeMs];
   return elapsed.every((elapsedMs) => elapsedMs >= 0 && elapsedMs < lengthMs);
+}
+
+/** Returns the host name in a {@link Machine.home}. */
+export function hostNameIn(home: string): string {
+  return home.slice(0, Math.max(0, home.indexOf(' ')));
+}
+
+/**
+ * Whether the record was written on this machine, for this copy of the data directory. Within one boot the host name
+ * does not count, because each container has its own.
+ */
+export function isAtHome({ home, at }: ServingRecord, machine: Machine): boolean {
+  if (machine.bootId === '' || machine.bootId !== at.bootId) return home === machine.home();
+  const directoryIn = (text: string): string => text.slice(hostNameIn(text).length);
+  return directoryIn(home) === directoryIn(machine.home());
 }
 
 /**

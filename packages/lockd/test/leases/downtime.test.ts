@@ -287,6 +287,20 @@ describe('downtime between scripts on one machine', () => {
     },
   );
 
+  test.each([
+    ['within one boot', true, 'second directory', false, true],
+    ['with a copy of the directory', true, 'second copy', false, false],
+    ['after a reboot', true, 'second directory', true, false],
+    ['without a boot ID', false, 'second directory', false, false],
+  ])('downtime counts under another host name only within one boot (%s)', async (_, isLinux, home, reboots, counts) => {
+    const machine = Object.assign(new SimulatedMachine(1, isLinux), { home: 'first directory' });
+    await run(machine, (locks) => locks.keyed.acquire('job', { lease: '10s' }));
+    if (reboots) await machine.reboot(HOUR_MS, true);
+    machine.home = home;
+    await machine.pass(HOUR_MS);
+    expect(await run(machine, isFree)).toBe(counts);
+  });
+
   test('after a reboot, a single node counts only the time since boot toward the expiry of a session', async () => {
     const machine = await afterKill();
     await machine.reboot(HOUR_MS, true);
