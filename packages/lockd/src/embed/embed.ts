@@ -8,6 +8,7 @@ import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger, warn } from '../support/log.ts';
 import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './app-thread/cluster-api.ts';
+import { unwritableRemedy } from './app-thread/directory.ts';
 import { warnOfDuplicateSchedules } from './app-thread/duplicate-schedules.ts';
 import { refuseOrchestrator } from './app-thread/one-machine/local-checks.ts';
 import { directoryOfPort } from './app-thread/one-machine/port-record.ts';
@@ -110,7 +111,7 @@ async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<
   } catch (error) {
     const remedy =
       dataDir === given.dataDir
-        ? 'set `dataDir` to a writable directory'
+        ? unwritableRemedy(dataDir, error)
         : `other processes use this directory for port ${given.port}, and another \`dataDir\` would not share their locks. Make it writable for this process, or choose another \`port\``;
     const message = `cannot write to ${dataDir} (${(error as Error).message}): ${remedy}`;
     throw new NodeStartError('data-directory', message, error);

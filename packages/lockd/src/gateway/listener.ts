@@ -153,6 +153,11 @@ export class Listener {
     return address !== undefined && isLoopback(address) && !isLoopback(this.#host) ? address : undefined;
   }
 
+  /** Serves a connection that arrived on another socket, within the limits of this port. */
+  accept(stream: Socket): void {
+    this.#server.emit('connection', stream);
+  }
+
   /** Uses a new certificate for connections from now on. Only for a listener with TLS. */
   renew(pem: Pem): void {
     (this.#server as TlsServer).setSecureContext(pem);
@@ -290,17 +295,14 @@ interface StreamBounds {
 }
 
 /**
- * Tracks the TCP connections of a listener. Connections beyond the limit are called overflow connections, and may only
+ * Tracks the connections of a listener. Connections beyond the limit are called overflow connections, and may only
  * send queries.
  */
 class Streams {
   readonly #bounds: StreamBounds;
   readonly #ordinary = new Set<Socket>();
-  /**
-   * Overflow connections, the oldest first. The key is the remote address, because a TLS socket and the TCP socket
-   * under it have the same one.
-   */
-  readonly #overflow = new Map<string, Socket>();
+  /** Overflow connections by {@link keyOf}, the oldest first. */
+  readonly #overflow = new Map<string | Socket, Socket>();
 
   constructor(bounds: StreamBounds) {
     this.#bounds = bounds;
@@ -315,7 +317,7 @@ class Streams {
       return;
     }
     onTurnedAway();
-    const from = addressOf(stream);
+    const from = keyOf(stream);
     const [oldest] = this.#overflow;
     if (oldest !== undefined && this.#overflow.size >= maxOverflow) {
       this.#overflow.delete(oldest[0]);
@@ -328,7 +330,7 @@ class Streams {
   }
 
   isOverflow(stream: Socket): boolean {
-    return this.#overflow.size > 0 && this.#overflow.has(addressOf(stream));
+    return this.#overflow.size > 0 && this.#overflow.has(keyOf(stream));
   }
 
   /** Ends all connections at once. */
@@ -337,8 +339,9 @@ class Streams {
   }
 }
 
-function addressOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`;
+/** Returns the remote address, which a TLS socket shares with the TCP socket under it. A Unix socket has none. */
+function keyOf(stream: Socket): string | Socket {
+  return stream.remoteAddress === undefined ? stream : `${stream.remoteAddress} ${stream.remotePort}`;
 }
 
 /** Returns the file descriptor of the connection, or -1 on systems without one. */

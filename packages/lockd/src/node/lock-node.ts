@@ -23,6 +23,7 @@ import {
   publicFiles,
 } from '../storage/data-directory.ts';
 import { ownerOf } from '../storage/directory-owner.ts';
+import { type DirectorySocket, listenInDirectory } from '../storage/directory-socket.ts';
 import { localMachine } from '../storage/local-machine.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, realClock } from '../support/clock.ts';
@@ -37,7 +38,7 @@ import { tableBudgetBytes } from './table-budget.ts';
 export interface NodeMode {
   /**
    * Makes this a permanent single-node cluster. The node has no peer port, dials no peers, and bootstraps with this
-   * cluster ID.
+   * cluster ID. It also listens on a socket in its data directory.
    */
   readonly singleNode?: { readonly clusterId: string } | undefined;
 }
@@ -66,6 +67,7 @@ export class LockNode {
   readonly #peerListener: Listener | undefined;
   readonly #addresses: { readonly client: string; readonly peer: string };
   readonly #stopRenewing: () => void;
+  #socket: DirectorySocket | undefined;
   #stopping: Promise<void> | undefined;
 
   private constructor(
@@ -168,12 +170,30 @@ export class LockNode {
         for (const stop of renewals) stop?.();
       });
       service.start(node.#addresses);
+      if (singleNode !== undefined) await node.#listenInDirectory();
       return node;
     } catch (error) {
       await client?.close();
       await service.stop('startup failed');
       throw error;
     }
+  }
+
+  async #listenInDirectory(): Promise<void> {
+    const { dataDir } = this.#configuration;
+    try {
+      this.#socket = await listenInDirectory(dataDir, (stream) => this.#clientListener.accept(stream));
+    } catch (error) {
+      this.#log.warn('cannot create a socket in the data directory, so other containers cannot reach this node', {
+        dataDir,
+        reason: (error as Error).message,
+      });
+    }
+  }
+
+  /** Identifies this node's socket in the data directory, if it has one. */
+  get socketId(): string | undefined {
+    return this.#socket?.id;
   }
 
   /** Address at which clients reach this node. */
@@ -218,6 +238,7 @@ export class LockNode {
     this.#stopRenewing();
     try {
       if (this.isServing) await this.trimLog(TRIM_AT_STOP_MS);
+      this.#socket?.close();
       await this.#service.stop(reason);
     } finally {
       await Promise.all([this.#clientListener.close(), this.#peerListener?.close()]);

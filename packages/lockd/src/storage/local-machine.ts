@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, readFileSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { hostname, uptime } from 'node:os';
 import { join } from 'node:path';
-import type { Machine } from '../leases/serving-record.ts';
+import { decodeRecord, hostNameIn, type Machine } from '../leases/serving-record.ts';
 import { logDirectory } from './data-directory.ts';
 
 const RECORD_FILE = 'serving';
@@ -45,6 +45,12 @@ export function localMachine(dataDir: string, clusterId: string): Machine {
       }
     },
   };
+}
+
+/** Returns the host name of the last node that has served from `dataDir`. In Docker, that is its container's ID. */
+export function lastHostName(dataDir: string): string | undefined {
+  const record = decodeRecord(readText(join(dataDir, RECORD_FILE)) ?? '');
+  return record && hostNameIn(record.home);
 }
 
 function readFineUptimeMs(): number | undefined {

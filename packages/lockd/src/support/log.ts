@@ -45,8 +45,8 @@ export function auditLoggerOf(log: Logger): Logger {
 }
 
 /** Emits a process warning, for mistakes that the application should see even without a logger. */
-export function warn(message: string): void {
-  process.emitWarning(printable(message), { type: 'LockdWarning' });
+export function warn(message: string, code?: string): void {
+  process.emitWarning(printable(message), { type: 'LockdWarning', ...(code !== undefined && { code }) });
 }
 
 /**

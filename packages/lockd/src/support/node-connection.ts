@@ -1,3 +1,4 @@
+import type { Agent } from 'node:http';
 import {
   type AdminAnswer,
   addressFailure,
@@ -22,6 +23,8 @@ export interface Access {
   /** The expected cluster ID. Nodes of another cluster refuse the connection. Undefined accepts any cluster. */
   readonly clusterId?: string | undefined;
   readonly headers?: HttpHeaders | undefined;
+  /** Opens the connection, if that may take another route than TCP. */
+  readonly agent?: Agent | undefined;
   /** PEM contents, from files or from a secret. Without `ca`, the default CAs of Node.js are trusted. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
@@ -111,9 +114,9 @@ export function reasonOf(error: unknown): string {
   return `${code === undefined ? '' : `${code}: `}${(error as Error).message}`;
 }
 
-function dialNode(url: string, { tls, headers = {} }: Access): WebSocket {
+function dialNode(url: string, { tls, agent, headers = {} }: Access): WebSocket {
   try {
-    const socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, ...tls });
+    const socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, agent, ...tls });
     return socket.on('unexpected-response', (_request, { statusCode = 0, headers: { location } }) =>
       socket.emit('error', new Error(upgradeProblem(statusCode, location))),
     );

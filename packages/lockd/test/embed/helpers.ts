@@ -1,4 +1,4 @@
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import fs, { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,6 +28,19 @@ export function replaceBuiltin<Module extends object>(module: Module, name: keyo
   const original = module[name];
   onTestFinished(() => set(original));
   set(replacement);
+}
+
+/** Puts this test in a container with this mount table, or with an unreadable one. With undefined, it is in none. */
+export function stubContainer(mountTable: string | Error | undefined): void {
+  const { existsSync, readFileSync } = fs;
+  vi.stubEnv('container', mountTable === undefined ? '' : 'docker');
+  for (const name of ['KUBERNETES_SERVICE_HOST', 'ECS_CONTAINER_METADATA_URI_V4']) vi.stubEnv(name, '');
+  replaceBuiltin(fs, 'existsSync', (path: string) => !/\.(docker|container)env$/.test(path) && existsSync(path));
+  replaceBuiltin(fs, 'readFileSync', (path: string, encoding: BufferEncoding) => {
+    if (path !== '/proc/self/mountinfo') return readFileSync(path, encoding);
+    if (mountTable instanceof Error) throw mountTable;
+    return mountTable;
+  });
 }
 
 /** Resolves to whether `work` has ended once all pending promise callbacks have run. */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { get } from 'node:https';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -32,7 +33,8 @@ async function checkTakeover() {
   const host = spawn(command, args, { env: { ...process.env, IS_HOST: '1' }, stdio: ['ignore', 'pipe', 'inherit'] });
   try {
     await once(host.stdout, 'data');
-    const locks = await embed(options);
+    // With another port, only the socket in the directory reaches the host, as from another container.
+    const locks = await embed({ ...options, port: process.platform === 'linux' ? port + 10 : port });
     const held = await locks.acquire('held');
     assert.equal((await locks.cluster.status()).isHost, false);
     host.kill('SIGKILL');
@@ -40,6 +42,7 @@ async function checkTakeover() {
     assert.ok((await locks.withLock('other', (lock) => lock.token)) > held.token);
     assert.ok(held.held && (await locks.cluster.status()).isHost);
     await locks.close();
+    assert.ok(!existsSync(`${options.dataDir}/socket`));
   } finally {
     host.kill('SIGKILL');
   }

@@ -9,7 +9,7 @@ import { lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {
   refuseOrchestrator,
-  warnOfContainer,
+  replicaWarnings,
   warnOfOtherApplication,
 } from '../../src/embed/app-thread/one-machine/local-checks.ts';
 import { parseOptions } from '../../src/embed/app-thread/options.ts';
@@ -291,6 +291,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
 
   test('if the directory is locked and nothing listens, the reason names another container, and stopping it helps', async () => {
     const host = await startWorker();
+    rmSync(join(options.dataDir, 'socket'), { force: true });
     // Like the loopback of another container, another port hides the host.
     const client = await embed({ port: options.port + 1 });
     const { reason } = await client.cluster.status();
@@ -334,8 +335,9 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
       `For replicas, ${remedy}`,
     );
     refuseOrchestrator(parseOptions(options).settings);
-    warnOfContainer();
-    expect(warnings).toEqual([expect.stringContaining(`For replicas, ${remedy}`)]);
+    expect(replicaWarnings(options.dataDir, undefined).map(({ message }) => message)).toEqual([
+      expect.stringContaining(`For replicas, ${remedy}`),
+    ]);
   });
 
   test.each([
@@ -353,8 +355,9 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
       vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
       vi.stubEnv(variable, 'set');
       refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings);
-      warnOfContainer();
-      expect(warnings).toEqual([expect.stringContaining(`runs on ${platform}, and with peers: 'this-machine'`)]);
+      expect(replicaWarnings(options.dataDir, undefined).map(({ message }) => message)).toEqual([
+        expect.stringContaining(`runs on ${platform}, and with peers: 'this-machine'`),
+      ]);
     },
   );
 

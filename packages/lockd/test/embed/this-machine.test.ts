@@ -16,10 +16,11 @@ import { logDirectory } from '../../src/storage/data-directory.ts';
 import { NodeStartError } from '../../src/storage/node-error.ts';
 import { NodeConnection } from '../../src/support/node-connection.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { including, processWarnings, replaceBuiltin, temporaryDirectory } from './helpers.ts';
+import { including, processWarnings, replaceBuiltin, stubContainer, temporaryDirectory } from './helpers.ts';
 
 /** A real data directory and port, with a fake node. */
 async function machine() {
+  stubContainer(undefined);
   const port = await neighbouringPorts(1);
   const dataDir = temporaryDirectory();
   const clock = new FakeClock();
@@ -268,6 +269,17 @@ describe('mistakes', () => {
     expect(outcomes.map(({ status }) => status === 'rejected')).toEqual([isRefused, false]);
     await start();
     expect(warnings).toEqual([including(variables[0] ?? '')]);
+  });
+
+  test('the status repeats the warning about a container without a volume', async () => {
+    const { start, warnings, statusWith } = await machine();
+    stubContainer('8 7 0:50 / / rw - overlay overlay rw');
+    const status = await (await start()).status(clientWith(Promise.resolve(statusWith({}))));
+    expect(vi.spyOn(process, 'emitWarning')).toHaveBeenCalledWith(including('is not on a volume'), {
+      type: 'LockdWarning',
+      code: 'LOCKD_NO_VOLUME',
+    });
+    expect(status.warnings).toEqual(warnings);
   });
 
   test('a second application on the default port causes a warning', () => {

@@ -1,4 +1,4 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
@@ -22,11 +22,12 @@ export async function startWorker(
   nodeOptions = '',
   lockd = PACKAGE,
   environment: Record<string, string> = {},
+  launcher: Pick<ForkOptions, 'execPath' | 'execArgv'> = { execArgv: [] },
 ): Promise<Worker> {
   const program = fileURLToPath(new URL('../embed/worker.mjs', import.meta.url));
   const env = { ...process.env, ...environment, NODE_OPTIONS: nodeOptions };
   const child = fork(program, [lockd, JSON.stringify(options)], {
-    execArgv: [],
+    ...launcher,
     env,
     stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
   });

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { readSecrets, secretTls } from '@lockd/client/node';
 import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/protocol';
 import { pemProblem, readPem } from '../../security/pem-files.ts';
+import { directoryAgent } from '../../storage/directory-socket.ts';
 import type { Access } from '../../support/node-connection.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { givenEndpoints, localIdentityOf, secretOf } from './target.ts';
@@ -17,7 +18,13 @@ export function accessOf(settings: Settings): Access {
 function identityOf(settings: Settings): Access {
   const clusterId = settings.text('cluster-id')?.trim();
   const local = localIdentityOf(settings);
-  if (local !== undefined) return { credentials: local.token, clusterId: local.clusterId, tls: undefined };
+  if (local !== undefined)
+    return {
+      credentials: local.token,
+      clusterId: local.clusterId,
+      tls: undefined,
+      agent: directoryAgent(local.dataDir),
+    };
   const secret = secretOf(settings);
   if (secret !== undefined) return { credentials: undefined, clusterId, tls: tlsFromSecret(secret) };
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));

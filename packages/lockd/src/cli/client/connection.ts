@@ -9,7 +9,7 @@ import { endpointsOf, givenEndpoints, peersOf } from './target.ts';
 
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */
 export async function connectFor(settings: Settings, more: Partial<ConnectOptions> = {}): Promise<LockClient> {
-  const { credentials, credentialsFile, clusterId, tls, headers } = accessOf(settings);
+  const { credentials, credentialsFile, clusterId, tls, headers, agent } = accessOf(settings);
   const type = peersOf(settings)?.peers.type;
   const endpoints = type === 'list' ? await endpointsOf(settings) : givenEndpoints(settings);
   try {
@@ -20,6 +20,7 @@ export async function connectFor(settings: Settings, more: Partial<ConnectOption
       ...(credentialsFile === undefined ? { credentials } : { credentialsFile }),
       tls,
       headers,
+      agent,
       ...more,
     });
   } catch (error) {

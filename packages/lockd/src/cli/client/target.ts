@@ -45,15 +45,15 @@ export function secretOf(settings: Settings): string | undefined {
   return secret;
 }
 
-/** With `--peers this-machine`, returns the auth token and cluster ID from the application's data directory. */
-export function localIdentityOf(settings: Settings): LocalIdentity | undefined {
+/** With `--peers this-machine`, returns the application's data directory, with its auth token and cluster ID. */
+export function localIdentityOf(settings: Settings): (LocalIdentity & { readonly dataDir: string }) | undefined {
   const { peers, port } = peersOf(settings) ?? {};
   if (peers?.type !== 'this-machine' || port === undefined) return undefined;
   const dataDir = settings.text('data-dir') ?? applicationDirectory(peers, port);
   let reason = 'no application has used this directory';
   try {
     const identity = readIdentity(dataDir);
-    if (identity !== undefined) return identity;
+    if (identity !== undefined) return { ...identity, dataDir };
   } catch (error) {
     reason = (error as Error).message;
   }

@@ -2,19 +2,24 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import {
   closeSync,
+  constants,
   existsSync,
   fsyncSync,
   linkSync,
   openSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
+  statSync,
   writeSync,
 } from 'node:fs';
 import { homedir, userInfo } from 'node:os';
-import { isAbsolute, join } from 'node:path';
+import { dirname, isAbsolute, join } from 'node:path';
 import { ConfigurationError } from '../../config/config.ts';
+import { shellWord } from '../../support/shell-word.ts';
 import type { Peers } from '../discovery/peers.ts';
+import { containerMountOf } from './container.ts';
 
 /** The auth token and cluster ID of `peers: 'this-machine'`. Other users of the machine cannot read them. */
 export interface LocalIdentity {
@@ -68,6 +73,33 @@ function absolutePath(read: () => string): string | undefined {
     // In a container, the user id may have no entry in the password file.
     return undefined;
   }
+}
+
+/** Returns advice for a data directory that cannot be written. In a container, it must not lead away from the volume. */
+export function unwritableRemedy(dataDir: string, error: unknown): string {
+  const elsewhere = 'set `dataDir` to a writable directory';
+  const { code } = error as NodeJS.ErrnoException;
+  if (code !== 'EACCES' && code !== 'EROFS') return elsewhere;
+  let nearest = dataDir;
+  while (!existsSync(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest);
+  const mount = existsSync(nearest) ? containerMountOf(realpathSync(nearest)) : undefined;
+  if (mount === undefined || mount.type === 'unknown') return elsewhere;
+  if (mount.type === 'container-layer' || mount.type === 'memory') return `${elsewhere} on a named volume`;
+  if (code === 'EROFS') return 'mount its volume for writing';
+  const { uid: owner, mode } = statSync(nearest);
+  const [uid, gid] = [process.geteuid?.(), process.getegid?.()];
+  if (owner === uid) return `check the permissions of ${nearest}`;
+  const problem = `${nearest} belongs to ${owner === 0 ? 'root' : `user ${owner}`}, and this process runs as user ${uid}`;
+  // A `chown` would lock out the containers that use the directory now.
+  if (owner !== 0) return `${problem}. Run all containers as user ${owner}`;
+  // The volume may have other data, so change no more than necessary. A `chown` of an empty volume would not last:
+  // Docker copies its owner from the image at each mount.
+  const commands = [
+    `mkdir -p ${shellWord(dataDir)}`,
+    `chown -R ${uid}:${gid} ${shellWord(dataDir)}`,
+    ...(nearest === dataDir || (mode & constants.S_IXOTH) !== 0 ? [] : [`chown ${uid}:${gid} ${shellWord(nearest)}`]),
+  ];
+  return `${problem}. Run this once as root, in a container with the same volume: ${commands.join(' && ')}`;
 }
 
 /** Whether an application with `peers: 'this-machine'` has used the directory, and so has stored a cluster ID in it. */

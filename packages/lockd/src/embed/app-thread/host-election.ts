@@ -1,20 +1,21 @@
-import { readFileSync, readlinkSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { NodeStartError } from '../../storage/node-error.ts';
-import { type Clock, pause } from '../../support/clock.ts';
+import { type Clock, keptAlive, sleep } from '../../support/clock.ts';
+import type { StartMarker } from './start-marker.ts';
 
-/** Interval at which a process checks whether another one has started the server. */
-const POLL_MS = 20;
+/** Interval at which a waiting process reads the marker. */
+const POLL_MS = 100;
+/**
+ * Interval at which it also probes, because a marker can lie beside a running server. Frequent probes of many waiters
+ * would take the CPU from the process that they wait for.
+ */
+const PROBE_MS = 1000;
+const TOUCH_MS = 500;
 /** A process starts the server at most once in this time. */
 const RETRY_MS = 1000;
-/** A process that takes longer to start the server may be frozen, or its process ID may have been reused. */
-const MAX_START_MS = 10_000;
-/** A `starting` file that has no process ID after this time was left incomplete by a crash. */
-const MAX_WRITE_MS = 500;
 
 export interface HostElectionDependencies<Server> {
-  readonly dataDir: string;
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly marker: StartMarker;
+  readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   /** Throws if this process must not start a server in the directory. */
   readonly checkDirectory?: () => void;
   /** Starts the server in this process. Rejects unless it gets both the directory lock and its ports. */
@@ -30,18 +31,16 @@ export interface HostElectionDependencies<Server> {
  */
 export class HostElection<Server> {
   readonly #dependencies: HostElectionDependencies<Server>;
-  readonly #marker: string;
   #server: Server | undefined;
   #starting: Promise<void> | undefined;
   #failure: Error | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
-  /** The process ID in the `starting` file at the last attempt, and when this process first saw it there. */
-  #other: { readonly pid: number; readonly sinceMs: number } | undefined;
+  /** The version of another process's marker, and when this process first saw it. */
+  #other: { readonly version: string; readonly sinceMs: number } | undefined;
   #isStopped = false;
 
   constructor(dependencies: HostElectionDependencies<Server>) {
     this.#dependencies = dependencies;
-    this.#marker = join(dependencies.dataDir, 'starting');
   }
 
   /** The server, while this process hosts it. */
@@ -59,11 +58,17 @@ export class HostElection<Server> {
    * the server cannot start. `probe` must not reject, and calls must not overlap.
    */
   async findOrHost(probe: () => Promise<boolean>): Promise<void> {
-    while (!this.#isStopped && this.#server === undefined && !(await probe())) {
-      const isDue = this.#dependencies.clock.nowMs() >= this.#retryAtMs;
-      if (!isDue && this.#failure !== undefined) throw this.#failure;
-      if (isDue && (await this.#tryToHost(probe))) break;
-      await pause(POLL_MS);
+    const { clock } = this.#dependencies;
+    let probeAtMs = Number.NEGATIVE_INFINITY;
+    while (!this.#isStopped && this.#server === undefined) {
+      if (clock.nowMs() >= probeAtMs || this.#readMarker() !== 'live') {
+        if (await probe()) break;
+        probeAtMs = clock.nowMs() + PROBE_MS;
+        const isDue = clock.nowMs() >= this.#retryAtMs;
+        if (!isDue && this.#failure !== undefined) throw this.#failure;
+        if (isDue && (await this.#tryToHost(probe))) break;
+      }
+      await keptAlive(sleep(clock, POLL_MS));
     }
     this.#other = undefined;
     this.#failure = undefined;
@@ -84,17 +89,22 @@ export class HostElection<Server> {
 
   /** Starts the server, unless `probe` finds it running. Resolves to false if another process is starting it. */
   async #tryToHost(probe: () => Promise<boolean>): Promise<boolean> {
-    const { clock, checkDirectory } = this.#dependencies;
+    const { clock, marker, checkDirectory } = this.#dependencies;
     try {
       checkDirectory?.();
-      if (!this.#createMarker()) return false;
+      const found = this.#readMarker();
+      if (found === 'abandoned') marker.remove();
+      if (found === 'live' || !marker.create()) return false;
+      this.#other = undefined;
+      const stopTouching = this.#keepTouching();
       try {
         // Probe again: another process may just have started the server and removed its `starting` file.
         if ((await probe()) || this.#isStopped) return true;
         this.#starting = this.#start();
         await this.#starting;
       } finally {
-        this.#removeMarker();
+        stopTouching();
+        marker.remove();
       }
     } catch (error) {
       this.#failure = error as Error;
@@ -110,35 +120,26 @@ export class HostElection<Server> {
     this.#retryAtMs = clock.nowMs() + RETRY_MS;
   }
 
-  /** Creates the `starting` file. Returns false if another process has created it. Throws file system errors. */
-  #createMarker(): boolean {
-    try {
-      writeMarker(this.#marker);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-      if (this.#isAbandoned()) this.#removeMarker();
-      return false;
-    }
-    return true;
+  #keepTouching(): () => void {
+    const { clock, marker } = this.#dependencies;
+    const touch = (): void => {
+      marker.touch();
+      cancel = clock.after(TOUCH_MS, touch);
+    };
+    let cancel = clock.after(TOUCH_MS, touch);
+    return () => cancel();
   }
 
-  #removeMarker(): void {
-    this.#other = undefined;
-    try {
-      // In some versions of Node.js, such as 24.9, `rmSync` silently leaves a link whose target does not exist.
-      unlinkSync(this.#marker);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  #readMarker(): 'absent' | 'live' | 'abandoned' {
+    const { clock, marker } = this.#dependencies;
+    const reading = marker.read();
+    if (reading === undefined) {
+      this.#other = undefined;
+      return 'absent';
     }
-  }
-
-  #isAbandoned(): boolean {
-    const pid = readMarker(this.#marker);
-    if (pid === undefined) return false;
-    const nowMs = this.#dependencies.clock.nowMs();
-    if (this.#other?.pid !== pid) this.#other = { pid, sinceMs: nowMs };
-    const forMs = nowMs - this.#other.sinceMs;
-    return pid === 0 ? forMs >= MAX_WRITE_MS : forMs >= MAX_START_MS || !isRunning(pid);
+    const nowMs = clock.nowMs();
+    if (this.#other?.version !== reading.version) this.#other = { version: reading.version, sinceMs: nowMs };
+    return nowMs - this.#other.sinceMs >= reading.timeoutMs ? 'abandoned' : 'live';
   }
 }
 
@@ -147,38 +148,4 @@ export function isDirectoryLocked(error: unknown): boolean {
   return (
     error instanceof NodeStartError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'STORAGE_LOCKED'
   );
-}
-
-/**
- * Writes this process's ID to the `starting` file. It is a symbolic link whose target is the ID, because lockd 0.3
- * reads no other form. Where links are not permitted, as on Windows, it is a regular file.
- */
-function writeMarker(path: string): void {
-  try {
-    symlinkSync(String(process.pid), path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw error;
-    writeFileSync(path, String(process.pid), { flag: 'wx', mode: 0o600 });
-  }
-}
-
-/** Returns the process ID in the `starting` file, 0 if the file has none, and undefined if there is no file. */
-function readMarker(path: string): number | undefined {
-  for (const read of [() => readlinkSync(path), () => readFileSync(path, 'utf8')]) {
-    try {
-      const pid = Number(read());
-      return Number.isSafeInteger(pid) && pid > 0 ? pid : 0;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    }
-  }
-  return 0;
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM';
-  }
 }

@@ -2,6 +2,7 @@
 import type { NodeStatus } from '@lockd/client/protocol';
 import type { NodeConfiguration } from '../../config/settings.ts';
 import type { NodeMode } from '../../node/lock-node.ts';
+import type { Silence } from '../../storage/heartbeat.ts';
 import type { StartErrorCode } from '../../storage/node-error.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import type { LogFields, LogLevel } from '../../support/log.ts';
@@ -10,9 +11,14 @@ import type { InstanceConfiguration, InstanceServer } from '../worker-thread/mem
 import type { PodConfiguration } from '../worker-thread/pod/pod-server.ts';
 import type { PortSocketEnd } from './port-socket.ts';
 
+export interface ThreadMode extends NodeMode {
+  /** Makes the thread guard the data directory with a heartbeat, which follows this silence. */
+  readonly heartbeatAfter?: Silence | undefined;
+}
+
 /** The server that a thread runs. */
 export type ServerDescription =
-  | { readonly type: 'node'; readonly configuration: NodeConfiguration; readonly mode: NodeMode }
+  | { readonly type: 'node'; readonly configuration: NodeConfiguration; readonly mode: ThreadMode }
   | {
       readonly type: 'instance';
       readonly configuration: InstanceConfiguration;
@@ -23,7 +29,7 @@ export type ServerDescription =
 export interface Servers {
   readonly node: {
     acceptLocal(socket: FrameSocket): void;
-    addresses(): { readonly clientUrl: string; readonly peerAddress: string };
+    addresses(): { readonly clientUrl: string; readonly peerAddress: string; readonly socketId: string | undefined };
     status(): NodeStatus;
     trimLog(timeoutMs: number): Promise<void>;
     stop(reason: string): Promise<void>;

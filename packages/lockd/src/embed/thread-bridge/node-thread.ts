@@ -1,9 +1,12 @@
 import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../../config/settings.ts';
-import type { LockNode, NodeMode } from '../../node/lock-node.ts';
+import type { LockNode } from '../../node/lock-node.ts';
 import { claimDataDirectory } from '../../storage/directory-claim.ts';
+import { unlinkSocket } from '../../storage/directory-socket.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
+import { atExit } from '../../support/at-exit.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
 import { localTransport } from './local-transport.ts';
+import type { ThreadMode } from './messages.ts';
 import { ServerThread, STOP_MS } from './server-thread.ts';
 
 export type NodeThread = EmbeddedNode & Pick<LockNode, 'trimLog'>;
@@ -15,7 +18,7 @@ export type NodeThread = EmbeddedNode & Pick<LockNode, 'trimLog'>;
 export async function startNodeThread(
   configuration: NodeConfiguration,
   { log, onFatal }: EmbeddingOptions,
-  mode: NodeMode = {},
+  mode: ThreadMode = {},
 ): Promise<NodeThread> {
   try {
     checkConfiguration(configuration);
@@ -25,9 +28,16 @@ export async function startNodeThread(
   const { name, dataDir, electionTimeoutMs = DEFAULTS.electionTimeoutMs } = configuration;
   // Claim the directory in the application's thread. Two worker threads that open it at once would not detect each
   // other.
-  const onEnded = await claimDataDirectory(dataDir);
+  const release = await claimDataDirectory(dataDir);
+  let cancelAtExit: (() => void) | undefined;
+  const onEnded = (): void => {
+    cancelAtExit?.();
+    release();
+  };
   const thread = await ServerThread.start({ type: 'node', configuration, mode }, { log, onFatal, onEnded });
-  const { clientUrl, peerAddress } = await thread.call('addresses');
+  const { clientUrl, peerAddress, socketId } = await thread.call('addresses');
+  // A script may exit without `close()`, and `fs.cp` rejects a directory that contains a socket.
+  if (socketId !== undefined) cancelAtExit = atExit(() => unlinkSocket(dataDir, socketId));
   return {
     name,
     clientUrl,

@@ -2,9 +2,12 @@
  * The entry point of a server's worker thread. The application terminates the thread when the server has stopped, or
  * has failed to start.
  */
+import { randomUUID } from 'node:crypto';
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever, invariant } from '@lockd/raft';
+import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
+import { keptAlive, realClock } from '../../support/clock.ts';
 import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';
 import {
   CHECKED,
@@ -60,14 +63,33 @@ async function open(server: ServerDescription): Promise<Server> {
   }
   const { LockNode } = await import('../../node/lock-node.ts');
   const onFatal = (reason: string): void => post({ type: 'fatal', reason });
-  const node = await LockNode.start(server.configuration, { ...server.mode, isEmbedded: true, log, onFatal });
+  const { configuration, mode } = server;
+  const endHeartbeat = mode.heartbeatAfter && (await guardDirectory(configuration.dataDir, mode.heartbeatAfter));
+  const node = await LockNode.start(configuration, { ...mode, isEmbedded: true, log, onFatal }).catch(
+    (error: unknown) => {
+      endHeartbeat?.();
+      throw error;
+    },
+  );
   return {
     acceptLocal: (socket) => node.acceptLocal(socket),
-    addresses: () => ({ clientUrl: node.clientUrl, peerAddress: node.peerAddress }),
+    addresses: () => ({ clientUrl: node.clientUrl, peerAddress: node.peerAddress, socketId: node.socketId }),
     status: () => node.status(),
     trimLog: (timeoutMs: number) => node.trimLog(timeoutMs),
-    stop: (reason: string) => node.stop(reason),
+    stop: (reason: string) => node.stop(reason).finally(endHeartbeat),
   };
+}
+
+/** The heartbeat runs in this thread, so that a busy application does not silence it. */
+function guardDirectory(dataDir: string, silence: Silence): Promise<() => void> {
+  const onLost = (): never => {
+    const message = `this process has stopped its node, because the file heartbeat in ${dataDir} was replaced or deleted. Another container may have granted the same locks: on this file system, run one container only`;
+    post({ type: 'warning', message });
+    // End the thread, because a graceful shutdown would write to the other host's log.
+    throw new Error(message);
+  };
+  const file = heartbeatFile(dataDir);
+  return keptAlive(startHeartbeat({ ...silence, file, clock: realClock, id: randomUUID(), onLost }));
 }
 
 function invoke(server: Server, method: string, args: readonly unknown[]): unknown {

@@ -49,10 +49,10 @@ test('a refused start is reported with the code of its cause, and any other erro
   vi.spyOn(LockNode, 'start')
     .mockRejectedValueOnce(new NodeStartError('data-directory', 'locked', { code: 'STORAGE_LOCKED' }))
     .mockRejectedValue(new Error('a bug'));
-  expect((await runWorker({ type: 'node' })).posted).toMatchObject([
+  expect((await runWorker({ type: 'node', mode: {} })).posted).toMatchObject([
     { type: 'refused', code: 'data-directory', causeCode: 'STORAGE_LOCKED' },
   ]);
-  await expect(runWorker({ type: 'node' })).rejects.toThrow('a bug');
+  await expect(runWorker({ type: 'node', mode: {} })).rejects.toThrow('a bug');
 });
 
 test.each([

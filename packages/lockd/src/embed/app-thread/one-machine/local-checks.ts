@@ -1,13 +1,14 @@
 /**
- * Detects two mistakes with `peers: 'this-machine'`: an application with replicas on several machines, and two
+ * Detects two mistakes with `peers: 'this-machine'`: replicas that do not share their locks, and two
  * applications that share one set of locks.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { printableJson } from '@lockd/client/protocol';
 import { ConfigurationError } from '../../../config/config.ts';
 import { warn } from '../../../support/log.ts';
 import { THIS_MACHINE_PORT } from '../../discovery/peers.ts';
+import type { Mount } from '../container.ts';
 import { recordOnce } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
 
@@ -22,6 +23,8 @@ interface Platform {
   readonly remedy: string;
   /** Whether `embed` rejects without `dataDir`, instead of only warning. */
   readonly isRefused?: true;
+  /** Whether the containers may all run on one machine, and so can share a volume. */
+  readonly mayShareVolume?: true;
 }
 
 /** The first match counts. */
@@ -37,7 +40,13 @@ const PLATFORMS: readonly Platform[] = [
   // A Cloud Run job does not set K_SERVICE, unlike a Cloud Run service.
   { variable: 'CLOUD_RUN_JOB', name: 'Cloud Run', remedy: USE_CONNECT },
   { variable: 'K_SERVICE', name: 'Cloud Run or Knative', remedy: USE_CONNECT, isRefused: true },
-  { variable: 'DYNO', name: 'Heroku', remedy: USE_CONNECT, isRefused: true },
+  {
+    variable: 'DYNO',
+    name: 'Heroku or Dokku',
+    remedy: `${USE_CONNECT}. On Dokku, it is enough to set \`dataDir\` to a directory on a volume that all containers mount`,
+    isRefused: true,
+    mayShareVolume: true,
+  },
   { variable: 'ECS_CONTAINER_METADATA_URI_V4', name: 'ECS', remedy: USE_DNS, isRefused: true },
   // Last, because a platform that is built on Kubernetes may set this variable without giving access to the API.
   {
@@ -47,9 +56,21 @@ const PLATFORMS: readonly Platform[] = [
     isRefused: true,
   },
 ];
-/** Files that Docker and Podman create. */
-const CONTAINER_FILES = ['/.dockerenv', '/run/.containerenv'];
 const SEPARATE = "with peers: 'this-machine', each container has its own locks, so two replicas can hold the same lock";
+const USE_VOLUME = 'Mount one named volume in all containers, and set XDG_STATE_HOME or `dataDir` to its path';
+const NO_VOLUME = {
+  'container-layer': 'is not on a volume',
+  memory: 'is in memory (tmpfs), not on a named volume',
+  'anonymous-volume': 'is on an anonymous volume',
+} as const;
+
+export interface ReplicaWarning {
+  /** For `node --disable-warning`. */
+  readonly code: string;
+  readonly message: string;
+  /** Whether the mount is known to be unsafe for replicas. `cluster.status()` repeats such a warning. */
+  readonly isUnsafe: boolean;
+}
 
 /** Throws a {@link ConfigurationError} under an orchestrator, unless the application has chosen its data directory. */
 export function refuseOrchestrator({ isDataDirGiven }: InstanceSettings): void {
@@ -61,13 +82,47 @@ export function refuseOrchestrator({ isDataDirGiven }: InstanceSettings): void {
     );
 }
 
-/** Warns if the process runs in a container or on a hosting platform, where replicas would not share their locks. */
-export function warnOfContainer(): void {
+/** Returns warnings about which replicas would not share this process's locks. `mount` is undefined outside a container. */
+export function replicaWarnings(dataDir: string, mount: Mount | undefined): ReplicaWarning[] {
+  const ofMount = mount === undefined ? [] : [mountWarning(dataDir, mount)];
   const platform = PLATFORMS.find(isCurrent);
-  if (platform !== undefined)
-    warn(`${describePlatform(platform)}. Otherwise run only one replica, also during a deploy`);
-  else if (process.env['container'] || CONTAINER_FILES.some((file) => existsSync(file)))
-    warn(`this process runs in a container, and ${SEPARATE}. For replicas, ${USE_DNS}`);
+  if (platform === undefined) return ofMount;
+  const message = `${describePlatform(platform)}. Otherwise run only one replica, also during a deploy`;
+  // The advice to share a volume would be wrong where replicas run on several machines.
+  const isMountRelevant = platform.mayShareVolume === true || mount?.type === 'unsafe-file-system';
+  return [
+    { code: 'LOCKD_PLATFORM', message, isUnsafe: false },
+    ...ofMount.filter(({ isUnsafe }) => isUnsafe && isMountRelevant),
+  ];
+}
+
+function mountWarning(dataDir: string, mount: Mount): ReplicaWarning {
+  switch (mount.type) {
+    case 'local-volume':
+      return {
+        code: 'LOCKD_LOCAL_VOLUME',
+        message: `only containers that mount the volume of ${dataDir} on this machine share these locks. A second server has separate locks`,
+        isUnsafe: false,
+      };
+    case 'unsafe-file-system':
+      return {
+        code: 'LOCKD_UNSAFE_FILE_SYSTEM',
+        message: `${dataDir} is on a file system of type ${mount.fileSystem}, whose file locks may not reach other containers, so two of them could hold the same lock. Run one container only, also during a deploy, or use a named volume on a local file system such as ext4`,
+        isUnsafe: true,
+      };
+    case 'unknown':
+      return {
+        code: 'LOCKD_UNKNOWN_MOUNT',
+        message: `this process runs in a container, and cannot find the mount of ${dataDir} in /proc/self/mountinfo. Containers share locks only if that directory is on one local volume, on one machine`,
+        isUnsafe: false,
+      };
+    default:
+      return {
+        code: 'LOCKD_NO_VOLUME',
+        message: `this process runs in a container, and ${dataDir} ${NO_VOLUME[mount.type]}. So each container has its own locks, two replicas can hold the same lock, and a deploy can delete all records. ${USE_VOLUME}`,
+        isUnsafe: true,
+      };
+  }
 }
 
 function isCurrent({ variable }: Platform): boolean {

@@ -11,18 +11,23 @@ import { EMBEDDING } from '@lockd/client/node';
 import { instanceWarnings } from '../../../explain/conditions.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
+import { directoryAgent, isListeningInDirectory } from '../../../storage/directory-socket.ts';
+import { awaitSilence, heartbeatFile } from '../../../storage/heartbeat.ts';
+import { lastHostName } from '../../../storage/local-machine.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
-import { type Clock, within } from '../../../support/clock.ts';
+import { type Clock, keptAlive, within } from '../../../support/clock.ts';
 import { isListening } from '../../../support/listening.ts';
 import { warn } from '../../../support/log.ts';
 import type { NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
 import type { NodeThread } from '../../thread-bridge/node-thread.ts';
+import { containerMountOf } from '../container.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
 import { HostElection, isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
-import { warnOfContainer, warnOfOtherApplication } from './local-checks.ts';
+import { startMarker } from '../start-marker.ts';
+import { type ReplicaWarning, replicaWarnings, warnOfOtherApplication } from './local-checks.ts';
 
 const HOST = '127.0.0.1';
 const NODE_NAME = 'this-machine';
@@ -38,9 +43,9 @@ const NO_QUORUM_MS = 30_000;
 const TRIM_MS = 10_000;
 
 /**
- * Implements `peers: 'this-machine'`. Every process is a client of one node on loopback. A process that finds the port
- * closed tries to start that node, and succeeds if it gets both the directory lock and the port. A frozen host process
- * keeps both, so no other process can take over.
+ * Implements `peers: 'this-machine'`. Every process is a client of one node, through the socket in the data directory or
+ * on loopback. A process that finds both closed tries to start that node, and succeeds if it gets the directory lock and
+ * the port. A frozen host process keeps them, so no other process can take over.
  */
 export class ThisMachine implements Instance {
   readonly #settings: InstanceSettings;
@@ -48,20 +53,28 @@ export class ThisMachine implements Instance {
   readonly #clock: Clock;
   readonly #url: string;
   readonly #election: HostElection<NodeThread>;
-  readonly #sockets: Transport = webSocketTransport();
+  readonly #sockets: Transport;
+  readonly #warnings: readonly ReplicaWarning[];
+  readonly #needsHeartbeat: boolean;
   /** The attempt in progress to find or start the node. Concurrent connection attempts share it. */
   #search: Promise<void> | undefined;
   /** Whether this process has reached the cluster. If so, it must never bootstrap a second one. */
   #hasSeenCluster = false;
   #leaderlessSinceMs: number | undefined;
+  /** Since when another process has been listening without completing a handshake. */
+  #unansweredSinceMs: number | undefined;
 
   private constructor(settings: InstanceSettings, identity: LocalIdentity, clock: Clock) {
     this.#settings = settings;
     this.#identity = identity;
     this.#clock = clock;
     this.#url = `ws://${HOST}:${settings.port}`;
+    this.#sockets = webSocketTransport({ agent: directoryAgent(settings.dataDir) });
+    const mount = containerMountOf(settings.dataDir);
+    this.#warnings = replicaWarnings(settings.dataDir, mount);
+    this.#needsHeartbeat = mount?.type === 'unsafe-file-system';
     this.#election = new HostElection({
-      dataDir: settings.dataDir,
+      marker: startMarker(settings.dataDir, clock),
       clock,
       checkDirectory: () => this.#refuseOtherDirectory(),
       start: () => this.#startNode(),
@@ -75,6 +88,7 @@ export class ThisMachine implements Instance {
         ...{ [EMBEDDING]: {} },
         takesUrls: true,
         defaults: { endpoints: [this.#url], credentials: this.#identity.token },
+        diagnose: () => this.#diagnose(),
         open: (_endpoint, handler) => this.#open(handler),
       },
     };
@@ -90,13 +104,13 @@ export class ThisMachine implements Instance {
       const message = `${settings.dataDir}: ${(error as Error).message}`;
       throw explained(new NodeStartError('data-directory', message, error), settings);
     }
-    warnOfContainer();
     const instance = new ThisMachine(settings, identity, clock);
+    for (const { message, code } of instance.#warnings) warn(message, code);
     try {
       // An open port is not enough, because another program may listen on it. Starting the node then reports the
       // conflict.
       await instance.#findOrHost(async () => {
-        const answer = (await isListening({ host: HOST, port: settings.port })) ? await instance.#askNode() : undefined;
+        const answer = (await isHostListening(settings)) ? await instance.#askNode() : undefined;
         if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
         return answer?.isReachable === true;
       });
@@ -134,9 +148,11 @@ export class ThisMachine implements Instance {
       if (client.session === 0) problem ??= 'the client has no session yet';
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      const remedy = `Check whether the process that listens on port ${this.#settings.port} is frozen`;
+      const remedy = frozenRemedy(this.#settings);
       const isExplained = code === 'LOCKD_CLOSED' || error instanceof NodeStartError;
-      problem = isExplained ? message : (this.#election.failure?.message ?? `${message}. ${remedy}`);
+      problem = isExplained
+        ? message
+        : (this.#election.failure?.message ?? this.#diagnose() ?? `${message}. ${remedy}`);
     }
     const nowMs = this.#clock.nowMs();
     this.#leaderlessSinceMs = node?.leader === null ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
@@ -144,7 +160,10 @@ export class ThisMachine implements Instance {
     return {
       state: problem === undefined ? 'ready' : isDown ? 'no-quorum' : 'pending',
       reason: problem ?? null,
-      warnings: instanceWarnings(node, problem),
+      warnings: [
+        ...instanceWarnings(node, problem),
+        ...this.#warnings.filter(({ isUnsafe }) => isUnsafe).map(({ message }) => message),
+      ],
       clusterId: this.#identity.clusterId,
       isHost: this.#election.server !== undefined,
       dataDir: this.#settings.dataDir,
@@ -197,13 +216,13 @@ export class ThisMachine implements Instance {
     let connection: Connection | undefined;
     let isClosed = false;
     let isUnreferenced = false;
-    this.#search ??= this.#findOrHost(() => isListening({ host: HOST, port: this.#settings.port })).finally(() => {
+    this.#search ??= this.#findOrHost(() => this.#probe()).finally(() => {
       this.#search = undefined;
     });
     this.#search.then(
       () => {
         if (isClosed) handler.onClose('the connection was closed');
-        else connection = (this.#election.server?.localTransport() ?? this.#sockets).open(this.#url, handler);
+        else connection = this.#election.server?.localTransport().open(this.#url, handler) ?? this.#dialHost(handler);
         if (isUnreferenced) connection?.unref?.();
       },
       (error: unknown) => handler.onClose((error as Error).message),
@@ -219,6 +238,31 @@ export class ThisMachine implements Instance {
         connection?.unref?.();
       },
     };
+  }
+
+  async #probe(): Promise<boolean> {
+    const isFound = await isHostListening(this.#settings);
+    if (!isFound) this.#unansweredSinceMs = undefined;
+    return isFound;
+  }
+
+  #dialHost(handler: ConnectionHandler): Connection {
+    this.#unansweredSinceMs ??= this.#clock.nowMs();
+    return this.#sockets.open(this.#url, {
+      onOpen: (subprotocol) => {
+        this.#unansweredSinceMs = undefined;
+        handler.onOpen(subprotocol);
+      },
+      onFrame: (frame) => handler.onFrame(frame),
+      onClose: (reason) => handler.onClose(reason),
+    });
+  }
+
+  /** Names a frozen host for the client's errors, because its URL is the same in every container. */
+  #diagnose(): string | undefined {
+    const sinceMs = this.#unansweredSinceMs;
+    if (sinceMs === undefined || this.#clock.nowMs() - sinceMs < RESPONSE_MS) return undefined;
+    return `the node does not respond. ${frozenRemedy(this.#settings)}`;
   }
 
   /** Resolves when this process hosts the node, or `isRunning` finds it in another. Rejects if the node cannot start. */
@@ -257,7 +301,11 @@ export class ThisMachine implements Instance {
     };
     const onFatal = (reason: string): void => void this.#stopNode(reason);
     try {
-      return await startNodeThread(configuration, { log, onFatal }, { singleNode: { clusterId } });
+      // Watch from this thread, so that a waiter starts no thread while the host is alive.
+      const heartbeatAfter = this.#needsHeartbeat
+        ? await keptAlive(awaitSilence(heartbeatFile(dataDir), this.#clock))
+        : undefined;
+      return await startNodeThread(configuration, { log, onFatal }, { singleNode: { clusterId }, heartbeatAfter });
     } catch (error) {
       throw isDirectoryLocked(error)
         ? await explainedLock(error as NodeStartError, this.#settings)
@@ -278,7 +326,7 @@ export class ThisMachine implements Instance {
   async #askNode(): Promise<NodeAnswer> {
     // Imported on demand, because a script that runs alone never queries another process's node.
     const { askNode } = await import('../../../support/node-connection.ts');
-    const access = { credentials: this.#identity.token, tls: undefined };
+    const access = { credentials: this.#identity.token, tls: undefined, agent: directoryAgent(this.#settings.dataDir) };
     const answer = await askNode(this.#url, access, RESPONSE_MS, this.#clock);
     // The auth token proves the directory, except to a standalone node that requires none.
     if (!answer.isReachable || answer.status.name === NODE_NAME) return answer;
@@ -295,12 +343,33 @@ function refusalOf({ conditions, role, reason }: NodeStatus): string | undefined
   return refusal?.message ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
 }
 
-/** Explains a locked data directory. A frozen host still listens, whereas another container has its own loopback. */
-async function explainedLock({ code, cause }: NodeStartError, { dataDir, port }: InstanceSettings): Promise<Error> {
-  const problem = (await isListening({ host: HOST, port }))
-    ? `does not respond on port ${port}: it is frozen, or has another \`port\``
-    : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container, or has another \`port\`. Stop it, or give both the same \`port\` and network (in Compose: network_mode: service:NAME)`;
-  return new NodeStartError(code, `another process uses ${dataDir}, but ${problem}`, cause);
+async function isHostListening({ dataDir, port }: InstanceSettings): Promise<boolean> {
+  return (await isListeningInDirectory(dataDir)) || isListening({ host: HOST, port });
+}
+
+/** Names the container of the hosting process, for an error message. */
+function hostNote({ dataDir }: InstanceSettings): string {
+  const name = lastHostName(dataDir);
+  return name ? ` (last host name: ${name})` : '';
+}
+
+function frozenRemedy(settings: InstanceSettings): string {
+  return `Check whether the process that listens on port ${settings.port}${hostNote(settings)} is frozen`;
+}
+
+/** Explains a locked data directory. A frozen host still listens. */
+async function explainedLock({ code, cause }: NodeStartError, settings: InstanceSettings): Promise<Error> {
+  const { dataDir, port } = settings;
+  const withoutSocket =
+    process.platform === 'linux'
+      ? ', and the socket in that directory does not reach it: its lockd is older than 0.6, the socket was deleted, or the file system does not share sockets'
+      : '';
+  const problem = (await isListeningInDirectory(dataDir))
+    ? 'does not respond: it is frozen or overloaded. Resume it, or stop it'
+    : (await isListening({ host: HOST, port }))
+      ? `does not respond on port ${port}: it is frozen, or has another \`port\``
+      : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container or has another \`port\`${withoutSocket}. Stop it, and this process takes over`;
+  return new NodeStartError(code, `another process uses ${dataDir}${hostNote(settings)}, but ${problem}`, cause);
 }
 
 /** Rewrites a start error for users of `embed`. The original advice is meant for the operator of a standalone node. */

@@ -2,6 +2,7 @@
  * Warns when the last process of a voter exits without handing its vote over. A deploy can lose the cluster that way.
  */
 import { writeSync } from 'node:fs';
+import { atExit } from '../../../support/at-exit.ts';
 
 const STDERR = 2;
 const MESSAGE =
@@ -11,20 +12,16 @@ const checks = new Set<() => boolean>();
 
 /** Prints the warning at exit if `isVoteAbandoned` returns true then. Returns a function that cancels this. */
 export function warnAtExit(isVoteAbandoned: () => boolean): () => void {
-  if (checks.size === 0) process.on('exit', onExit);
+  const cancel = atExit(onExit);
   checks.add(isVoteAbandoned);
   return () => {
     checks.delete(isVoteAbandoned);
-    if (checks.size === 0) process.off('exit', onExit);
+    if (checks.size === 0) cancel();
   };
 }
 
 function onExit(): void {
   if (Reflect.get(process, 'noProcessWarnings') === true || process.env['NODE_NO_WARNINGS'] === '1') return;
-  try {
-    // Write synchronously: `process.emitWarning` needs the event loop, which has stopped, and so may `process.stderr`.
-    if ([...checks].some((check) => check())) writeSync(STDERR, `(node:${process.pid}) LockdWarning: ${MESSAGE}\n`);
-  } catch {
-    // A closed stderr must not change the exit code.
-  }
+  // Write synchronously: `process.emitWarning` needs the event loop, which has stopped, and so may `process.stderr`.
+  if ([...checks].some((check) => check())) writeSync(STDERR, `(node:${process.pid}) LockdWarning: ${MESSAGE}\n`);
 }

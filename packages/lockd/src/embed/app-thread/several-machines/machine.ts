@@ -12,6 +12,7 @@ import { ServerThread, type ServerThreadOptions } from '../../thread-bridge/serv
 import type { InstanceConfiguration } from '../../worker-thread/member/instance-server.ts';
 import { HostElection } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
+import { startMarker } from '../start-marker.ts';
 import { warnAtExit } from './exit-warning.ts';
 import { InPod } from './in-pod.ts';
 
@@ -58,7 +59,7 @@ export function realMachine(settings: InstanceSettings): Machine {
     pod,
     // Control sockets are unreferenced, so that only pending calls keep the process alive.
     dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()),
-    election: (start) => new HostElection({ dataDir, clock: realClock, start }),
+    election: (start) => new HostElection({ marker: startMarker(dataDir, realClock), clock: realClock, start }),
     async startInstance(configuration, options) {
       const thread = await ServerThread.start({ type: 'instance', configuration, pod: pod?.configuration }, options);
       return {

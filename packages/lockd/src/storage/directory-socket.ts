@@ -1,0 +1,124 @@
+/**
+ * The Unix socket in the data directory of `peers: 'this-machine'`. Containers that share the directory each have their
+ * own loopback, and reach the node through this socket. Linux only. Wherever it fails, the port is used.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync, closeSync, lstatSync, openSync, readdirSync, renameSync, unlinkSync } from 'node:fs';
+import { Agent } from 'node:http';
+import { connect, createServer, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { join } from 'node:path';
+
+const NAME = 'socket';
+const TEMPORARY_NAME = /^socket\.[\da-f]{12}$/;
+/** Some versions of Node.js silently truncate a longer path. */
+const MAX_PATH_BYTES = 107;
+/** Root may host for the directory's owner. The directory's mode and the auth token keep other users out. */
+const WRITABLE_BY_ALL = 0o666;
+
+export interface DirectorySocket {
+  /** Distinguishes this socket from a successor's. */
+  readonly id: string;
+  /** Removes the socket, and leaves its connections open. Call it once, before the directory lock is freed. */
+  close(): void;
+}
+
+/**
+ * Listens in the directory, replacing the socket of a killed host. The caller must hold the directory lock. Resolves to
+ * undefined on other systems than Linux. Rejects with file system errors.
+ */
+export async function listenInDirectory(
+  dataDir: string,
+  accept: (stream: Socket) => void,
+): Promise<DirectorySocket | undefined> {
+  if (process.platform !== 'linux') return undefined;
+  for (const name of readdirSync(dataDir)) if (TEMPORARY_NAME.test(name)) unlinkSync(join(dataDir, name));
+  // Bind another name, because Node.js unlinks the bound path when a thread ends, and by then it may be a successor's.
+  const name = `${NAME}.${randomBytes(6).toString('hex')}`;
+  const temporary = join(dataDir, name);
+  // A failed `accept` affects only that connection.
+  const server = createServer({ allowHalfOpen: true }, accept).on('error', () => {});
+  return withShortPath(dataDir, name, async (path) => {
+    try {
+      await once(server.listen({ path, exclusive: true }), 'listening');
+      chmodSync(temporary, WRITABLE_BY_ALL);
+      const id = idOf(temporary);
+      renameSync(temporary, join(dataDir, NAME));
+      return {
+        id,
+        close() {
+          unlinkSocket(dataDir, id);
+          server.close();
+        },
+      };
+    } catch (error) {
+      server.close();
+      throw error;
+    }
+  });
+}
+
+/** Removes a host's own socket. A node whose storage has failed has lost the directory lock, and may have a successor. */
+export function unlinkSocket(dataDir: string, id: string): void {
+  const path = join(dataDir, NAME);
+  try {
+    if (idOf(path) === id) unlinkSync(path);
+  } catch {
+    // The next host replaces it.
+  }
+}
+
+/** Includes the time of creation, because a successor's socket often gets the same inode. */
+function idOf(path: string): string {
+  const { ino, mtimeMs } = lstatSync(path);
+  return `${ino} ${mtimeMs}`;
+}
+
+/** Resolves to whether a process listens on the directory's socket, even a frozen one. */
+export async function isListeningInDirectory(dataDir: string): Promise<boolean> {
+  if (process.platform !== 'linux') return false;
+  try {
+    (await dial(dataDir)).destroy();
+    return true;
+  } catch (error) {
+    // The accept queue of a frozen process fills up.
+    return (error as NodeJS.ErrnoException).code === 'EAGAIN';
+  }
+}
+
+/** Returns an agent that tries the directory's socket before a request's port. Undefined on other systems than Linux. */
+export function directoryAgent(dataDir: string): Agent | undefined {
+  if (process.platform !== 'linux') return undefined;
+  return Object.assign(new Agent(), {
+    createConnection({ host, port }: TcpNetConnectOpts, done: (error: null, stream: Socket) => void): void {
+      dial(dataDir).then(
+        (stream) => done(null, stream),
+        () => done(null, connect({ host, port })),
+      );
+    },
+  });
+}
+
+/** Needs no timeout, because Linux accepts or refuses such a connection at once. */
+function dial(dataDir: string): Promise<Socket> {
+  return withShortPath(dataDir, NAME, async (path) => {
+    const stream = connect({ path });
+    await once(stream, 'connect');
+    return stream;
+  });
+}
+
+async function withShortPath<Result>(
+  directory: string,
+  name: string,
+  use: (path: string) => Promise<Result>,
+): Promise<Result> {
+  const path = join(directory, name);
+  if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return use(path);
+  const descriptor = openSync(directory, 'r');
+  try {
+    return await use(`/proc/self/fd/${descriptor}/${name}`);
+  } finally {
+    closeSync(descriptor);
+  }
+}
