@@ -111,7 +111,7 @@ async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<
   } catch (error) {
     const remedy =
       dataDir === given.dataDir
-        ? unwritableRemedy(dataDir, error)
+        ? unwritableRemedy(dataDir)
         : `other processes use this directory for port ${given.port}, and another \`dataDir\` would not share their locks. Make it writable for this process, or choose another \`port\``;
     const message = `cannot write to ${dataDir} (${(error as Error).message}): ${remedy}`;
     throw new NodeStartError('data-directory', message, error);

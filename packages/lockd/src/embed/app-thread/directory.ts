@@ -1,6 +1,7 @@
 /** The data directory of `embed`: its default location, and the small files beside the node's log. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import {
+  accessSync,
   closeSync,
   constants,
   existsSync,
@@ -76,16 +77,17 @@ function absolutePath(read: () => string): string | undefined {
 }
 
 /** Returns advice for a data directory that cannot be written. In a container, it must not lead away from the volume. */
-export function unwritableRemedy(dataDir: string, error: unknown): string {
+export function unwritableRemedy(dataDir: string): string {
   const elsewhere = 'set `dataDir` to a writable directory';
-  const { code } = error as NodeJS.ErrnoException;
-  if (code !== 'EACCES' && code !== 'EROFS') return elsewhere;
   let nearest = dataDir;
   while (!existsSync(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest);
-  const mount = existsSync(nearest) ? containerMountOf(realpathSync(nearest)) : undefined;
+  const code = writeErrorOf(nearest);
+  if (code !== 'EACCES' && code !== 'EROFS') return elsewhere;
+  const mount = containerMountOf(realpathSync(nearest));
   if (mount === undefined || mount.type === 'unknown') return elsewhere;
-  if (mount.type === 'container-layer' || mount.type === 'memory') return `${elsewhere} on a named volume`;
-  if (code === 'EROFS') return 'mount its volume for writing';
+  if (mount.type === 'container-layer' || mount.type === 'memory')
+    return `mount a named volume, and ${elsewhere} on it`;
+  if (code === 'EROFS') return 'its volume is read-only. Mount it for writing';
   const { uid: owner, mode } = statSync(nearest);
   const [uid, gid] = [process.geteuid?.(), process.getegid?.()];
   if (owner === uid) return `check the permissions of ${nearest}`;
@@ -100,6 +102,16 @@ export function unwritableRemedy(dataDir: string, error: unknown): string {
     ...(nearest === dataDir || (mode & constants.S_IXOTH) !== 0 ? [] : [`chown ${uid}:${gid} ${shellWord(nearest)}`]),
   ];
   return `${problem}. Run this once as root, in a container with the same volume: ${commands.join(' && ')}`;
+}
+
+/** A recursive `mkdir` does not give the cause: it reports a read-only file system as `ENOENT`. */
+function writeErrorOf(directory: string): string | undefined {
+  try {
+    accessSync(directory, constants.W_OK);
+    return undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code;
+  }
 }
 
 /** Whether an application with `peers: 'this-machine'` has used the directory, and so has stored a cluster ID in it. */

@@ -53,8 +53,8 @@ test.runIf(process.platform === 'linux').each([
   ['/state/a', 'EACCES', 0, 0o700, /chown -R 7:8 \/state\/a && chown 7:8 \/state$/],
   ['/state/a', 'EACCES', 5, 0o700, /Run all containers as user 5$/],
   ['/state/a', 'EACCES', 7, 0o500, /^check the permissions/],
-  ['/state/a', 'EROFS', 7, 0o700, /^mount its volume for writing$/],
-  ['/other', 'EACCES', 0, 0o755, /on a named volume$/],
+  ['/state/a', 'EROFS', 7, 0o700, /^its volume is read-only/],
+  ['/other', 'EACCES', 0, 0o755, /^mount a named volume/],
 ])('the advice for %s after %s, with the owner %i, stays on the volume', (dataDir, code, uid, mode, advice) => {
   stubContainer(LAYER + mount('/state', 'ext4'));
   vi.spyOn(process, 'geteuid').mockReturnValue(7);
@@ -62,5 +62,8 @@ test.runIf(process.platform === 'linux').each([
   replaceBuiltin(fs, 'existsSync', (path: string) => ['/', '/state'].includes(path));
   replaceBuiltin(fs, 'realpathSync', String);
   replaceBuiltin(fs, 'statSync', () => ({ uid, mode }));
-  expect(unwritableRemedy(dataDir, { code })).toMatch(advice);
+  replaceBuiltin(fs, 'accessSync', () => {
+    throw Object.assign(new Error(code), { code });
+  });
+  expect(unwritableRemedy(dataDir)).toMatch(advice);
 });

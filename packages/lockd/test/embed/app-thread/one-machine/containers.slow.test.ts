@@ -119,6 +119,10 @@ test.each(['await locks.close()', 'process.exit()', 'locks.unref()'])(
   },
 );
 
+test('a read-only volume is named as the cause', async () => {
+  await expect(container('reader', `${BIND} -o ro`)).rejects.toThrow(/volume is read-only|mount a named volume/);
+});
+
 test('a frozen host keeps the directory, and errors name its container', async () => {
   const host = await container('frozen-one');
   await host.call('cycle', 'a');
