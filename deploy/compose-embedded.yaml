@@ -1,3 +1,5 @@
+# For a new setup, use compose-one-host.yaml, which needs no secret and no `init`. It has separate locks and records.
+#
 # Three replicas of an application that calls embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET }).
 # examples/web-shop/server.js is such an application. Copy this file to compose.yaml, and put in your image.
 #
@@ -5,7 +7,11 @@
 # Deploy:     docker compose up -d
 # Then, once: docker compose exec shop-1 node_modules/.bin/lockd init
 #
+# If `init` reports that an instance does not respond, the replicas are still starting: repeat it.
+# One-off scripts must call `connect`. With `embed`, `docker compose run` gets no locks.
+#
 # A deploy stops all replicas together, so only the volumes keep the cluster. `docker compose down -v` deletes it.
+# No locks are granted until the replicas are back.
 name: shop
 
 # If the image does not run as root, it must contain a directory /state that belongs to its user.

@@ -1,14 +1,18 @@
-# Three nodes for applications on this machine:
-#   LOCKD_CLIENT_TOKEN=… docker compose -f deploy/compose.yaml up --build
+# Three nodes for applications on this machine. Run these commands in this folder:
+#
+# First:    echo "LOCKD_CLIENT_TOKEN=$(openssl rand -hex 32)" >> .env
+# Start:    docker compose build n1 && docker compose up -d --wait
+# Upgrade:  docker compose build n1 && for n in n1 n2 n3; do docker compose up -d --wait $n || break; done
+#
+# Do not upgrade with a plain `up`: it stops all nodes together, and clients can lose their locks.
 # Clients give the token as `credentials` and connect to ws://127.0.0.1:7101, :7102 and :7103.
 # Commands run in any container: docker exec lockd-n1-1 lockd status
 name: lockd
 
 x-node: &node
   image: lockd:0.6.0
-  build:
-    context: ..
-    dockerfile: deploy/Dockerfile
+  # The image is built here. One of this name in a registry is not ours.
+  pull_policy: never
   restart: unless-stopped
   # A node hands leadership over and closes its log.
   stop_grace_period: 30s
@@ -28,6 +32,10 @@ x-settings: &settings
 services:
   n1:
     <<: *node
+    # Only one service builds the image. Three builds would compete for its tag.
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile
     environment:
       { <<: *settings, LOCKD_NAME: n1, LOCKD_ADVERTISE_PEER: "n1:7201", LOCKD_ADVERTISE_CLIENT: "ws://127.0.0.1:7101" }
     ports: ["127.0.0.1:7101:7101"]

@@ -47,6 +47,19 @@ test(
   withTools(runsUnderCompose),
 );
 test(
+  'all services of compose-one-host.yaml keep their data on one named volume as one user, and can be scaled',
+  withTools(() => {
+    const config = run('docker-compose', ['-f', deploy('compose-one-host.yaml'), 'config', '--format', 'json']);
+    const { web, worker } = JSON.parse(config).services;
+    for (const { environment, volumes, user, ports = [] } of [web, worker]) {
+      const { type, source } = volumes.find(({ target }) => target === environment.XDG_STATE_HOME);
+      assert.deepEqual([environment.LOCKD_PEERS, type, source, user], ['this-machine', 'volume', 'locks', 'node']);
+      assert.ok(ports.every(({ published }) => published === undefined));
+      run(process.execPath, ['-e', ''], environment);
+    }
+  }),
+);
+test(
   'systemd accepts lockd.service and rates its exposure as low',
   withTools(() => {
     const unit = join(work, 'lockd.service');

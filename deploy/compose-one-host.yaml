@@ -1,0 +1,43 @@
+# A second server has separate locks, even with a volume of the same name. Use this file on one host only.
+#
+# Containers that call embed({ peers: 'this-machine' }) and mount the volume share their locks and schedules. Nothing is
+# replicated. docs/guides/docker-compose.md has the rules. Copy this file to compose.yaml, and put in your image.
+#
+# In the Dockerfile, before USER:  RUN install -d -o node -g node /state
+# Start and deploy:                docker compose up -d --scale web=3
+#
+# `docker compose down -v` deletes the volume, with all `once` records and keyed locks.
+name: shop
+
+x-app: &app
+  image: shop:1.0.0
+  # All containers must have the same user.
+  user: node
+  # lockd writes only to the volume. Remove this line if your application writes elsewhere.
+  read_only: true
+  restart: unless-stopped
+  # The handler of docs/guides/graceful-shutdown.md takes up to 9 s. This leaves room for a longer `drain`.
+  stop_grace_period: 30s
+  volumes: ["locks:/state"]
+  environment:
+    # The lockd command reads this too.
+    LOCKD_PEERS: this-machine
+    # The default `dataDir` is below this directory.
+    XDG_STATE_HOME: /state
+    # Silences only the reminder about a second server. This replaces the image's NODE_OPTIONS, so add those.
+    NODE_OPTIONS: --disable-warning=LOCKD_LOCAL_VOLUME
+
+services:
+  web:
+    <<: *app
+    # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
+    command: [node, server.js]
+    # Replicas cannot publish one port, so each gets a free one. A reverse proxy in this file can use web:3000.
+    ports: ["127.0.0.1::3000"]
+  # Delete this service if you have no worker.
+  worker:
+    <<: *app
+    command: [node, worker.js]
+
+volumes:
+  locks:
