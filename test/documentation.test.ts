@@ -17,10 +17,12 @@ describe('CLI flags in the manual', () => {
   const definitions = declared.flatMap(({ syntax, aliases = [] }) => [syntax, ...aliases]).join('\n');
   const flags = found(definitions, /--[a-z][a-z-]+/g);
   const flagsOfOthers = [
+    '--disable-warning',
     '--entrypoint',
     '--from-literal',
     '--help',
     '--hostname',
+    '--ignore-missing',
     '--import',
     '--json',
     '--max-old-space-size',
@@ -29,6 +31,8 @@ describe('CLI flags in the manual', () => {
     '--replicas',
     '--require',
     '--rm',
+    '--scale',
+    '--user',
     '--watch',
   ];
   const flagsOn = (page: string): string[] =>
