@@ -38,7 +38,7 @@ export async function cliPage() {
   const shared = flagsOf('status').filter((flag) => flagsOf('run').includes(flag));
   return [
     '# Commands and flags',
-    'A flag takes precedence over its environment variable, and that over its key in the file of `--config`. The [CLI guide](../cli.md) explains the commands and their [exit codes](../cli.md#exit-codes).',
+    'A flag takes precedence over its environment variable, and that over its key in the file of `--config`. [CLI behavior and output](../cli.md) explains the commands and their [exit codes](../cli.md#exit-codes).',
     table(
       ['Command', 'Purpose'],
       COMMANDS.map(({ name, summary }) => [
