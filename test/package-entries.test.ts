@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -25,6 +25,23 @@ test('typesVersions lists every entry point of the published package', () => {
     path === '.' || typeof to === 'string' ? [] : [[path.slice(2), [to.require.types]] as const],
   );
   expect(typesVersions['*']).toEqual(Object.fromEntries(entries));
+});
+
+// A published export can never be removed. What the simulator needs belongs in `simulator.ts`.
+test('lockd/service exports the same values and types as in 0.5.0, and lockd/simulator is not published', () => {
+  const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
+  // Types do not exist at run time, so compare the words of the export statements.
+  const namesIn = (source: Buffer): Set<string> =>
+    new Set(
+      String(source)
+        .replaceAll(/\/\*[^]*?\*\/|\/\/.*|from ['"].*/g, '')
+        .match(/\w+|\*/g),
+    );
+  const archive = pathOf('jepsen-style-tests/releases/types/d890bd4.tar.gz');
+  const released = namesIn(execFileSync('tar', ['-xzOf', archive, 'node_modules/lockd/dist/types/lockd/service.d.ts']));
+  expect(released).toContain('TableSink');
+  expect(namesIn(readFileSync(pathOf('packages/lockd/src/service.ts')))).toEqual(released);
+  expect(readFileSync(pathOf('package.json'), 'utf8')).not.toContain('"./simulator"');
 });
 
 test('all packages declare the supported Node.js versions, and the CLI exits with 64 on any other', {
