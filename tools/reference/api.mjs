@@ -12,6 +12,7 @@ const { Class, Constructor, Function: FunctionKind, Interface, Method, Module, T
 const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
 /** The groups of declarations, in the order in which a page shows them. */
 const GROUPS = ['Functions', 'Objects', 'Options', 'Errors', 'Types and constants'];
+const NOT_EXPORTED = '*Not exported by this module. It is listed because other declarations use it.*';
 
 export async function apiPages() {
   // The order matters: a type is documented under the first entry point that exports or uses it.
@@ -20,14 +21,15 @@ export async function apiPages() {
   // For `lockd/service`, list only the exports and not the types that they use, which would pull in the whole server.
   const serviceExports = modules.pop().exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
   // Also document the types that are used but not exported. The loop visits what it adds.
-  const shown = new Set(modules.flatMap(({ exports }) => exports));
+  const exported = new Set(modules.flatMap(({ exports }) => exports));
+  const shown = new Set(exported);
   for (const declaration of shown) for (const used of typesUsedBy(declaration)) shown.add(used);
   for (const module of modules) module.children = module.children.filter((child) => shown.has(child));
   const [client, ...others] = modules;
   const pageOf = (module, child) => (module === client ? topicOf(child).page : 'modules.md');
   const places = new Map(modules.flatMap((module) => module.children.map((child) => [child, pageOf(module, child)])));
-  const page = new Page('modules.md', places);
-  const index = new Page('client.md', places);
+  const page = new Page('modules.md', places, exported);
+  const index = new Page('client.md', places, exported);
   const topics = TOPICS.map((topic) => ({
     ...topic,
     children: client.children.filter((child) => topicOf(child) === topic),
@@ -35,7 +37,7 @@ export async function apiPages() {
   return {
     'client.md': [
       '# lockd/client',
-      'The calls, options and types of the SDK, which is also published as `@lockd/client`. The [SDK guide](../sdk.md) explains how they fit together.',
+      'The calls, options and types of the SDK, which is also published as `@lockd/client`. [SDK behavior](../sdk.md) explains how they fit together.',
       ...topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, index.contents(topic)]),
     ],
     ...Object.fromEntries(
@@ -44,7 +46,7 @@ export async function apiPages() {
         [
           `# ${topic.title}`,
           'Part of the reference of [`lockd/client`](../client.md).',
-          ...new Page(topic.page, places).module(topic, '##'),
+          ...new Page(topic.page, places, exported).module(topic, '##'),
         ],
       ]),
     ),
@@ -142,11 +144,13 @@ const generics = ({ typeParameters }) =>
 class Page {
   #name;
   #places;
+  #exported;
 
-  /** `places` has the page of each declaration. */
-  constructor(name, places) {
+  /** `places` has the page of each declaration, and `exported` has the declarations that a program can import. */
+  constructor(name, places, exported) {
     this.#name = name;
     this.#places = places;
+    this.#exported = exported;
   }
 
   contents({ children }) {
@@ -200,6 +204,7 @@ class Page {
     );
     return [
       `${level} ${name}`,
+      !this.#exported.has(declaration) && NOT_EXPORTED,
       type &&
         fenced(
           'ts',
