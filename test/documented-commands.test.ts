@@ -22,6 +22,7 @@ const PROGRAMS = new Set([
   'chmod',
   'curl',
   'docker',
+  'export',
   'kill',
   'kubectl',
   'mkdir',

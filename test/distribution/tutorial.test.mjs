@@ -2,9 +2,12 @@
 //
 // Each fenced block applies to the terminal that the text mentioned last ("terminal 2"):
 // - `js` is saved under the name in its first line.
-// - `sh` is run. It must exit with 0, unless a `text` block follows it directly: then it may keep running.
-// - `text` lists lines that the terminal must print, apart from IDs, node names, host names and seconds.
-// "Press Enter" in the text before a block sends a newline first.
+// - `sh` is run. It must exit with 0, unless a `text` block follows it directly: then it may keep running. After "repeat
+//   this command", it is run until it exits with 0. A block of `export` lines applies to all later commands.
+// - `text` lists lines that the terminal must print after the latest command or key, apart from what `linesOf` masks.
+// A phrase of `KEYS`, followed by "in terminal 2", acts on that terminal's command.
+//
+// The buyers wait for Enter between their check and their sale, so the order of events does not depend on timing.
 
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,19 +20,29 @@ import { archives } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const BLOCK = /(?<prose>[^]*?)^```(?<language>\w+)\n(?<text>[^]*?)^```$/gm;
-/** The placeholders in the tutorial's commands, with the patterns that find their values in earlier output. */
-const PLACEHOLDERS = { ALICE_PID: /alice \(pid (\d+)\)/, LEADER_PID: /pid (\d+) +\(leader\)/ };
+/** The placeholders in the tutorial's commands, whose values are in earlier output. */
+const PLACEHOLDERS = {
+  FIRST_PID: () => /pid (\d+) is up/.exec(transcript())[1],
+  LEADER_PID: () => {
+    const [, leaderPort] = [...transcript().matchAll(/^(?=.* {2}leader ).*127\.0\.0\.1:(\d+)/gm)].at(-1);
+    return new RegExp(`pid (\\d+) is up on port ${leaderPort}`).exec(transcript())[1];
+  },
+};
+const KEYS = {
+  'press enter': (child) => child.stdin.write('\n'),
+  'press ctrl-c': (child) => process.kill(-child.pid, 'SIGINT'),
+  // A process group without a terminal ignores SIGTSTP.
+  'press ctrl-z': (child) => process.kill(-child.pid, 'SIGSTOP'),
+  'run `fg`': (child) => process.kill(-child.pid, 'SIGCONT'),
+};
+const KEY = new RegExp(`(${Object.keys(KEYS).join('|')}) in terminal (\\d)`, 'g');
 
 let work;
 let project;
-const port = await reservePorts(6);
-const env = {
-  ...process.env,
-  LOCKD_CLIENT_PORT: `${port}`,
-  LOCKD_PEER_PORT: `${port + 3}`,
-  LOCKD_ENDPOINTS: [0, 1, 2].map((at) => `127.0.0.1:${port + at}`).join(','),
-};
-/** Every command that was started: `{ terminal, child, output, exit }`. */
+let variables = '';
+// Four client ports, and their peer ports 100 higher.
+const port = await reservePorts(104);
+/** Every command that was started: `{ terminal, child, output, recent, exit }`. */
 const commands = [];
 const latestIn = (terminal) => commands.findLast((command) => command.terminal === terminal);
 
@@ -37,9 +50,14 @@ test('every step of the tutorial succeeds and prints what the page shows', async
   work = mkdtempSync(join(tmpdir(), 'lockd-tutorial-'));
   project = join(work, 'lockd-tutorial');
   try {
-    await follow(readFileSync(join(root, 'docs/tutorial.md'), 'utf8'));
+    const page = readFileSync(join(root, 'docs/tutorial.md'), 'utf8')
+      .replace('PATH/TO/lockd/dist', archives)
+      .replaceAll(/\b730([0-3])\b/g, (_all, offset) => `${port + Number(offset)}`)
+      // On a busy machine, a short session could expire without Ctrl-Z.
+      .replaceAll("sessionTtl: '5s'", "sessionTtl: '20s'");
+    await follow(page);
   } finally {
-    for (const { child, exit } of commands) if (exit === undefined) process.kill(-child.pid, 'SIGTERM');
+    for (const { child, exit } of commands) if (exit === undefined) process.kill(-child.pid, 'SIGKILL');
     await until('the commands to stop', () => commands.every(({ exit }) => exit !== undefined));
     rmSync(work, { recursive: true, force: true });
   }
@@ -50,54 +68,69 @@ async function follow(page) {
   let terminal;
   for (const [at, { prose, language, text }] of blocks.entries()) {
     terminal = [...prose.matchAll(/terminal (\d)/gi)].at(-1)?.[1] ?? terminal;
-    if (/press Enter/i.test(prose)) latestIn(terminal).child.stdin.write('\n');
-    if (language === 'js') save(text);
-    else if (language === 'text') await expectLines(latestIn(terminal), text);
-    else {
-      const next = blocks[at + 1];
-      await run(terminal, text, next?.language === 'text' && next.prose.trim() === '');
+    for (const [, key, target] of prose.toLowerCase().matchAll(KEY)) {
+      forgetOutput();
+      KEYS[key](latestIn(target).child);
     }
+    const next = blocks[at + 1];
+    if (language === 'js') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)[1]), text);
+    else if (language === 'text') await expectLines(latestIn(terminal), text);
+    else if (text.startsWith('export ')) variables += text;
+    else if (prose.includes('repeat this command')) await repeat(terminal, text);
+    else if (next?.language === 'text' && next.prose.trim() === '') await start(terminal, text);
+    else if (await succeeds(terminal, text)) forgetOutput();
+    else throw new Error(`the last command failed:\n${transcript()}`);
   }
 }
 
-function save(program) {
-  const [, name] = /^\/\/ (\S+)/.exec(program);
-  writeFileSync(
-    join(project, name),
-    program.replaceAll(/:710([123])\b/g, (_all, node) => `:${port + Number(node) - 1}`),
-  );
+/** Keeps a report from before a kill from counting as one after it. */
+function forgetOutput() {
+  for (const command of commands) command.recent = '';
 }
 
-async function run(terminal, script, mayKeepRunning) {
+async function start(terminal, script) {
   const previous = latestIn(terminal);
   await until(`the prompt of terminal ${terminal}`, () => previous === undefined || previous.exit !== undefined);
-  const filledIn = script
-    .replace('PATH/TO/lockd/dist', archives)
-    .replaceAll(/\w+_PID/g, (name) => PLACEHOLDERS[name].exec(transcript())[1]);
-  const child = spawn('sh', ['-ec', filledIn], { cwd: existsSync(project) ? project : work, env, detached: true });
-  const command = { terminal, child, output: `$ ${filledIn}`, exit: undefined };
+  const filledIn = script.replaceAll(/\w+_PID/g, (name) => PLACEHOLDERS[name]());
+  const cwd = existsSync(project) ? project : work;
+  const child = spawn('sh', ['-ec', variables + filledIn], { cwd, detached: true });
+  const command = { terminal, child, output: `$ ${filledIn}`, recent: '', exit: undefined };
   commands.push(command);
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text) => {
       command.output += text;
+      command.recent += text;
     });
   }
   child.once('close', (code, signal) => {
     command.exit = code ?? signal;
   });
-  if (mayKeepRunning) return;
-  await until(`the end of ${filledIn}`, () => command.exit !== undefined);
-  if (command.exit !== 0) throw new Error(`a command exited with ${command.exit}:\n${command.output}`);
+  return command;
+}
+
+async function succeeds(terminal, script) {
+  const command = await start(terminal, script);
+  await until(`the end of ${script}`, () => command.exit !== undefined);
+  return command.exit === 0;
+}
+
+function repeat(terminal, script) {
+  return until(`the success of ${script}`, () => succeeds(terminal, script));
 }
 
 function expectLines(command, text) {
   const expected = linesOf(text.trimEnd());
-  return until(`this output:\n${text}`, () => expected.every((line) => linesOf(command.output).includes(line)));
+  const count = (lines, line) => lines.filter((each) => each === line).length;
+  return until(`this output:\n${text}`, () =>
+    expected.every((line) => count(linesOf(command.recent), line) >= count(expected, line)),
+  );
 }
 
-/** Splits a text into lines, and masks what differs from run to run. */
+/** Splits a text into lines, and masks times, IDs, ports, durations and host names. */
 function linesOf(text) {
-  return text.replaceAll(/\d{4,}|(?<=pid |\bn)\d+|[\d.]+(?= s\b)|(?<= on )\S+(?= \(pid )/g, '#').split('\n');
+  return text
+    .replaceAll(/\S+\.000Z|\d{4,}|(?<=pid )\d+|(?<=held for ).+?(?= by )|(?<= on )\S+(?= \(pid )/g, '#')
+    .split('\n');
 }
 
 function transcript() {
