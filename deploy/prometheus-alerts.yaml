@@ -203,6 +203,20 @@ groups:
         annotations:
           summary: "The lock table of {{ $labels.job }} is above 80% of its memory limit"
           description: New locks are refused at the limit. Look for leaked locks, or raise --max-old-space-size.
+      # Records are limited by number, and on a small heap by memory. The last line leaves a table that is full of locks
+      # to the alert above. With an access file, the largest user is refused from about 80% of the memory.
+      - alert: LockdRecordsNearlyFull
+        expr: |
+          max by (job) (
+            lockd_completions > 700000
+            or lockd_completions and lockd_table_bytes / lockd_table_budget_bytes > 0.7
+              and lockd_completions * 2048 > lockd_table_bytes
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} is running out of room for the records of jobs: {{ $value }} are stored"
+          description: New jobs are refused at the limit, and then schedules stop. Use fewer schedules or a shorter keep. Below 700,000 records, raising --max-old-space-size helps too.
       - alert: LockdOverloaded
         expr: sum by (job) (rate(lockd_refused_overloaded_total[5m])) > 0
         for: 10m
@@ -250,13 +264,16 @@ groups:
   # Every ready node reports the same counts, so these alerts outlast a failover. No metric has the name of a schedule.
   - name: lockd-schedules
     rules:
+      # A tick that keeps restarting is overdue between its runs, which must not restart the five minutes.
       - alert: LockdScheduleStuck
-        expr: max by (job) (lockd_schedules{state="stuck"}) > 0
+        expr: |
+          max by (job) (max_over_time(lockd_schedules{state="stuck"}[5m])) > 0
+          and max by (job) (lockd_schedules{state=~"stuck|overdue"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Stuck schedules in {{ $labels.job }}: {{ $value }}"
-          description: A run has lasted over an hour, and blocks later ticks. Run lockd schedules to find its host.
+          description: A run has lasted, or kept restarting, for over an hour, and blocks later ticks. Run lockd schedules to find its host.
       - alert: LockdScheduleOverdue
         expr: max by (job) (lockd_schedules{state="overdue"}) > 0
         for: 5m

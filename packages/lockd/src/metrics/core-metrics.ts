@@ -101,7 +101,11 @@ export function declareTableMetrics(metrics: MetricsRegistry, table: LockTable):
   metrics.gauge('lockd_names', 'Lock names in use.', () => table.counters().names);
   metrics.gauge('lockd_held', 'Held locks and permits.', () => table.counters().held);
   metrics.gauge('lockd_waiting', 'Requests waiting for a lock.', () => table.counters().waiting);
-  metrics.gauge('lockd_completions', 'Stored completions of once() and cronJob().', () => table.counters().completions);
+  metrics.gauge(
+    'lockd_completions',
+    'Stored completions of once(), cronJob() and schedule().',
+    () => table.counters().completions,
+  );
   metrics.gauge('lockd_table_bytes', 'Estimated heap memory used by the lock table.', () => table.estimatedBytes);
   metrics.gauge('lockd_cluster_level', 'Current cluster level.', () => table.level);
 }

@@ -41,10 +41,13 @@ export function memoryText({ tableBytes, recordBytes, budgetBytes, member }: Mem
   const mib = (bytes: number): number => Math.round((10 * bytes) / MIB) / 10;
   const remedy =
     2 * recordBytes > tableBytes
-      ? `Completions (records of finished jobs) and latches take ${mib(recordBytes)} MiB until they expire. Use a shorter \`keep\``
+      ? `Completions (records of finished jobs) and latches take ${mib(recordBytes)} MiB until they expire. Use ${FEWER_RECORDS}`
       : 'Release locks';
   return `it uses ${mib(tableBytes)} of the ${mib(budgetBytes)} MiB that ${member} has for it, not counting requests in flight. ${remedy}, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
 }
+
+/** The remedy for too many records. `schedule` has no `keep`. */
+export const FEWER_RECORDS = 'fewer schedules, or give other jobs and latches a shorter `keep`';
 
 export interface MemoryGuardDependencies {
   readonly self: NodeId;

@@ -18,7 +18,14 @@ import { NO_CREDENTIAL, RecordAccounts } from '../security/record-accounts.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
-import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVERY_MS } from './memory-guard.ts';
+import {
+  FEWER_RECORDS,
+  type MemoryGuard,
+  type MemoryUse,
+  memoryText,
+  ORDINARY_BYTES,
+  WARN_EVERY_MS,
+} from './memory-guard.ts';
 
 /** Fraction of the memory budget that new job records and latches must leave free. */
 const FREE_SHARE = 1 / 10;
@@ -88,7 +95,7 @@ export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRef
   const open = free + Math.floor((limit - usable) * reserve);
   const share = Math.floor(open / memberCount) + (isLeader ? open % memberCount : 0);
   if (demand.records > 0 && inFlight + demand.records > share) {
-    const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${stored} are stored, and ${reserved + inFlight} are reserved for running and waiting jobs. Locks still work. Try again when some have expired, and use a shorter \`keep\``;
+    const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${stored} are stored, and ${reserved + inFlight} are reserved for running and waiting jobs. Locks still work. Try again when some have expired. Use ${FEWER_RECORDS}`;
     return { cause: 'count', message };
   }
   const lenience = demand.records === 0 ? LATCH_LENIENCE : 1;
@@ -115,7 +122,7 @@ function shareText(names: string, cause: RecordRefusal['cause']): string {
     cause === 'count'
       ? ['its limit of completions (records of finished jobs) and latches', '']
       : ["the limit of the lock table's memory", ', or raise --max-old-space-size in NODE_OPTIONS'];
-  return `the cluster refuses new jobs and latches for ${names}, because it is near ${room}, and keeps the rest for credentials with fewer records. Locks still work, and lockd status shows the usage. Use a shorter \`keep\`${more}`;
+  return `the cluster refuses new jobs and latches for ${names}, because it is near ${room}, and keeps the rest for credentials with fewer records. Locks still work, and lockd status shows the usage. Use ${FEWER_RECORDS}${more}`;
 }
 
 export interface RecordAdmissionDependencies {
@@ -204,7 +211,9 @@ export class RecordAdmission {
 
   /** A `cronJob` can have a tick's key too. A schedule of 0.4 sets no metadata, and is recognized by its records. */
   #isTick(command: Command, name: string): boolean {
-    if (command[OPCODE] !== OP.acquire || tickRecordType(jobKeyOf(command)) !== 'finished') return false;
+    // `lockd release --fail-tick` writes `failed` as a job, and must work for as long as ticks run.
+    const type = tickRecordType(jobKeyOf(command));
+    if (command[OPCODE] !== OP.acquire || (type !== 'finished' && type !== 'failed')) return false;
     const isMarked = command[COMMAND.acquire.options]?.[OPTION.metadata].includes(HOLD_METADATA.purpose) === true;
     return isMarked || (this.#dependencies.table.completionList(name)?.scheduleCount ?? 0) > 0;
   }

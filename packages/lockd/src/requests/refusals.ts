@@ -2,6 +2,7 @@ import type { Condition } from '@lockd/client/protocol';
 import { condition } from '../explain/conditions.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
+import { FEWER_RECORDS } from './memory-guard.ts';
 
 /** A refused request is reported in the node's health status for this long. */
 export const RECENT_MS = 60_000;
@@ -10,12 +11,12 @@ export const RECENT_MS = 60_000;
 export const REFUSAL_CAUSES = {
   // No text, because the node reports a full disk as a health condition of its own for as long as it lasts.
   'disk-full': undefined,
-  'record-share': 'its records are above its share of the remaining room. Use a shorter `keep`',
+  'record-share': `its records are above its share of the remaining room. Use ${FEWER_RECORDS}` as string,
   quota: 'its quota is used up. Release locks, or raise "quota" in the access file',
   forbidden: 'it lacks a right. The log of the node names the right and the lock',
   overloaded: 'too many requests were in flight. Compare the DISK and RTT columns of lockd status',
   'no-memory': 'they did not fit into the lock table. Release locks, or raise --max-old-space-size in NODE_OPTIONS',
-  'no-record-room': 'there was no room for their records. Use a shorter `keep` for jobs and latches',
+  'no-record-room': `there was no room for their records. Use ${FEWER_RECORDS}` as string,
   'unacknowledged-answers':
     'the lock table had no room for answers that a client has not acknowledged. Send fewer operations at a time',
   'pending-requests':

@@ -75,6 +75,7 @@ describe('when completions have filled the memory budget', () => {
     const { early, node } = full();
     for (let key = 0; key < 100; key++) early.call('count-down', 'shards', `${key}`.padEnd(500), KEEP_MS);
     expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
+    expect(lastError(early)?.[1]).toContain('Use fewer schedules');
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.95 * BUDGET);
   });
 
@@ -103,12 +104,17 @@ describe('when completions have filled the memory budget', () => {
     expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
   });
 
-  test('schedules, also those of 0.4, may use half of the free tenth, but a cronJob with the same key may not', () => {
+  test('schedules, also those of 0.4, and --fail-tick may use half of the free tenth, but a cronJob with the same key may not', () => {
     const { early, node } = full();
     for (const key of RUN_KEYS) early.call('complete', 1, key, KEEP_MS);
     early.call('release', 1);
     expect(early.call('acquire', 'cron', 0, null, RUN)).toBe('LOCKD_OVERLOADED');
     expect(early.call('acquire', 'nightly', 0, null, RUN)).toBe('granted');
+    const failure = {
+      onceKey: '2031-01-01T03:00:00.000Z failed',
+      reenter: [early.connection.all('granted').at(-1)?.[2]],
+    };
+    expect(early.call('acquire', 'nightly', 0, null, failure)).toBe('granted');
     const answers = Array.from({ length: 20 }, (_, job) => early.call('acquire', `new ${job}`, 0, null, MARKED_RUN));
     expect([answers[0], answers.at(-1)]).toEqual(['granted', 'LOCKD_OVERLOADED']);
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.95 * BUDGET);
@@ -160,7 +166,7 @@ describe('near the limit of completions', () => {
       for (const caller of callers) burst(caller, 50);
       fixture.turn();
       expect(completeAll(callers)).toEqual(Array(room).fill('ok'));
-      expect(lastError(callers[0])?.[1]).toMatch(/limit of 20 completions .* shorter `keep`$/);
+      expect(lastError(callers[0])?.[1]).toMatch(/limit of 20 completions .* fewer schedules.* shorter `keep`$/);
     },
   );
 

@@ -209,6 +209,40 @@ tests:
           - { labels: '{alertname="LockdCannotRestart", code="access-file-invalid"}', value: 1 }
           - { labels: '{alertname="LockdNodeWarning", code="access-files-differ"}', value: 1 }
 
+  - name: records raise their alert near the limit of their number or of a small heap, but locks do not
+    interval: 1m
+    input_series:
+      - { series: 'lockd_completions{job="large"}', values: 710000x9 }
+      - { series: 'lockd_table_bytes{job="large"}', values: 400000000x9 }
+      - { series: 'lockd_table_budget_bytes{job="large"}', values: 2000000000x9 }
+      - { series: 'lockd_completions{job="small"}', values: 42000x9 }
+      - { series: 'lockd_table_bytes{job="small"}', values: 24000000x9 }
+      - { series: 'lockd_table_budget_bytes{job="small"}', values: 33000000x9 }
+      - { series: 'lockd_completions{job="roomy"}', values: 20000x9 }
+      - { series: 'lockd_table_bytes{job="roomy"}', values: 12000000x9 }
+      - { series: 'lockd_table_budget_bytes{job="roomy"}', values: 33000000x9 }
+      - { series: 'lockd_completions{job="locks"}', values: 100x9 }
+      - { series: 'lockd_table_bytes{job="locks"}', values: 24000000x9 }
+      - { series: 'lockd_table_budget_bytes{job="locks"}', values: 33000000x9 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="LockdRecordsNearlyFull", job="large"}', value: 1 }
+          - { labels: '{alertname="LockdRecordsNearlyFull", job="small"}', value: 1 }
+
+  - name: a tick that keeps restarting raises an alert, although it is overdue between its runs
+    interval: 1m
+    input_series:
+      - { series: 'lockd_schedules{job="loop", state="stuck"}', values: 1 1 0 1 1 0 1 }
+      - { series: 'lockd_schedules{job="loop", state="overdue"}', values: 0 0 1 0 0 1 0 }
+      - { series: 'lockd_schedules{job="over", state="stuck"}', values: 1 1 1 1 0 0 0 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="LockdScheduleStuck", job="loop"}', value: 1 }
+
   - name: a problem of a schedule raises its alert after five minutes, although the reporting node changes
     interval: 1m
     input_series:
