@@ -6,7 +6,7 @@ import { SCHEDULE_STATES, type ScheduleState } from './search.ts';
 /**
  * The outcome of a tick.
  * - `running`, `succeeded`, `skipped` (an earlier run was in progress).
- * - `failed`: the function threw, or exceeded `maxHold`.
+ * - `failed`: the function threw or exceeded `maxHold`, or an operator stopped the tick.
  * - `interrupted`: the latest run ended without a result, and another instance may resume the tick.
  * - `crashed`: too many runs ended without a result, so the tick has failed.
  * - `missed`: no instance started the tick in time.
@@ -24,6 +24,7 @@ export type TickOutcome =
 
 /** A run of a schedule. Times are Unix milliseconds, and a field is null if it is unknown. */
 export interface ScheduleRun {
+  /** The tick. For a `runNow()` in progress, its start. */
   readonly scheduledAt: number;
   readonly outcome: TickOutcome;
   readonly host: string | null;

@@ -6,7 +6,8 @@
  * - `TICK started attempt=1 next=TICK pid=12 host=web-1`: a run began. `pid` and `host` are optional.
  * - `TICK interrupted attempt=1`: `close()` interrupted that run. A run that crashes or loses its lock leaves no
  *   record.
- * - `TICK failed`: the function threw. `TICK crashed`: too many runs ended without a record.
+ * - `TICK failed`: the function threw, or an operator stopped the tick.
+ * - `TICK crashed`: too many runs ended without a record.
  * - `TICK`: the tick has ended. It follows `failed` and `crashed` too.
  * - `TICK skipped next=TICK`: this tick, and those between it and the previous run, were due during that run.
  * - `TICK missed next=TICK`: the tick was too late to start, which has been reported. An instance with a longer

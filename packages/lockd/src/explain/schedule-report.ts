@@ -3,6 +3,7 @@
  * dashboard share this, so it must run in a browser too. Times are milliseconds since the Unix epoch.
  */
 import {
+  type ExistsNote,
   HOLD_METADATA,
   type HolderInfo,
   type NameInfo,
@@ -22,30 +23,38 @@ import {
 /** Allows for clock skew and a failover. */
 const OVERDUE_MS = 60_000;
 const STUCK_MS = 3_600_000;
+/** One restart, as in a deploy, is no sign of a loop. */
+const STUCK_ATTEMPT = 3;
 export const TICKS_LISTED = 20;
 
 export interface TickReport extends Omit<TickInfo, 'state'> {
   readonly outcome: TickOutcome;
   /** The duration of the latest run, if its instance has recorded it. */
   readonly durationMs?: number | undefined;
+  /** The error of the latest run, if its instance has recorded it. */
+  readonly error?: ScheduleInfo['lastError'];
   /** Whether the latest run was a `runNow()`. */
   readonly isManual?: true;
 }
 
 /** What the records contribute to the state. It does not change with time alone, so the node caches it. */
 export interface Progress {
-  /** The tick after the recorded ones. Null if it is unknown. */
-  readonly next: number | null;
-  /** The tick that has started and not ended, with the process of its latest run. */
-  readonly open: { readonly scheduledAt: number; readonly pid: number | undefined } | undefined;
+  /** The tick after the recorded ones. Of two patterns it is the later, so that no false alert fires. Null if unknown. */
+  readonly due: number | null;
+  /** The tick that has started and not ended, with its latest run. */
+  readonly open: ({ readonly scheduledAt: number } & Partial<TickInfo['runs'][number]>) | undefined;
   /** The latest tick that failed, crashed or was missed. Null if one has succeeded since. */
   readonly failing: number | null;
   readonly isForgotten: boolean;
 }
 
 export interface ScheduleReport
-  extends Omit<Progress, 'open'>,
-    Pick<ScheduleInfo, 'state' | 'pattern' | 'lastSuccess'> {
+  extends Pick<Progress, 'failing' | 'isForgotten'>,
+    Pick<ScheduleInfo, 'state' | 'pattern' | 'lastSuccess' | 'lastError' | 'next'> {
+  /** The `runNow()` that holds the lock. Its tick is unknown, so its `scheduledAt` is its start. */
+  readonly manualRun?: TickReport;
+  /** How often the running tick has started, if that is why the schedule is stuck. */
+  readonly stuckAttempts?: number;
   /** The latest ticks, starting with the one that was recorded last. */
   readonly ticks: readonly TickReport[];
   /** The latest runs that have failed or crashed, which may be older than all of `ticks`. */
@@ -63,6 +72,8 @@ type Notes = ReturnType<typeof notesOf>;
 interface History {
   readonly notes: Notes;
   readonly ticks: readonly TickReport[];
+  /** The next tick of the pattern that is shown. */
+  readonly next: number | null;
   readonly progress: Progress;
 }
 
@@ -79,13 +90,16 @@ export function historyOf(records: Records): History | undefined {
   // After `lockd reset`, a tick lacks the record of its end, but the note still has it.
   const isOpen =
     latest?.outcome === 'interrupted' && !(exists?.ended === latest.scheduledAt && exists.attempt === run?.attempt);
+  const due = dueOf(ticks, exists?.next);
+  // The note lags behind the ticks during a run, and while instances of 0.4 run them.
+  const next = due !== null && exists !== undefined && exists.next > (ticks[0]?.scheduledAt ?? 0) ? exists.next : due;
   const progress = {
-    next: nextOf(ticks, exists?.next),
-    open: isOpen ? { scheduledAt: latest.scheduledAt, pid: run?.pid } : undefined,
+    due,
+    open: isOpen ? { scheduledAt: latest.scheduledAt, ...run } : undefined,
     failing: failingOf(ticks, exists?.failing),
     isForgotten: notesOf({ completions: completions.slice(0, newest) }).some(({ type }) => type === 'forgotten'),
   };
-  return { notes, ticks, progress };
+  return { notes, ticks, next, progress };
 }
 
 /**
@@ -124,9 +138,18 @@ function ticksIn(records: Records, notes: Notes): TickReport[] {
       return { ...tick, outcome: 'succeeded', runs: [run, ...runs], durationMs: ms, isManual: true };
     }
     if (exists?.ended !== scheduledAt || (runs[0]?.attempt ?? exists.attempt) !== exists.attempt) return tick;
-    const noted = exists.failing === undefined ? 'succeeded' : exists.failing === scheduledAt ? 'failed' : 'finished';
-    return { ...tick, outcome: tick.outcome === 'finished' ? noted : tick.outcome, durationMs: exists.ms };
+    const outcome = tick.outcome === 'finished' ? notedOutcome(exists, scheduledAt) : tick.outcome;
+    const { error: name = null, code = null } = exists;
+    const hasError = outcome === 'failed' && (name ?? code) !== null;
+    return { ...tick, outcome, durationMs: exists.ms, ...(hasError && { error: { name, code } }) };
   });
+}
+
+/** Returns the outcome of the run that `ended` names, for when its own records have expired. */
+function notedOutcome({ failing, succeeded, error, code }: ExistsNote, ended: number): TickOutcome {
+  if (failing === ended || (error ?? code) !== undefined) return 'failed';
+  // A `runNow()` for a later tick clears `failing` too.
+  return succeeded === ended || (failing === undefined && (succeeded ?? 0) < ended) ? 'succeeded' : 'finished';
 }
 
 function reportOf({ state, ...tick }: TickInfo): TickReport {
@@ -134,8 +157,7 @@ function reportOf({ state, ...tick }: TickInfo): TickReport {
   return { ...tick, outcome: state === 'finished' && tick.runs.length > 0 ? 'succeeded' : state };
 }
 
-/** After a change of the pattern, the note and the ticks disagree. The later tick counts, so that no false alert fires. */
-function nextOf(ticks: readonly TickReport[], noted = 0): number | null {
+function dueOf(ticks: readonly TickReport[], noted = 0): number | null {
   const at = ticks.findIndex(({ next }) => next !== undefined);
   const next = Math.max(noted, ticks[at]?.next ?? 0);
   // 0.4 skips and misses ticks without recording the next one.
@@ -162,13 +184,28 @@ function isRegularRun(holder: HolderInfo, { open }: Progress): boolean {
   return holder.isForTick === true || (open !== undefined && (pid ?? open.pid) === (open.pid ?? pid));
 }
 
+function isManualRun(holder: HolderInfo): boolean {
+  return holder.metadata?.[HOLD_METADATA.purpose] === 'runNow';
+}
+
+/**
+ * Returns the attempt of a tick that keeps restarting, which no limit on one hold would notice. It compares with the
+ * `next` of the tick's own start, because each interruption moves that of the note.
+ */
+function stuckAttemptsOf(progress: Progress, holder: HolderInfo | undefined, nowMs: number): number | undefined {
+  if (progress.open === undefined || holder === undefined || !isRegularRun(holder, progress)) return undefined;
+  const { scheduledAt, attempt = 1, next = Number.POSITIVE_INFINITY } = progress.open;
+  const limitMs = Math.max(STUCK_MS, Number(holder.metadata?.[HOLD_METADATA.maxHold]) || 0);
+  return attempt >= STUCK_ATTEMPT && nowMs - scheduledAt > limitMs && next <= nowMs ? attempt : undefined;
+}
+
 export function stateOf(progress: Progress, holder: HolderInfo | undefined, nowMs: number): ScheduleState {
-  const { next, open, failing } = progress;
-  const isRegular = holder !== undefined && isRegularRun(holder, progress);
-  const isRun = isRegular || holder?.metadata?.[HOLD_METADATA.purpose] === 'runNow';
+  const { due, open, failing } = progress;
+  const isRun = holder !== undefined && (isRegularRun(holder, progress) || isManualRun(holder));
   const isUnlimited = isRun && holder?.metadata?.[HOLD_METADATA.maxHold] === undefined;
-  if (isUnlimited && nowMs - (holder?.since ?? nowMs) >= STUCK_MS && next !== null && next <= nowMs) return 'stuck';
-  if (!isRegular && nowMs - (open?.scheduledAt ?? next ?? nowMs) > OVERDUE_MS) return 'overdue';
+  if (isUnlimited && nowMs - (holder?.since ?? nowMs) >= STUCK_MS && due !== null && due <= nowMs) return 'stuck';
+  if (stuckAttemptsOf(progress, holder, nowMs) !== undefined) return 'stuck';
+  if (!isRun && nowMs - (open?.scheduledAt ?? due ?? nowMs) > OVERDUE_MS) return 'overdue';
   return failing === null ? 'ok' : 'failed';
 }
 
@@ -185,21 +222,27 @@ export function scheduleOf(
     failureRecords,
     holders: [holder],
   } = info;
-  const { next, failing, isForgotten } = history.progress;
+  const { failing, isForgotten } = history.progress;
+  const exists = history.notes.find((note) => note.type === 'exists');
   const ticks = holder && isRegularRun(holder, history.progress) ? withRun(history, holder, nowMs) : history.ticks;
   const failures =
     failureRecords === undefined ? ticks.filter(isFailure) : ticksOf({ completions: failureRecords }).map(reportOf);
   const state = stateOf(history.progress, holder, nowMs);
+  const lastError = ticks.find(({ scheduledAt }) => scheduledAt === failing)?.error;
+  const stuckAttempts = stuckAttemptsOf(history.progress, holder, nowMs);
   return {
     state,
-    pattern: history.notes.find((note) => note.type === 'exists')?.pattern ?? null,
+    pattern: exists?.pattern ?? null,
     ticks,
     failures,
     failureCount: info.failureCount ?? (completionCount > completions.length ? null : failures.length),
     failing,
-    lastSuccess: ticks.find(({ outcome }) => outcome === 'succeeded')?.scheduledAt ?? null,
+    lastSuccess: ticks.find(({ outcome }) => outcome === 'succeeded')?.scheduledAt ?? exists?.succeeded ?? null,
+    ...(lastError && { lastError }),
+    ...(holder && isManualRun(holder) && { manualRun: unrecordedRun(holder, holder.since ?? nowMs, nowMs) }),
+    ...(stuckAttempts !== undefined && { stuckAttempts }),
     gaps: history.notes.filter((note) => note.type === 'gap').map(({ first, last }) => ({ first, last })),
-    next,
+    next: history.next,
     isOverdue: state === 'overdue',
     isForgotten,
   };
@@ -207,7 +250,7 @@ export function scheduleOf(
 
 /** Marks the tick that `holder` runs. */
 function withRun(
-  { ticks, progress: { open, next } }: History,
+  { ticks, next, progress: { open } }: History,
   holder: HolderInfo,
   nowMs: number,
 ): readonly TickReport[] {
@@ -217,17 +260,21 @@ function withRun(
         ? { ...tick, outcome: 'running' }
         : tick,
     );
-  const { since = nowMs, identity } = holder;
-  if (next === null || nowMs - since < OVERDUE_MS) return ticks;
+  if (next === null || nowMs - (holder.since ?? nowMs) < OVERDUE_MS) return ticks;
   // The run has outlasted the record of its start.
+  return [unrecordedRun(holder, next, nowMs), ...ticks];
+}
+
+function unrecordedRun(holder: HolderInfo, scheduledAt: number, nowMs: number): TickReport {
+  const { since = nowMs, identity } = holder;
   const run = { attempt: 1, pid: identity?.pid, host: identity?.host, startedAt: since, isInterrupted: false };
-  return [{ scheduledAt: next, outcome: 'running', runs: [run], recordedAt: undefined }, ...ticks];
+  return { scheduledAt, outcome: 'running', runs: [run], recordedAt: undefined };
 }
 
 /** Condenses a report to a row of the listing. */
 export function rowOf(
   name: string,
-  { state, pattern, lastSuccess, next, ticks, gaps }: ScheduleReport,
+  { state, pattern, lastSuccess, lastError, manualRun, next, ticks, gaps }: ScheduleReport,
   nowMs: number,
 ): ScheduleInfo {
   const marks = ticks.map(({ scheduledAt, outcome }) => ({ scheduledAt, outcome }));
@@ -235,9 +282,18 @@ export function rowOf(
     const at = marks.findLastIndex(({ scheduledAt }) => scheduledAt > last) + 1;
     if (marks[at]?.scheduledAt !== last) marks.splice(at, 0, { scheduledAt: last, outcome: 'missed' });
   }
-  const ran = ticks.find(({ outcome }) => outcome !== 'skipped' && outcome !== 'missed');
+  const ran = manualRun ?? ticks.find(({ outcome }) => outcome !== 'skipped' && outcome !== 'missed');
   const latestRun = ran === undefined ? null : runOf(ran, nowMs);
-  return { name, state, pattern, lastSuccess, latestRun, next, ticks: marks.slice(0, TICKS_LISTED) };
+  return {
+    name,
+    state,
+    pattern,
+    lastSuccess,
+    ...(lastError && { lastError }),
+    latestRun,
+    next,
+    ticks: marks.slice(0, TICKS_LISTED),
+  };
 }
 
 function runOf({ scheduledAt, outcome, runs: [run], durationMs }: TickReport, nowMs: number): ScheduleRun {

@@ -1,7 +1,9 @@
 /** Reports the runs of a schedule. The CLI and the dashboard share this wording, so it must run in a browser too. */
-import { printable, type ScheduleRun } from '@lockd/client/protocol';
+import { MAX_HOLD_ERROR, printable, type ScheduleInfo, type ScheduleRun } from '@lockd/client/protocol';
 import { durationText, elapsedText, preciseDurationText } from '../support/duration-text.ts';
 import type { ScheduleReport, TickReport } from './schedule-report.ts';
+
+const ATTEMPTS_NAMED = 2;
 
 /** Formats a time like `in 5 min` or `3 h ago`. */
 export function relativeText(time: number, nowMs: number): string {
@@ -13,6 +15,17 @@ export function runText({ outcome, durationMs }: ScheduleRun): string {
   if (durationMs === null) return outcome;
   if (outcome === 'running') return durationMs === 0 ? outcome : `running for ${durationText(durationMs)}`;
   return `${outcome} ${outcome === 'succeeded' ? 'in' : 'after'} ${preciseDurationText(durationMs)}`;
+}
+
+/** Formats the start of a run like `3 h ago`, also if the node's clock is ahead. */
+export function startText({ startedAt, scheduledAt }: ScheduleRun, nowMs: number): string {
+  return relativeText(Math.min(startedAt ?? scheduledAt, nowMs), nowMs);
+}
+
+/** Describes an error like `TypeError`, `Error (code ECONNREFUSED)` or `exceeded maxHold`. */
+export function errorText({ name, code }: NonNullable<ScheduleInfo['lastError']>): string {
+  if (name === MAX_HOLD_ERROR) return 'exceeded maxHold';
+  return printable(`${name ?? 'an error'}${code === null ? '' : ` (code ${code})`}`);
 }
 
 /** Describes a process like `web-2 (pid 7)`. */
@@ -30,6 +43,7 @@ export function ticksToList({ ticks, failures }: ScheduleReport): TickReport[] {
 export function placesOf({ runs }: TickReport): string {
   const [last = '', ...earlier] = runs.map(placeOf);
   if (earlier.length === 0) return last;
+  if (earlier.length > ATTEMPTS_NAMED) return `${last}, after ${runs[1]?.attempt} attempts, the last on ${earlier[0]}`;
   return `${last}, after ${earlier.length === 1 ? 'an attempt' : 'attempts'} on ${earlier.toReversed().join(' and ')}`;
 }
 
@@ -44,6 +58,7 @@ export function explainSchedule(
     ticks,
     failures,
     failureCount,
+    manualRun,
     next,
     gaps: [gap],
   } = report;
@@ -51,7 +66,10 @@ export function explainSchedule(
   const told = (tick: TickReport): string => `due at ${when(tick.scheduledAt)}, ${outcomeText(tick)}`;
   const sentences = [`${printable(name, 'name')} is a schedule.`];
   const latest = ticks.find(({ outcome }) => outcome !== 'skipped');
-  sentences.push(latest === undefined ? 'No run is recorded.' : `Its latest run, ${told(latest)}.`);
+  if (manualRun !== undefined)
+    sentences.push(`A runNow() has been running on ${placesOf(manualRun)} since ${when(manualRun.scheduledAt)}.`);
+  if (latest !== undefined) sentences.push(`Its ${manualRun ? 'previous' : 'latest'} run, ${told(latest)}.`);
+  else if (manualRun === undefined) sentences.push('No run is recorded.');
   if (ticks[0]?.outcome === 'skipped')
     sentences.push(
       `The ticks after it, up to ${when(ticks[0].scheduledAt)}, were skipped because it was still running.`,
@@ -62,11 +80,16 @@ export function explainSchedule(
     sentences.push(`No instance ran the ${range} ${when(gap.last)}.`);
   }
   if (next !== null && next > nowMs) sentences.push(`The next tick is due at ${when(next)}.`);
-  const [failure] = failures;
+  // Prefer the entry in `ticks`, which has the error, and outlasts the records of a frequent job.
+  const failure =
+    ticks.find(({ error, scheduledAt }) => error && scheduledAt >= (failures[0]?.scheduledAt ?? 0)) ?? failures[0];
   const failed =
     (failureCount ?? 0) > 1 ? `${failureCount} recorded ticks have` : `${failureCount || 'No'} recorded tick has`;
   // Mention the retention, because a frequent job may no longer have records of last night.
-  if (failureCount !== null) sentences.push(`${failed} failed. Records last 100 intervals, at most 366 days.`);
+  if (failureCount !== null)
+    sentences.push(
+      `${failed} failed. Records last 7 days, but at least 20 intervals, and at most 100 intervals or 366 days.`,
+    );
   if (failure !== undefined && failure.scheduledAt !== latest?.scheduledAt)
     sentences.push(`The latest failure, ${told(failure)}.`);
   if (failureCount === null)
@@ -77,21 +100,35 @@ export function explainSchedule(
 }
 
 function explainState(
-  { state, ticks, next, failing, isForgotten }: ScheduleReport,
+  { state, ticks, next, lastSuccess, manualRun, stuckAttempts, isForgotten }: ScheduleReport,
   when: (time: number) => string,
 ): string[] {
   if (isForgotten) return ['It was forgotten, so it is not listed until it next starts or runs.'];
+  // Only a run whose start is recorded would be resumed.
+  const isRecorded = manualRun === undefined && ticks[0]?.runs[0]?.next !== undefined;
+  const stop = `lockd release NAME --force${isRecorded ? ' --fail-tick' : ''} stops it for good.`;
+  if (stuckAttempts !== undefined)
+    return [
+      `It is stuck: this tick has started ${stuckAttempts} times without ending, and blocks later ticks. Each restart of its instance begins the run anew. Find the cause of the restarts, or give close() a drain that is long enough. ${stop}`,
+    ];
   if (state === 'stuck')
-    return ['It is stuck: a run has lasted over an hour, and blocks later ticks. Restart the holder, and set maxHold.'];
+    return [
+      `It is stuck: a run has lasted over an hour, and blocks later ticks. Restart the holder, and set maxHold. ${stop}`,
+    ];
   if (state === 'overdue') {
     const isOpen = next === null || ticks[0]?.outcome === 'interrupted';
     return [
       `It is overdue.${isOpen ? '' : ` The tick due at ${when(next)} has not started.`} Check that an instance is running, still schedules this job with the same pattern, and reports no error. If the job was removed, use lockd schedules forget.`,
     ];
   }
-  return failing === null
-    ? []
-    : [`It is listed as failed, because no run has succeeded since the tick due at ${when(failing)}.`];
+  if (state === 'ok') return [];
+  const cause =
+    lastSuccess === null
+      ? 'none of its latest ticks has succeeded'
+      : `no run has succeeded since the tick due at ${when(lastSuccess)}`;
+  const isRunning = manualRun !== undefined || ticks[0]?.outcome === 'running';
+  const advice = isRunning ? '' : " To run it again now, call the job's runNow() in your application.";
+  return [`It is listed as failed, because ${cause}.${advice}`];
 }
 
 function outcomeText(tick: TickReport): string {
@@ -100,7 +137,9 @@ function outcomeText(tick: TickReport): string {
     case 'running':
       return `is running${on}`;
     case 'failed':
-      return `threw an error${on}. That process has reported the error to onError, or as a warning. Exceeding maxHold counts as an error`;
+      if (tick.error === undefined)
+        return `failed${on}. The cause is not recorded: it threw an error, exceeded maxHold, or was stopped with --fail-tick`;
+      return `${tick.error.name === MAX_HOLD_ERROR ? '' : 'threw '}${errorText(tick.error)}${on}. That process has reported the error to onError, or as a warning`;
     case 'crashed':
       return `crashed or lost its lock too often${on === '' ? '' : `, last${on}`}. It is not repeated`;
     case 'missed':

@@ -15,7 +15,7 @@ import type { ListQuery } from './lock-search.ts';
 /** The work between two yields, of which a grant may wait for a few. Visiting a name costs 1. */
 const SLICE_COST = 500;
 const RECORD_COST = 8;
-/** Records that are read for a row, and if those are not enough. Records last about 100 ticks. */
+/** Records that are read for a row, and if those are not enough. Records last up to about 100 ticks. */
 const RECORDS_READ = 3 * TICKS_LISTED + 6;
 const RECORDS_SEARCHED = 512;
 
@@ -119,7 +119,8 @@ export class ScheduleListing {
     work.cost += RECORD_COST * completions.length;
     const report = scheduleOf({ completions, completionCount, holders: holder ? [holder] : [] }, nowMs);
     if (state === undefined) return undefined;
-    if ((report?.lastSuccess ?? null) === null && records < Math.min(completionCount, RECORDS_SEARCHED))
+    const hasSuccess = report?.ticks.some(({ outcome }) => outcome === 'succeeded') === true;
+    if (!hasSuccess && records < Math.min(completionCount, RECORDS_SEARCHED))
       return this.#rowOf(name, work, RECORDS_SEARCHED);
     return report && rowOf(name, { ...report, state }, nowMs);
   }

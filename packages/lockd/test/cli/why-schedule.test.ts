@@ -65,7 +65,7 @@ describe('the report of a schedule', () => {
   test('for a scheduled job, lockd why shows the latest run, its host and the next due time, instead of the raw stored job keys', () => {
     const { free } = new Minutely().run(3);
     expect(told(free, 2.5)).toBe(
-      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Records last 100 intervals, at most 366 days.',
+      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Records last 7 days, but at least 20 intervals, and at most 100 intervals or 366 days.',
     );
     expect(explain([free], 0)).toEqual(['job is free.']);
   });
@@ -83,7 +83,7 @@ describe('the report of a schedule', () => {
   test('lockd why reports failures of a scheduled job from hundreds of runs ago, with a response of bounded size', () => {
     const job = new Minutely().run(300, [1, 2, 3, 4, 5, 6, 40]);
     const { free } = job;
-    expect(told(free, 299.5)).toMatch(/7 recorded ticks have failed\. .* due at 00:40 .* threw an error on web-40 /);
+    expect(told(free, 299.5)).toMatch(/7 recorded ticks have failed\. .* due at 00:40 .* failed on web-40 /);
     expect([free.completionCount, free.completions?.length, free.failureRecords?.length]).toEqual([607, 20, 10]);
     const listed = ticksToList(scheduleOf(free, 0) as ScheduleReport);
     expect(listed.map(({ outcome }) => outcome)).toEqual([...Array(10).fill('succeeded'), ...Array(5).fill('failed')]);

@@ -53,7 +53,7 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
   test('lockd why prints the latest run of a scheduled job, and an earlier failed run', async () => {
     const text = await printed('viewer', 'text');
     expect(text).toContain(`ago), succeeded on ${PLACE}.\n`);
-    expect(text).toContain(`ago), threw an error on ${PLACE}.`);
+    expect(text).toContain(`ago), failed on ${PLACE}.`);
     expect(JSON.parse(await printed('viewer', 'json')).schedule).toMatchObject({
       failureCount: 1,
       failures: [{ outcome: 'failed', runs: [{ attempt: 1, host: hostname(), pid: process.pid }] }],

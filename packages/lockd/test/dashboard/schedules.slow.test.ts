@@ -44,42 +44,42 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     directory = mkdtempSync(join(tmpdir(), 'lockd-schedules-'));
     const accessFile = join(directory, 'access.json');
     writeFileSync(accessFile, accessText({ viewer: { see: 'billing/' } }));
-    let behindMs = 3 * HOUR_MS;
+    let behindMs = 52 * HOUR_MS;
     const clock = { ...realClock, wallMs: () => Date.now() - behindMs };
     cluster = await TestNodes.start(1, { accessFile, clientToken: 'root' }, { clock });
     node = await cluster.leader();
     client = await connect({ endpoints: [node.clientUrl], credentials: 'root' });
     await until('level 3', async () => (await client.status()).level === 3);
+    /** Moves the node's clock on, once the log has a timestamp for the latest record of `name`. */
+    const moveOn = async (name: string, hoursBehind: number): Promise<void> => {
+      await until('a timestamp for the records', async () => {
+        const askedMs = clock.wallMs();
+        return ((await client.inspect(name)).completions?.[0]?.completedAt ?? askedMs) < askedMs;
+      });
+      behindMs = hoursBehind * HOUR_MS;
+    };
+    const ended = (keys: ScheduleKeys, tick: number, ms: number, more = {}) =>
+      keys.exists(tick + 1, { ended: keys.at(tick), attempt: 1, ms, pattern: patternOf(keys), ...more });
+    await record('billing/reminders', ...runs(daily, -9, -2), ended(daily, -2, 48_000));
+    await moveOn('billing/reminders', 4);
+    const error = { failing: daily.at(0), error: 'DatabaseError', code: '57P03' };
+    await record('billing/invoices', ...runs(daily, -24, 0, [-11, -1, 0]), ended(daily, 0, 2300, error));
+    await moveOn('billing/invoices', 3);
+    await record('billing/sync-ledger', ...runs(hourly, -22, -4), hourly.exists(-3, { pattern: patternOf(hourly) }));
+    const lock = await client.acquire('billing/sync-ledger', { metadata: { [HOLD_METADATA.purpose]: 'tick' } });
+    await client.once(lock.name, { key: hourly.started(-3, 'worker-2'), reentrant: lock }, () => {});
+    await moveOn(lock.name, 0);
     await record(
-      'billing/sync-ledger',
-      ...runs(hourly, -22, -4),
-      hourly.exists(-3, { pattern: patternOf(hourly) }),
-      hourly.started(-3, 'worker-2'),
+      'billing/exchange-rates',
+      ...runs(hourly, -22, -10),
+      noteKey({ type: 'gap', first: hourly.at(-9), last: hourly.at(-7) }),
+      ...runs(hourly, -6, -4),
+      hourly.passed(-3, 'skipped', -2),
+      ...runs(hourly, -2, 0),
+      ended(hourly, 0, 180),
     );
-    await client.acquire('billing/sync-ledger', { metadata: { [HOLD_METADATA.purpose]: 'tick' } });
-    const ended = (keys: ScheduleKeys, tick: number, ms: number) =>
-      keys.exists(tick + 1, { ended: keys.at(tick), attempt: 1, ms, pattern: patternOf(keys) });
-    const gap = noteKey({ type: 'gap', first: hourly.at(-9), last: hourly.at(-7) });
-    await Promise.all([
-      record('billing/invoices', ...runs(daily, -24, 0, [-11, -1, 0]), ended(daily, 0, 2300)),
-      record('billing/reminders', ...runs(daily, -9, -2), ended(daily, -2, 48_000)),
-      record(
-        'billing/exchange-rates',
-        ...runs(hourly, -22, -10),
-        gap,
-        ...runs(hourly, -6, -4),
-        hourly.passed(-3, 'skipped', -2),
-        ...runs(hourly, -2, 0),
-        ended(hourly, 0, 180),
-      ),
-      record('billing/statements', daily.exists(1, { pattern: patternOf(daily) })),
-      record('shop/invoices', ...daily.run(0, 'failed')),
-    ]);
-    await until('a timestamp for the hold', async () => {
-      const askedMs = clock.wallMs();
-      return ((await client.inspect('billing/sync-ledger')).holders[0]?.since ?? askedMs) < askedMs;
-    });
-    behindMs = 0;
+    await record('billing/statements', daily.exists(1, { pattern: patternOf(daily) }));
+    await record('shop/invoices', ...daily.run(0, 'failed'));
   }, 120_000);
 
   afterAll(async () => {
@@ -127,6 +127,20 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await screenshot('schedule-stuck');
   });
 
+  test('the page of a failed job has the facts of its row, and its error', async () => {
+    const { page, screenshot, overflow } = await open('schedules');
+    const row = page.getByRole('row', { name: 'billing/invoices' });
+    const facts = await row.textContent();
+    expect(facts).toContain('Last error: DatabaseError (code 57P03)');
+    await row.getByRole('link').click();
+    await page.getByText('threw DatabaseError (code 57P03) on web-1').waitFor();
+    expect(await row.textContent()).toBe(facts);
+    expect(await page.locator('[data-title=Outcome]').count()).toBe(20);
+    await screenshot('schedule-failed');
+    await page.setViewportSize({ width: 340, height: 800 });
+    expect(await overflow()).toBe(0);
+  });
+
   test('the overview stays healthy and counts the problems, and its search finds a schedule whose lock is free', async () => {
     const { page, rows, screenshot } = await open('overview');
     await page.getByText('3 schedules have a problem.').waitFor();
@@ -136,6 +150,17 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await expect.poll(rows, POLL).toEqual(['failed', 'billing/invoices']);
     await record('billing/invoices', noteKey({ type: 'ran-now', tick: daily.at(0), ms: 1 }));
     await page.getByRole('link', { name: 'Schedules 2' }).waitFor();
+  });
+
+  test('markup in the name, host, pattern or error of a failed job creates no element on its page', async () => {
+    const failure = { ended: daily.at(0), attempt: 1, failing: daily.at(0), error: 'NAME', code: 'E'.repeat(40) };
+    const note = daily.exists(1, { ...failure, pattern: '<img>' }).replace('NAME', '<img>');
+    await record(`${MARKUP}2`, ...daily.run(0, 'failed', '<img>'), note);
+    const { page, overflow } = await open('schedules');
+    await page.getByRole('link', { name: `${MARKUP}2` }).click();
+    await page.getByText(`threw an error (code ${failure.code})`).waitFor();
+    await page.setViewportSize({ width: 340, height: 800 });
+    expect([await page.locator('img').count(), await overflow()]).toEqual([0, 0]);
   });
 
   test('forgetting a schedule needs the right to use it', async () => {

@@ -1,6 +1,7 @@
 import { type HolderInfo, noteKey, tickKey } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { rowOf, type ScheduleReport, scheduleOf } from '../../src/explain/schedule-report.ts';
+import { explainSchedule } from '../../src/explain/schedule-text.ts';
 import { ScheduleKeys } from '../support/schedule-keys.ts';
 
 const keys = new ScheduleKeys(Date.UTC(2026, 0, 1), 60_000);
@@ -9,9 +10,9 @@ const RAN_NOW = noteKey({ type: 'ran-now', tick: at(0), ms: 9, host: 'console' }
 const ENDED = { ended: at(0), attempt: 1, ms: 5 };
 
 /** The report at minute 5. Records are given oldest first. With `heldSince`, an instance holds the lock for a tick. */
-function reportOf(records: readonly string[], heldSince?: number): ScheduleReport {
+function reportOf(records: readonly string[], heldSince?: number, holder?: Partial<HolderInfo>): ScheduleReport {
   const completions = records.map((key) => ({ key, restMs: 86_400_000, completedAt: at(1) })).toReversed();
-  const holders = heldSince === undefined ? [] : [{ since: at(heldSince), isForTick: true } as HolderInfo];
+  const holders = heldSince === undefined ? [] : [{ since: at(heldSince), isForTick: true, ...holder } as HolderInfo];
   return scheduleOf({ completions, completionCount: records.length, holders }, at(5)) as ScheduleReport;
 }
 
@@ -52,4 +53,73 @@ test('a success does not clear a later failure that only the note has', () => {
 test('the latest run of a row is neither a skipped nor a missed tick', () => {
   const report = reportOf([...keys.run(0), keys.passed(1, 'skipped', 2), keys.passed(2, 'missed', 3)]);
   expect(rowOf('job', report, at(5)).latestRun).toMatchObject({ scheduledAt: at(0) });
+});
+
+const told = (report: ScheduleReport): string =>
+  explainSchedule('job', report, at(5), (time) => `minute ${(time - at(0)) / 60_000}`).join(' ');
+const FAILED = keys.run(0, 'failed');
+const errorNote = (more = {}): string => keys.exists(5, { ...ENDED, failing: at(0), error: 'TypeError', ...more });
+
+test.each<[string, boolean, string[]]>([
+  ['the failure', true, [...FAILED, errorNote()]],
+  ['the expiry of its records', true, [errorNote()]],
+  ['the start of the next run', true, [errorNote(), keys.started(5)]],
+  ['a success on 0.4', false, [...FAILED, errorNote(), ...keys.run(5)]],
+  ['a failure that the note lacks', false, [...FAILED, errorNote(), ...keys.run(5, 'failed')]],
+  ['a failure of another attempt', false, [errorNote(), keys.started(0, 'web-1', 2), ...FAILED.slice(1)]],
+  ['a missed tick', false, [...FAILED, keys.passed(4, 'missed', 5), errorNote({ failing: at(4) })]],
+  ['runNow()', false, [...FAILED, errorNote(), RAN_NOW]],
+])('after %s, the last error is listed: %s', (_, isListed, records) => {
+  const report = reportOf(records);
+  expect(rowOf('job', report, at(5)).lastError).toEqual(isListed ? { name: 'TypeError', code: null } : undefined);
+});
+
+test.each([
+  [{ code: 'EPIPE' }, /threw TypeError \(code EPIPE\) on web-1 .* onError.* runNow\(\)/],
+  [{ error: undefined, code: '503' }, /threw an error \(code 503\) on/],
+  [{ error: 'maxHold', code: 'LOCKD_LOST' }, /\), exceeded maxHold on/],
+  [{ error: undefined }, /^(?!.*onError).* failed on web-1 .* --fail-tick/],
+])('a failure with %j is explained as %s', (fields, text) => {
+  expect(told(reportOf([...FAILED, errorNote(fields)]))).toMatch(text);
+});
+
+test('the last success comes from the records, or else from the note', () => {
+  const records = [...FAILED, errorNote({ succeeded: at(-500) })];
+  expect(told(reportOf(records))).toContain('no run has succeeded since the tick due at minute -500');
+  expect(reportOf([...records, ...keys.run(5)]).lastSuccess).toBe(at(5));
+  expect(told(reportOf([...FAILED, errorNote()]))).toContain('none of its latest ticks has succeeded');
+});
+
+test('a runNow() for a later tick does not turn an expired run into the last success', () => {
+  expect(reportOf([keys.exists(5, { ...ENDED, succeeded: at(3) })]).lastSuccess).toBe(at(3));
+});
+
+test('the next tick is that of the pattern shown, but only the later tick of two patterns can be overdue', () => {
+  const hourly = new ScheduleKeys(at(0), 3_600_000);
+  expect(reportOf([...hourly.run(0), keys.exists(2)])).toMatchObject({ next: at(2), state: 'ok' });
+  expect(reportOf([...keys.run(0), hourly.exists(1)])).toMatchObject({ next: at(60), state: 'ok' });
+  expect(reportOf([keys.exists(4), keys.started(4)], 4).next).toBe(at(5));
+});
+
+test('a runNow() that holds the lock is the latest run, and is no tick', () => {
+  const report = reportOf(FAILED, 2.5, { metadata: { 'lockd.schedule': 'runNow' }, identity: { host: 'ops', pid: 9 } });
+  expect(rowOf('job', report, at(5))).toMatchObject({
+    latestRun: { outcome: 'running', scheduledAt: at(2.5), startedAt: at(2.5), host: 'ops', durationMs: 150_000 },
+    ticks: [{ outcome: 'failed' }],
+  });
+  expect(told(report)).toMatch(/runNow\(\) has been running on ops \(pid 9\) since minute 2.5 .* previous run/);
+});
+
+test('--fail-tick is advised for a stuck run only while its start is recorded', () => {
+  expect(told(reportOf([keys.started(-99)], -99))).toContain('--force --fail-tick stops it');
+  expect(told(reportOf([keys.exists(-99)], -99))).toContain('--force stops it');
+});
+
+test('the restarts are named as the cause of a tick that never ends', () => {
+  const starts = [70, 71, 72, 73].map((attempt) => keys.started(-99, `web-${attempt}`, attempt));
+  expect(told(reportOf(starts, 4))).toMatch(/after 72 attempts, the last on web-72 .* stuck: .* started 73 times/);
+});
+
+test('the last error is explained during the next run, although its own records have expired', () => {
+  expect(told(reportOf([errorNote(), keys.started(5)], 5))).toMatch(/is running .* latest failure, .* threw TypeError/);
 });

@@ -75,6 +75,11 @@ function many(count: number): Schedules {
 describe('the state of a schedule, in the listing, after a snapshot and in lockd why', () => {
   const TICK = { metadata: { 'lockd.schedule': 'tick' } };
   const LIMITED = { metadata: { ...TICK.metadata, 'lockd.maxHold': '86400000' } };
+  const BRIEF = { metadata: { ...TICK.metadata, 'lockd.maxHold': '1800000' } };
+  const restarted = (attempts: number, of = keys): string[] => [
+    ...Array.from({ length: attempts }, (_, before) => of.started(0, 'web-1', before + 1)),
+    keys.exists(9999),
+  ];
   const MANUAL = { metadata: { 'lockd.schedule': 'runNow' } };
   const [succeeded, failed, started] = [keys.run(0), keys.run(0, 'failed'), [keys.started(0)]];
 
@@ -107,7 +112,23 @@ describe('the state of a schedule, in the listing, after a snapshot and in lockd
     ['a long run before the next tick', 'ok', [...started, keys.exists(1440)], 600, TICK],
     ['a run that has outlasted its record', 'stuck', [keys.exists(0)], 60, TICK],
     ['a run on 0.4 that has outlasted its record', 'ok', [keys.exists(0)], 30, { onceKey: keys.ended(0) }],
-    ['a runNow() that blocks a tick', 'overdue', succeeded, 5, MANUAL],
+    ['a second attempt after an hour', 'ok', restarted(2), 61, BRIEF],
+    ['a third attempt within an hour', 'ok', restarted(3), 60, BRIEF],
+    ['a third attempt after an hour', 'stuck', restarted(3), 61, BRIEF],
+    ['a 73rd attempt', 'stuck', restarted(73), 61, BRIEF],
+    ['a third attempt within maxHold', 'ok', restarted(3), 1440, LIMITED],
+    ['a third attempt after maxHold', 'stuck', restarted(3), 1441, LIMITED],
+    ['a third attempt before the next tick', 'ok', restarted(3, new ScheduleKeys(at(0), DAY_MS)), 1439, BRIEF],
+    ['a third attempt that nobody resumes', 'overdue', restarted(3), 61],
+    [
+      'a runNow() after three attempts',
+      'ok',
+      restarted(3),
+      61,
+      { metadata: { ...BRIEF.metadata, ...MANUAL.metadata } },
+    ],
+    ['a runNow() that blocks a tick', 'ok', succeeded, 5, MANUAL],
+    ['a failure and a runNow() in progress', 'failed', failed, 5, MANUAL],
     ['a runNow() of an hour', 'stuck', succeeded, 60, MANUAL],
     ['a plain lock that blocks a tick', 'overdue', succeeded, 600, {}],
     ['a forgotten schedule', undefined, [...failed, FORGOTTEN], 5],

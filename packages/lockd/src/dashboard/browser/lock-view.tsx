@@ -2,7 +2,7 @@ import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { chainFrom, explain } from '../../explain/lock-text.ts';
-import { scheduleOf } from '../../explain/schedule-report.ts';
+import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
 import { connection } from './connection.ts';
 import { History } from './history.tsx';
@@ -22,6 +22,7 @@ import {
 } from './parts.tsx';
 import { useViewData } from './polling.ts';
 import { ScheduleBadge, Ticks } from './schedule.tsx';
+import { loadRow, ScheduleSummary } from './schedules-view.tsx';
 
 /** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
@@ -52,14 +53,20 @@ const WAITERS: readonly Column<Waiter>[] = [
 
 /** One lock: what `lockd why` prints, its holders, its queue and its history. */
 export function LockView({ name }: { readonly name: string }): JSX.Element {
-  const polled = useViewData(name, () =>
-    chainFrom(name, (next) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(next)])),
-  );
-  const { names: chain = [], isDeadlock = false } = polled.data ?? {};
+  const polled = useViewData(name, async () => {
+    const found = await chainFrom(name, (next) =>
+      connection.request<NameInfo>((id) => ['inspect', id, canonicalName(next)]),
+    );
+    const [first] = found.names;
+    return { ...found, listed: first?.completions && (await loadRow(first.name)) };
+  });
+  const { names: chain = [], isDeadlock = false, listed } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = Date.now();
   const schedule = info && scheduleOf(info, nowMs);
-  const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, clockText);
+  const row = listed ?? (schedule?.isForgotten === false ? rowOf(name, schedule, nowMs) : undefined);
+  const lastSuccess = row?.lastSuccess ?? null;
+  const runs = schedule === undefined ? [] : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText);
   return (
     <>
       <section class="card data">
@@ -92,7 +99,8 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
           </footer>
         )}
       </section>
-      {schedule && <Ticks schedule={schedule} />}
+      {row && <ScheduleSummary row={row} />}
+      {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} />}
       {info && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
       {info && <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />}
       <History name={name} />

@@ -1,4 +1,4 @@
-import type { ScheduleState, TickOutcome } from '@lockd/client/protocol';
+import type { ScheduleInfo, ScheduleState, TickOutcome } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import type { ScheduleReport, TickReport } from '../../explain/schedule-report.ts';
 import { placesOf, ticksToList } from '../../explain/schedule-text.ts';
@@ -28,15 +28,22 @@ const COLUMNS: readonly Column<TickReport>[] = [
 export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element | null {
   if (schedule.isForgotten) return <Badge tone="plain">forgotten</Badge>;
   if (schedule.state !== 'ok') return <Badge tone={TONES[schedule.state]}>{schedule.state}</Badge>;
-  const outcome = schedule.ticks.find((tick) => tick.outcome !== 'skipped')?.outcome;
+  const outcome = (schedule.manualRun ?? schedule.ticks.find((tick) => tick.outcome !== 'skipped'))?.outcome;
   return outcome === undefined ? null : <Badge tone={TONES[outcome]}>latest run: {outcome}</Badge>;
 }
 
-export function Ticks({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element {
+interface TicksProps {
+  readonly schedule: ScheduleReport;
+  /** The ticks of the schedule's row. They reach further back, but have no hosts. */
+  readonly marks: ScheduleInfo['ticks'];
+}
+
+export function Ticks({ schedule, marks }: TicksProps): JSX.Element {
+  const ticks = [...marks.map((mark) => ({ ...mark, runs: [], recordedAt: undefined })), ...ticksToList(schedule)];
   return (
     <Card title="Latest ticks, then older failures" footer={<small>Times are in the time zone of this browser.</small>}>
       <Table
-        rows={ticksToList(schedule)}
+        rows={[...new Map(ticks.map((tick) => [tick.scheduledAt, tick])).values()]}
         columns={COLUMNS}
         keyOf={({ scheduledAt }) => scheduledAt}
         empty="No tick is recorded."

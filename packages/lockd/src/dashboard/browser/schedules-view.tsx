@@ -12,7 +12,7 @@ import {
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { TICKS_LISTED } from '../../explain/schedule-report.ts';
-import { placeOf, relativeText, runText } from '../../explain/schedule-text.ts';
+import { errorText, placeOf, relativeText, runText, startText } from '../../explain/schedule-text.ts';
 import { connection } from './connection.ts';
 import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { usePoll, useViewData } from './polling.ts';
@@ -44,16 +44,17 @@ const COLUMNS: readonly Column<ScheduleInfo>[] = [
   { title: 'Latest ticks', cell: ({ ticks }) => <Marks ticks={ticks} /> },
   {
     title: 'Latest run',
-    cell: ({ latestRun: run }) =>
+    cell: ({ latestRun: run, lastError }) =>
       run === null ? (
         <span class="soft">no run recorded</span>
       ) : (
         <>
           <div>{runText(run)}</div>
           <small>
-            {relativeText(run.scheduledAt, Date.now())}
+            {startText(run, Date.now())}
             {run.host !== null && [' · ', <bdi key="host">{placeOf(run)}</bdi>]}
           </small>
+          {lastError && <small class="last-error">Last error: {errorText(lastError)}</small>}
         </>
       ),
   },
@@ -103,6 +104,22 @@ async function load(
   const query = { limit, order: 'state', contains: canonicalName(text), state } as const;
   const page = await connection.request<Required<SchedulePage> | []>((id) => ['list', id, '', 0, null, null, query]);
   return Array.isArray(page) ? null : page;
+}
+
+/** Loads the row of one schedule, which covers more records than `inspect`. Undefined if the node does not list it. */
+export async function loadRow(name: string): Promise<ScheduleInfo | undefined> {
+  const query = { limit: 1, order: 'name' } as const;
+  const page = await connection.request<SchedulePage | []>((id) => ['list', id, name, 0, null, null, query]);
+  return Array.isArray(page) ? undefined : page.schedules.find((row) => row.name === name);
+}
+
+/** A schedule's row, on its own page. */
+export function ScheduleSummary({ row }: { readonly row: ScheduleInfo }): JSX.Element {
+  return (
+    <Card title="Summary">
+      <Rows page={{ schedules: [row], isMore: false }} empty="" />
+    </Card>
+  );
 }
 
 function totalOf(counts: ScheduleCounts): number {
