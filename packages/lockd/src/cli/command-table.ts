@@ -259,14 +259,16 @@ ${EXIT_CODES_HELP}`,
     arguments: ['[PREFIX]'],
     flags: [
       flag('--check', 'exit with code 1 if a listed schedule is stuck, overdue or failed', FLAG_ONLY),
+      flag('--not-empty', 'exit with code 1 if no schedule is listed', FLAG_ONLY),
       JSON_OUTPUT,
       ...CONNECTION,
       OUTPUT,
     ],
     details: `
 States, of which the first that matches applies:
-  stuck     a run without maxHold has lasted an hour, and a later tick is due
-  overdue   no regular run is in progress, and a tick has not ended a minute after it was due
+  stuck     a later tick is due, and a run without maxHold has lasted an hour,
+            or a tick has kept restarting for longer than an hour and maxHold
+  overdue   no run is in progress, and a tick has not ended a minute after it was due
   failed    a tick failed, crashed or was missed, and none has succeeded since
   ok        otherwise`,
     load: async () => (await import('./commands/schedules.ts')).listSchedules,
@@ -350,6 +352,7 @@ Examples:
     arguments: ['<NAME>'],
     flags: [
       flag('--force', 'required, to confirm the release although the holder may still be working'),
+      flag('--fail-tick', 'for a schedule: record its unfinished tick as failed, so that it is not resumed', FLAG_ONLY),
       flag(
         '--holder <SESSION>',
         'for a semaphore: the holder that loses its permit, as SESSION or SESSION/HANDLE',

@@ -38,17 +38,58 @@ test('lockd schedules lists problems first, and fails for them only with --check
     stdout
       .trim()
       .split('\n')
-      .map((line) => line.split(/ {2,}/).join('|')),
+      .map((line) =>
+        line
+          .split(/ {2,}/)
+          .join('|')
+          .replace(/\|[\d.]+ (ms|s|min) ago,/, '|just now,'),
+      ),
   ).toEqual([
     'SCHEDULE|STATE|LAST SUCCESS|LATEST RUN|HOST|NEXT TICK',
     'a/new|overdue|none recorded|-|-|due 6 h ago',
-    'a/mail|failed|30 h ago|6 h ago, failed|web-2 (pid 7)|in 18 h',
-    'a/good|ok|6 h ago|6 h ago, succeeded in 1.5 s|web-1 (pid 7)|in 18 h',
+    'a/mail|failed|30 h ago|just now, failed|web-2 (pid 7)|in 18 h',
+    'a/good|ok|6 h ago|just now, succeeded in 1.5 s|web-1 (pid 7)|in 18 h',
   ]);
   expect([code, stderr]).toEqual([0, expect.stringContaining('2 schedules have a problem')]);
   expect((await lockd('schedules', '--check')).code).toBe(1);
   expect((await lockd('schedules', '--check', 'a/good')).code).toBe(0);
   expect((await client.status()).conditions).toEqual([]);
+});
+
+test('lockd schedules --check fails for an empty list only with --not-empty', async () => {
+  expect((await lockd('schedules', 'typo', '--check')).code).toBe(0);
+  expect((await lockd('schedules', 'a/good', '--check', '--not-empty')).code).toBe(0);
+  expect((await lockd('schedules', 'a/mail', '--check', '--not-empty')).code).toBe(1);
+  for (const flags of [[], ['--check'], ['--check', '--json']])
+    expect(await lockd('schedules', 'typo', '--not-empty', ...flags)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('no schedule is listed'),
+    });
+});
+
+test('lockd schedules shows the name and code of the last error', async () => {
+  const note = keys.exists(1, { ended: keys.at(0), attempt: 1, failing: keys.at(0), error: 'DbError', code: '23505' });
+  await record('tax', ...keys.run(0, 'failed'), note);
+  expect((await lockd('schedules', 'tax')).stdout).toMatch(/LAST ERROR\n.* DbError \(code 23505\)\n$/);
+  expect((await client.listSchedules('tax'))[0]?.lastError).toEqual({ name: 'DbError', code: '23505' });
+});
+
+test('lockd release --force announces that a tick is resumed, and --fail-tick ends it during the break', async () => {
+  await record('runaway', keys.started(0));
+  await client.acquire('runaway');
+  const release = (...flags: string[]) => lockd('release', 'runaway', '--force', '--break', '1h', ...flags);
+  expect((await release()).stderr).toMatch(/will be resumed .* second crash.* --fail-tick/);
+  expect((await release('--fail-tick', '--holder', '1')).code).toBe(64);
+  const { code, stdout, stderr } = await release('--fail-tick', '-o', 'json');
+  expect([code, JSON.parse(stdout)]).toMatchObject([0, { from: [], failedTick: keys.at(0), freeInMs: 4_200_000 }]);
+  expect(stderr).toMatch(/replaces the break .*\n.* later ticks run .* ignores its signal/);
+  expect(await release('--fail-tick')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('no unfinished tick'),
+  });
+  const why = (await lockd('why', 'runaway')).stdout;
+  expect(why).toMatch(/listed as failed.* is in the break/s);
+  expect(why).not.toContain('onError');
 });
 
 test.each([[['--json']], [['-o', 'json']]])('lockd schedules %j prints one schedule per line', async (flags) => {

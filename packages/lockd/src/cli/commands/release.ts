@@ -1,13 +1,15 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
-import { LIMITS, printable, withGrace } from '@lockd/client/protocol';
+import { LIMITS, printable, ticksOf, unfinishedTick, withGrace } from '@lockd/client/protocol';
 import { BREAK_MARK, describeBreak, RECOVERED } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
+import { realClock } from '../../support/clock.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
+import { failTick, tickText } from './fail-tick.ts';
 
 /**
  * Default of --break. An unreachable holder with the default session TTL detects the loss of its lock within this time.
@@ -20,23 +22,28 @@ const HOLDERS_SHOWN = 20;
 /**
  * `lockd release NAME --force`: takes a lock from its holder. Nobody can then acquire it for the time of --break. If
  * the lock has no holder, ends its reservations, such as a `lockDelay`. For a semaphore, `--holder` selects one holder.
+ * For a schedule, `--fail-tick` also keeps the run from being resumed.
  */
 export async function release(name: string, settings: Settings): Promise<number> {
   if (!settings.flag('force'))
     throw usage(`--force is required to take a lock from its holder (lockd inspect NAME shows the holder)`);
+  if (settings.flag('fail-tick') && settings.sourceOf('holder') !== undefined)
+    throw usage('--fail-tick is for a schedule, and --holder for a semaphore: remove one of them');
   const breakMs = settings.duration('break') ?? DEFAULT_BREAK_MS;
   // Add a margin for clock drift: an unreachable holder times its session by its own clock, which may run slow.
   const minHold = Math.max(breakMs, Math.min(withGrace(breakMs), LIMITS.maxDurationMs));
-  const conclude = (words: string, from: readonly HolderInfo[] = [], freeInMs = 0): number => {
+  const conclude = (words: string, from: readonly HolderInfo[] = [], freeInMs = 0, failedTick?: number): number => {
     if (from.some(({ isKeyed }) => isKeyed === true))
       printError(
         'lockd: the holder of a keyed lock is not notified, and may work until its next extend fails or its lease ends',
       );
     const taken = from.map(({ session, token }) => ({ session, token }));
-    if (settings.isJson) printJson({ ok: true, name, from: taken, freeInMs });
+    if (settings.isJson) printJson({ ok: true, name, from: taken, freeInMs, failedTick });
     else print(words);
     return EXIT.ok;
   };
+  const takenText = (from: readonly HolderInfo[]): string =>
+    `${from.length === 0 ? 'nobody held the lock' : `taken from ${from.map(holderText).join(', ')}`}; ${printable(name, 'name')} is free in ${minHold / 1000} s`;
   return await withClient(
     settings,
     async (client) => {
@@ -45,6 +52,17 @@ export async function release(name: string, settings: Settings): Promise<number>
       await noteCopiedName(client, info);
       const named = settings.sourceOf('holder') === undefined ? undefined : (settings.text('holder') ?? '');
       const metadata = { ...statementOf(settings), ...BREAK_MARK };
+      if (settings.flag('fail-tick')) {
+        const { tick, from } = await failTick(client, name, { breakMs: minHold, nowMs: realClock.wallMs(), metadata });
+        if (!settings.isJson) print(`${tickText(name, tick)} has failed, and will not be resumed`);
+        const code = conclude(takenText(from), from, minHold, tick);
+        if (reservationCount > 0)
+          printError(`lockd: this break replaces ${describeBreak(info) ?? "the lock's reservation"}`);
+        printError(
+          'lockd: later ticks run after the break, and one that is already due follows catchUp. A function that ignores its signal goes on until you stop its process',
+        );
+        return code;
+      }
       if (named !== undefined || (kind === 'semaphore' && holders.length > 0)) {
         const holder = permitHolder(info, named);
         if (!(await client.revokePermit(name, holder, { lockDelay: minHold, metadata })))
@@ -57,23 +75,31 @@ export async function release(name: string, settings: Settings): Promise<number>
       }
       if (holders.length === 0 && reservationCount > 0) {
         await client.unreserve(name, { metadata });
+        noteResumption(info);
         const isRecovered = info.reservations?.some((reservation) => reservation.isRecovered === true) === true;
         const ended = describeBreak(info) ?? (isRecovered ? `a reservation from ${RECOVERED}` : undefined);
         const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
         return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
       }
-      if (holders.length === 0) return conclude(`nobody holds ${printable(name, 'name')}`);
+      if (holders.length === 0) {
+        noteResumption(info);
+        return conclude(`nobody holds ${printable(name, 'name')}`);
+      }
       const lock = await client.acquire(name, { steal: true, minHold, metadata });
       await lock.release();
-      const from = holders.map(holderText).join(', ');
-      return conclude(
-        `taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`,
-        holders,
-        minHold,
-      );
+      noteResumption(info);
+      return conclude(takenText(holders), holders, minHold);
     },
     { isRead: false },
   );
+}
+
+function noteResumption(info: NameInfo): void {
+  const tick = unfinishedTick(ticksOf(info), realClock.wallMs());
+  if (tick !== undefined)
+    printError(
+      `lockd: ${tickText(info.name, tick.scheduledAt)} will be resumed from its beginning, unless this is its second crash. To stop it for good, repeat this command with --fail-tick`,
+    );
 }
 
 function holderText(holder: HolderInfo): string {

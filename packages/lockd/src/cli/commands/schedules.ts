@@ -1,7 +1,7 @@
 import { type LockClient, LockdError } from '@lockd/client';
 import { LIMITS, noteKey, printable, type ScheduleInfo } from '@lockd/client/protocol';
 import { scheduleOf } from '../../explain/schedule-report.ts';
-import { placeOf, relativeText, runText } from '../../explain/schedule-text.ts';
+import { errorText, placeOf, relativeText, runText, startText } from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
@@ -17,7 +17,12 @@ export async function listSchedules(prefix: string | undefined, settings: Settin
   if (isJson(settings)) for (const schedule of schedules) printJson(schedule);
   else if (schedules.length === 0)
     print(prefix ? `No schedule starts with ${printable(prefix, 'name')}.` : 'There are no schedules.');
-  else for (const line of table([HEADER, ...schedules.map((each) => cellsOf(each, nowMs))])) print(line);
+  else for (const line of linesOf(schedules, nowMs)) print(line);
+  if (schedules.length === 0 && settings.flag('not-empty'))
+    throw new CommandFailure(
+      'no schedule is listed: check the prefix, and that an instance calls schedule()',
+      EXIT.failed,
+    );
   const problems = schedules.filter(({ state }) => state !== 'ok').length;
   if (problems === 0) return EXIT.ok;
   if (!isJson(settings))
@@ -59,13 +64,19 @@ function isJson(settings: Settings): boolean {
   return settings.isJson || settings.flag('json');
 }
 
-function cellsOf({ name, state, lastSuccess, latestRun: run, next }: ScheduleInfo, nowMs: number): string[] {
+function linesOf(schedules: readonly ScheduleInfo[], nowMs: number): readonly string[] {
+  const header = schedules.some(({ lastError }) => lastError !== undefined) ? [...HEADER, 'LAST ERROR'] : HEADER;
+  return table([header, ...schedules.map((each) => cellsOf(each, nowMs).slice(0, header.length))]);
+}
+
+function cellsOf({ name, state, lastSuccess, lastError, latestRun: run, next }: ScheduleInfo, nowMs: number): string[] {
   return [
     printable(name, 'name'),
     state,
     lastSuccess === null ? 'none recorded' : relativeText(lastSuccess, nowMs),
-    run === null ? '-' : `${relativeText(run.scheduledAt, nowMs)}, ${runText(run)}`,
+    run === null ? '-' : `${startText(run, nowMs)}, ${runText(run)}`,
     run === null || run.host === null ? '-' : placeOf(run),
     next === null ? 'unknown' : `${next > nowMs ? '' : 'due '}${relativeText(next, nowMs)}`,
+    lastError === undefined ? '-' : errorText(lastError),
   ];
 }

@@ -1,0 +1,78 @@
+import type { HolderInfo, LockClient, NameInfo } from '@lockd/client';
+import { LIMITS, printable, tickKey, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/protocol';
+import { scheduleOf } from '../../explain/schedule-report.ts';
+import { failureOf } from '../client/connection.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { zonedTime } from '../common/local-time.ts';
+
+/** A new leader may keep a record this much longer than it was written for. */
+const KEEP_MARGIN_MS = 180_000;
+
+interface FailTickOptions {
+  /** How long nobody can acquire the lock. */
+  readonly breakMs: number;
+  readonly nowMs: number;
+  readonly metadata?: Readonly<Record<string, string>>;
+}
+
+/**
+ * Steals a schedule's lock, and records its unfinished tick as failed, so that no instance resumes it. Resolves with
+ * that tick and the former holders. Throws a `CommandFailure` if there is no such tick, in which case it takes nothing,
+ * if the tick has ended before the steal, or if a write is not confirmed.
+ */
+export async function failTick(
+  client: LockClient,
+  name: string,
+  { breakMs, nowMs, metadata }: FailTickOptions,
+): Promise<{ readonly tick: number; readonly from: readonly HolderInfo[] }> {
+  const seen = await client.inspect(name);
+  const tick = unfinishedTick(ticksOf(seen), nowMs)?.scheduledAt;
+  if (tick === undefined) throw new CommandFailure(describeNoTick(seen, nowMs), EXIT.failed);
+  const subject = tickText(name, tick);
+  const lock = await client.acquire(name, { steal: true, minHold: breakMs, metadata });
+  try {
+    const info = await client.inspect(name);
+    const unfinished = unfinishedTick(ticksOf(info), nowMs)?.scheduledAt;
+    if (unfinished !== tick) {
+      const later =
+        unfinished === undefined
+          ? 'lockd why NAME shows its result'
+          : 'That interrupted a later tick, which will be resumed unless you repeat this command';
+      throw new CommandFailure(
+        `${subject} had ended when its lock was taken, so no failure was recorded. ${later}`,
+        EXIT.failed,
+      );
+    }
+    // A start that outlasted the tick's end would be resumed. Adding the age gives the failure a full retention.
+    const rests = (info.completions ?? []).flatMap(({ key, restMs }) => (tickTimeOf(key) === tick ? restMs : []));
+    const keepMs = Math.max(...rests) + Math.max(0, nowMs - tick) + KEEP_MARGIN_MS;
+    const options = { keep: Math.min(Math.ceil(keepMs), LIMITS.maxKeepMs), reentrant: lock, signal: lock.signal };
+    // One after the other, because the end without the failure would count as a success.
+    for (const type of ['failed', 'finished'] as const)
+      await client.once(name, { ...options, key: tickKey(tick, { type }) }, () => {});
+    return { tick, from: seen.holders };
+  } catch (error) {
+    const failure = failureOf(error);
+    if (error instanceof CommandFailure || !(failure instanceof CommandFailure)) throw error;
+    throw new CommandFailure(
+      `the lock was taken, but the failure of ${subject} is not confirmed, so it may be resumed. Check lockd why NAME, and repeat this command: ${failure.message}`,
+      failure.exitCode,
+    );
+  } finally {
+    // The records decide the result. If the release fails, the lock ends with its session.
+    await lock.release().catch(() => {});
+  }
+}
+
+export function tickText(name: string, tick: number): string {
+  return `the tick of ${printable(name, 'name')} due at ${zonedTime(tick)}`;
+}
+
+function describeNoTick(info: NameInfo, nowMs: number): string {
+  const shown = printable(info.name, 'name');
+  if (info.holders.length > 0)
+    return `${shown} has no record of an unfinished tick, so nothing was taken. Its holder is a runNow(), a run that has outlasted its records, or no scheduled run. A schedule resumes none of these: to take the lock, leave out --fail-tick`;
+  return scheduleOf(info, nowMs) === undefined
+    ? `there is no schedule ${shown}: lockd schedules lists the full names`
+    : `${shown} has no unfinished tick, so nothing was taken: lockd why NAME shows its runs`;
+}
