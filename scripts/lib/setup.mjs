@@ -28,6 +28,7 @@ export async function install() {
     for (const folder of workspaceFolders())
       rmSync(join(root, folder, 'node_modules'), { recursive: true, force: true });
   }
+  ensureNpmLockfile(root);
   const state = installState();
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === state) return 0;
   log('installing dependencies');
@@ -36,6 +37,15 @@ export async function install() {
   if (code === 0) writeFileSync(stampPath, state);
   else log('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
   return code;
+}
+
+/**
+ * Writes an empty package-lock.json, which git ignores. Without one, a later `npm install` takes pnpm's links for local
+ * packages, and spends minutes on the development dependencies of each.
+ */
+export function ensureNpmLockfile(folder) {
+  const path = join(folder, 'package-lock.json');
+  if (!existsSync(path)) writeFileSync(path, '{ "lockfileVersion": 3, "packages": {} }\n');
 }
 
 /** Forgets the last installation, so that the next `install` runs again. */
