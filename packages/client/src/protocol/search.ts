@@ -21,8 +21,8 @@ export const SCHEDULE_STATES = ['stuck', 'overdue', 'failed', 'ok'] as const;
 
 /**
  * The state of a schedule. The first that matches applies.
- * - `stuck`: a run without `maxHold` has lasted an hour, and a later tick is due.
- * - `overdue`: no regular run is in progress, and a tick has not ended a minute after it was due.
+ * - `stuck`: a later tick is due, and a run without `maxHold` has lasted an hour, or a tick keeps restarting.
+ * - `overdue`: no run is in progress, and a tick has not ended a minute after it was due.
  * - `failed`: a tick failed, crashed or was missed, and none has succeeded since.
  * - `ok`: otherwise.
  */
