@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { appendFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { compact, type HistoryStore, sizesIn } from './history-lines.ts';
 
@@ -7,6 +7,7 @@ const LIMITS: { readonly fileBytes: number; readonly totalBytes: number } = {
   fileBytes: 1_048_576,
   totalBytes: 128 * 1_048_576,
 };
+const TEMPORARY_FILE = 'compacting';
 
 /**
  * The parsed name of a history file. `NUMBER.jsonl` has lines as they were appended. `FIRST-LAST.jsonl` is the
@@ -83,9 +84,13 @@ export class HistoryFiles implements HistoryStore {
     await later.delete();
   }
 
-  delete(): Promise<void> {
+  /** Deletes only the history's own files, because an application may have a folder of the same name in `dataDir`. */
+  async delete(): Promise<void> {
     this.#files = undefined;
-    return rm(this.#directory, { recursive: true, force: true });
+    if (!existsSync(this.#directory)) return;
+    for (const file of await this.#list()) await rm(this.#pathOf(file), { force: true });
+    await rm(join(this.#directory, TEMPORARY_FILE), { force: true });
+    await rmdir(this.#directory).catch(() => undefined);
   }
 
   /** Deletes or compacts one file, but never the newest. */
@@ -109,7 +114,7 @@ export class HistoryFiles implements HistoryStore {
     if (isMerged) bytes = compact(Buffer.concat([await readFile(this.#pathOf(before)), bytes]), undefined, false);
     const { first } = isMerged ? before : file;
     const compacted = { first, last: file.last, isCompacted: true, bytes: bytes.length, sizes: sizesIn(bytes) };
-    const temporary = join(this.#directory, 'compacting');
+    const temporary = join(this.#directory, TEMPORARY_FILE);
     await writeFile(temporary, bytes, { mode: 0o600 });
     await rename(temporary, this.#pathOf(compacted));
     for (const replaced of isMerged ? files.splice(place - 1, 2, compacted) : files.splice(place, 1, compacted))

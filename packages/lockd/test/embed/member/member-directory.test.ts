@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, promises, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, promises, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { lockDirectory } from '@lockd/raft/node';
@@ -173,8 +173,17 @@ test.each([
   ['y', []],
   [undefined, []],
 ])('a history that 0.6.0 wrote for family x is prepared for family %s', async (family, expected) => {
-  writeFileSync(join(dataDir, 'history.json'), '{"family":"x"}\n');
+  writeFileSync(join(dataDir, 'history-family.json'), '{"family":"x"}\n');
   await store.openHistory().append(spanAt(10));
   await store.prepareHistory(family);
   expect(await covered()).toEqual(expected);
+});
+
+test('dropping the history spares the application’s own files in the data directory', async () => {
+  await store.openHistory().append(spanAt(10));
+  const files = [join(dataDir, 'history', 'orders.csv'), join(dataDir, 'history.json')];
+  for (const file of files) writeFileSync(file, 'orders');
+  await store.prepareHistory('x');
+  expect(await covered()).toEqual([]);
+  for (const file of files) expect(readFileSync(file, 'utf8')).toBe('orders');
 });
