@@ -171,8 +171,9 @@ describe('the options of embed', () => {
 test('minVoters is 1 or 3, also as text; one machine ignores it, and pods reject 3', () => {
   const parsed = (minVoters: unknown, peers = 'dns:shop') =>
     parseOptions({ peers, secret: 's'.repeat(32), minVoters: minVoters as number }).settings.minVoters;
-  for (const value of [3, '3', ' 3\n']) expect(parsed(value)).toBe(3);
-  for (const value of [1, '1', '', null, undefined]) expect(parsed(value, 'kubernetes:app=shop')).toBeUndefined();
+  for (const value of [3, '3', ' 3\n', '"3"', "'3'"]) expect(parsed(value)).toBe(3);
+  for (const value of [1, '1', '"1"', '', '""', null, undefined])
+    expect(parsed(value, 'kubernetes:app=shop')).toBeUndefined();
   for (const value of [0, 2, 5, 'three', true, [3], Number.NaN]) expect(() => parsed(value)).toThrow('must be 1 or 3');
   expect(parsed(3, 'this-machine')).toBeUndefined();
   expect(() => parsed(3, 'kubernetes:app=shop')).toThrow('StatefulSet');

@@ -268,7 +268,7 @@ function parseFailureDomain(given: unknown): string | undefined {
 }
 
 function parseMinVoters(given: unknown, peers: Peers): 3 | undefined {
-  const value = typeof given === 'string' ? given.trim() : (given ?? '');
+  const value = typeof given === 'string' ? withoutQuotes(given).trim() : (given ?? '');
   if (value === '' || value === 1 || value === '1') return undefined;
   if (value !== 3 && value !== '3')
     throw new ConfigurationError(

@@ -482,5 +482,3 @@ function shared<Result>(work: () => Promise<Result>): () => Promise<Result> {
     return running;
   };
 }
-
-/** The application's `peers` function may throw anything. */
