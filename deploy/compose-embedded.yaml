@@ -1,6 +1,7 @@
 # For a new setup, use compose-one-host.yaml, which needs no secret and no `init`. It has separate locks and records.
 #
-# Three replicas of an application that calls embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET }).
+# Three replicas of an application that calls
+# embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET, minVoters: 3 }).
 # examples/web-shop/server.js is such an application. Copy this file to compose.yaml, and put in your image.
 #
 # First:      echo "LOCKD_SECRET=$(openssl rand -hex 32)" >> .env
