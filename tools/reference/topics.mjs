@@ -11,7 +11,7 @@ export const TOPICS = [
     title: 'Locks',
     names: /^(?:HeldLock|Acquire|Release|LockBody|LockState|TryResult|Busy|Keyed|WebLock|Callback)/,
   },
-  { page: 'client/jobs.md', title: 'Schedules and jobs', names: /^(?:Schedule|Tick|CronJob|Once)/ },
+  { page: 'client/jobs.md', title: 'Schedules and jobs', names: /^(?:Schedule|ForgetSchedule|Tick|CronJob|Once)/ },
   {
     page: 'client/coordination.md',
     title: 'Semaphores, elections and latches',

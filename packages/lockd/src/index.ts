@@ -17,6 +17,7 @@ export {
   type ErrorCode,
   type ForcedBy,
   type ForceOptions,
+  type ForgetScheduleOptions,
   type HeldLock,
   type HeldLockInfo,
   type HeldMessage,

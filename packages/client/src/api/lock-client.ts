@@ -40,7 +40,13 @@ import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options/
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
-import { type ScheduledJob, type ScheduleOptions, Schedules, type Tick } from './schedule/schedules.ts';
+import {
+  type ForgetScheduleOptions,
+  type ScheduledJob,
+  type ScheduleOptions,
+  Schedules,
+  type Tick,
+} from './schedule/schedules.ts';
 import { Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
@@ -104,7 +110,7 @@ export class LockClient implements AsyncDisposable {
       shutdown.refuseFromOutside();
       return sections.isInside;
     };
-    const inspect = (name: string): Promise<NameInfo> => this.inspect(name);
+    const inspect = (name: string, options?: CallOptions): Promise<NameInfo> => this.inspect(name, options);
     this.#schedules = new Schedules({ ...this.#parts, inspect });
     this.locks = new WebLocks({ ...this.#parts, inspect, list: (prefix, options) => this.list(prefix, options) });
     this.keyed = new KeyedLocks(core, names);
@@ -372,7 +378,8 @@ export class LockClient implements AsyncDisposable {
    * error goes to `onError`. Ticks that are due while an earlier one runs are skipped.
    *
    * `pattern` has five fields, six with seconds first, or is a name such as `@daily`. It is read in UTC unless
-   * `timeZone` is set. A second call with the same name replaces this client's earlier schedule.
+   * `timeZone` is set. Since 0.6, it can also be an interval such as `@every 90s`, whose ticks are its multiples since
+   * the Unix epoch. A second call with the same name replaces this client's earlier schedule.
    *
    * Throws LOCKD_INVALID for an invalid pattern, zone or option, LOCKD_CLOSED after `close()`, and LOCKD_UNSUPPORTED
    * below cluster level 3. A client that is still connecting passes LOCKD_UNSUPPORTED to `onError` instead.
@@ -391,6 +398,23 @@ export class LockClient implements AsyncDisposable {
   ): ScheduledJob;
   schedule(name: string, pattern: string, ...rest: readonly unknown[]): ScheduledJob {
     return this.#schedules.add(name, pattern, rest);
+  }
+
+  /**
+   * Hides a schedule that you have removed from the listing and its alerts, until it next starts or runs. It stops
+   * nothing: call `stop()` on every instance first. Waits for the schedule's lock as `acquire` does. Resolves with false
+   * if the cluster has no records of such a schedule, and otherwise with true, also if it was forgotten before.
+   *
+   * Rejects with LOCKD_DEADLOCK inside the scheduled function. In a browser, or with `trackHolding: false`, that is not
+   * detected, and the wait times out. Since 0.6.
+   *
+   * @example
+   * ```ts
+   * await client.forgetSchedule('report/customer-17', { wait: '5m' });
+   * ```
+   */
+  async forgetSchedule(name: string, options?: ForgetScheduleOptions): Promise<boolean> {
+    return await this.#schedules.forget(name, options);
   }
 
   /**

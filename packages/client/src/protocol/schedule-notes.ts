@@ -32,11 +32,13 @@ export interface ExistsNote {
   readonly ms?: number | undefined;
   /** The latest tick that failed, crashed or was missed, unless a run has succeeded since. */
   readonly failing?: number | undefined;
-  /** The latest tick that succeeded. 0.5 drops this field and the next two when it rewrites the note. */
+  /** The latest tick that succeeded. 0.5 drops this field and the next three when it rewrites the note. */
   readonly succeeded?: number | undefined;
   /** The name and code of the error of the run that `ended` names. A value that is no `WORD` is left out. */
   readonly error?: string | undefined;
   readonly code?: string | undefined;
+  /** The latest tick, if it was due before a forgotten schedule returned. It is not reported as missed. */
+  readonly returned?: number | undefined;
   /** The pattern and the time zone, such as `0 3 * * * UTC`. */
   readonly pattern: string;
 }
@@ -69,6 +71,7 @@ const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
     ['succeeded', 'time'],
     ['error', 'word'],
     ['code', 'word'],
+    ['returned', 'time'],
     ['pattern', 'text', 'required'],
   ],
   gap: [

@@ -5,8 +5,15 @@ import { dateOf } from './clock.ts';
 const FULL_NAME =
   /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
 const FORMS =
-  "use five fields (minute, hour, day, month, weekday) such as '0 3 * * *', six with seconds first, or @hourly, @daily, @weekly, @monthly or @yearly";
+  "use five fields (minute, hour, day, month, weekday) such as '0 3 * * *', six with seconds first, an interval such as '@every 90s', or @hourly, @daily, @weekly, @monthly or @yearly";
 const MAX_TEXT_LENGTH = 100;
+const MAX_INTERVALS = 8;
+/** Patterns in block comments have this space, because the step would otherwise end the comment. */
+const SPACED_STEP = /\s\//;
+const SPACED_STEP_TEXT =
+  'has a space before a step, so the step counts as a field of its own: remove the space, as in */5';
+
+type Interval = readonly [tick: number, next: number];
 
 /** A cache of the cron pattern that was used last. Only one is kept, because a parsed pattern takes 86 kB. */
 let parsed: { readonly source: string; readonly cron: Cron } | undefined;
@@ -15,15 +22,12 @@ let parsed: { readonly source: string; readonly cron: Cron } | undefined;
 export class CronTimes {
   readonly #pattern: string;
   readonly #timeZone: string;
-  /**
-   * Caches two consecutive scheduled times. An idle schedule queries them every minute, which would otherwise parse its
-   * pattern again.
-   */
-  #interval: readonly [tick: number, next: number] = [0, 0];
+  /** The intervals that were computed last. At a tick, every schedule with this pattern queries the same few. */
+  #intervals: readonly Interval[] = [];
 
-  /** Throws LOCKD_INVALID for a pattern or a zone that is invalid or could be misread. */
+  /** `timeZone` must be canonical. Throws LOCKD_INVALID for a pattern that is invalid or could be misread. */
   constructor(pattern: string, timeZone: string, nowMs: number) {
-    this.#timeZone = checkTimeZone(timeZone);
+    this.#timeZone = timeZone;
     this.#pattern = pattern.trim().replace(FULL_NAME, (name) => name.slice(0, 3));
     const problem = this.#problem(nowMs);
     if (problem !== undefined) throw invalid(`the cron pattern ${JSON.stringify(pattern)} ${problem}`);
@@ -38,8 +42,9 @@ export class CronTimes {
     return `${pattern.slice(0, MAX_TEXT_LENGTH)}...${hash.toString(16)} ${this.#timeZone}`;
   }
 
-  /** Describes how other schedulers read the pattern differently, if they do. */
+  /** Describes how the pattern may differ from what its author meant, if it may. */
   get ambiguity(): string | undefined {
+    if (SPACED_STEP.test(this.#pattern)) return SPACED_STEP_TEXT;
     const [weekday = '*', , day = '*'] = this.#pattern.split(/\s+/).toReversed();
     if (day === '?' && /(?:^|[,+-])\d/.test(weekday))
       return 'has ? with a numeric weekday. Here 1 is Monday, but in Quartz and AWS it is Sunday: write weekdays as names, such as MON';
@@ -50,26 +55,29 @@ export class CronTimes {
 
   /** Returns the first scheduled time after `ms`. */
   next(ms: number): number {
-    if (this.#isInInterval(ms)) return this.#interval[1];
-    return this.#cron.nextRun(dateOf(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
+    return this.#around(ms)[1];
   }
 
   /** Returns the last scheduled time at or before `ms`. */
   latest(ms: number): number {
-    if (!this.#isInInterval(ms)) {
-      const tick = this.#cron.previousRuns(1, dateOf(Math.floor(ms / 1000) * 1000 + 1000))[0]?.getTime() ?? 0;
-      this.#interval = [tick, this.next(ms)];
-    }
-    return this.#interval[0];
+    return this.#around(ms)[0];
   }
 
-  #isInInterval(ms: number): boolean {
-    return this.#interval[0] <= ms && ms < this.#interval[1];
+  #around(ms: number): Interval {
+    const known = this.#intervals.find((interval) => interval[0] <= ms && ms < interval[1]);
+    if (known !== undefined) return known;
+    const next = this.#cron.nextRun(dateOf(ms))?.getTime();
+    if (next === undefined) return [0, Number.POSITIVE_INFINITY];
+    const tick = this.#cron.previousRuns(1, dateOf(Math.floor(ms / 1000) * 1000 + 1000))[0]?.getTime() ?? 0;
+    const interval = [tick, next] as const;
+    this.#intervals = [interval, ...this.#intervals.slice(0, MAX_INTERVALS - 1)];
+    return interval;
   }
 
   #problem(nowMs: number): string | undefined {
     const fields = this.#pattern.split(/\s+/);
     if (/:|^\d{4}-/.test(this.#pattern)) return `is a date or a time, but a schedule repeats: ${FORMS}`;
+    if (fields.length > 6 && SPACED_STEP.test(this.#pattern)) return SPACED_STEP_TEXT;
     // Reject patterns with a year field. They come from Quartz and AWS, which number weekdays differently (Sunday is
     // 1).
     if (fields.length === 7) return `has seven fields: remove the year, and write weekdays as names, such as MON`;
@@ -97,22 +105,4 @@ export class CronTimes {
     }
     return parsed.cron;
   }
-}
-
-/** Returns the canonical name of a time zone, or throws LOCKD_INVALID. */
-function checkTimeZone(zone: string): string {
-  if (/^(?:UTC|GMT)$/i.test(zone)) return 'UTC';
-  let problem = 'is not a known time zone';
-  // Reject offsets, which only some runtimes accept, and abbreviations, which are ambiguous: `Intl` reads BST as
-  // Bangladesh time.
-  if (/^(?:UTC|GMT)?\s*[+-]?\d/i.test(zone)) problem = 'is an offset, which does not follow summer time';
-  else if (/^[a-z]{1,4}$/i.test(zone)) problem = 'is an abbreviation, which can mean several zones';
-  else {
-    try {
-      return new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
-    } catch {
-      // The zone is unknown. The error is thrown below.
-    }
-  }
-  throw invalid(`\`timeZone\` ${JSON.stringify(zone)} ${problem}: use a name such as 'Europe/Berlin' or 'UTC'`);
 }

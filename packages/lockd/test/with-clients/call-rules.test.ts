@@ -132,10 +132,11 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
     await scene.cluster.advance('22s');
     await end();
     await scene.cluster.advance('10s');
-    // A keyed acquire cannot know whether it was queued, so it reports the outage instead of a wait timeout.
-    expect(results['keyed.acquire']).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
+    // These report the outage instead of a wait timeout: one cannot know whether it was queued, and one reads first.
+    const unqueued = ['keyed.acquire', 'client.forgetSchedule'];
+    for (const title of unqueued) expect(results[title]).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
     expectStates(
-      calls.filter(({ title }) => title !== 'keyed.acquire'),
+      calls.filter(({ title }) => !unqueued.includes(title)),
       results,
       (row) => meanwhile[row.outage] ?? (row.outage === 'outlasts it' ? 'ok' : 'LOCKD_WAIT_TIMEOUT'),
     );

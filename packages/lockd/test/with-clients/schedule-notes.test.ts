@@ -171,3 +171,18 @@ describe('mistakes', () => {
     },
   );
 });
+
+test('the last success stays in the one note while a tick is restarted many times', async () => {
+  const { cluster, connect, a, schedule, notes, jumpTo } = await setUp();
+  schedule(a, DAILY);
+  await cluster.advance('3s');
+  await a.close();
+  await jumpTo('02T03:00');
+  for (let restart = 0; restart < 12; restart++) {
+    const client = await connect();
+    schedule(client, DAILY, untilAborted);
+    await cluster.advance(100);
+    await client.close();
+  }
+  expect(await notes()).toMatchObject([{ succeeded: Date.parse('2027-03-01T03:00Z') }]);
+});

@@ -245,7 +245,7 @@ const LOCKS = {
       stage.witness.scheduling?.(clusterName(actor, step.name), runsNow);
       const job = actor.client.schedule(
         step.name,
-        '* * * * * *',
+        options?.timeZone === undefined ? '@every 1s' : '* * * * * *',
         { ...options, onError },
         asTick(scope, step, options?.maxHold),
       );
@@ -587,6 +587,12 @@ const OTHERS = {
     args: {},
     options: OPTIONS.LIST,
     run: (scope, { options = {} }) => scope.actor.client.list('', withSignal(scope, options)),
+  }),
+  forgetSchedule: call({
+    weight: 0.5,
+    args: LOCK,
+    options: OPTIONS.FORGET,
+    run: (scope, { name, options = {} }) => scope.actor.client.forgetSchedule(name, withSignal(scope, options)),
   }),
   listSchedules: call({
     weight: 0.25,

@@ -111,6 +111,9 @@ export const SCHEDULE = {
   onError: OF_THE_OBSERVER,
 } as const satisfies Table;
 
+/** The wait is limited, because the observer does not see this request, and so could not explain an endless one. */
+export const FORGET = { ...WAIT, wait: [2000, 0, 300] } as const satisfies Table;
+
 export const CONNECT = {
   sessionTtl: [2000, 4000, 8000],
   onDisconnect: ['release', 'keep'],

@@ -73,6 +73,7 @@ members<sdk.LockClient>()({
   inspect: CALLS.inspect,
   watch: CALLS.watch,
   list: CALLS.list,
+  forgetSchedule: CALLS.forgetSchedule,
   listSchedules: CALLS.listSchedules,
   unreserve: CALLS.unreserve,
   resetCompletion: CALLS.resetCompletion,

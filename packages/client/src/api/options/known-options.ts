@@ -1,7 +1,7 @@
 /** Lists the valid option names of each API call, so that unknown options can be reported. */
 
 import { warnOnce } from '../../errors/warnings.ts';
-import type { ScheduleOptions } from '../schedule/schedule-options.ts';
+import type { ForgetScheduleOptions, ScheduleOptions } from '../schedule/schedule-options.ts';
 import type { CloseOptions } from '../shutdown.ts';
 import type { WatchOptions } from '../watch.ts';
 import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';
@@ -16,6 +16,7 @@ type Call =
   | 'once'
   | 'cronJob'
   | 'schedule'
+  | 'forgetSchedule'
   | 'list'
   | 'watch'
   | 'observe'
@@ -83,6 +84,7 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   once: ONCE,
   cronJob: { ...ONCE, skipIfRunning: 'flag' } satisfies Kinds<CronJobOptions>,
   schedule: { timeZone: 'any', catchUp: 'any', onError: 'any', maxHold: 'any' } satisfies Kinds<ScheduleOptions>,
+  forgetSchedule: { wait: 'any', signal: 'any' } satisfies Kinds<ForgetScheduleOptions>,
   resetCompletion: FORCE,
   unreserve: FORCE,
   revokePermit: { ...FORCE, lockDelay: 'any' } satisfies Kinds<RevokeOptions>,

@@ -14,7 +14,7 @@ import {
   unfinishedTick,
   type Welcome,
 } from '../../protocol/index.ts';
-import type { CronTimes } from '../../time/cron-times.ts';
+import type { TickTimes } from '../../time/tick-times.ts';
 
 export const MINUTE_MS = 60_000;
 export const DAY_MS = 86_400_000;
@@ -29,6 +29,8 @@ export interface History {
   /** Latest first. */
   readonly ticks: readonly TickInfo[];
   readonly exists: (ExistsNote & { readonly key: string; readonly restMs: number }) | undefined;
+  /** The tick of the latest successful `runNow()`. */
+  readonly ranNow: number | undefined;
   readonly isForgotten: boolean;
 }
 
@@ -37,13 +39,14 @@ export function historyOf(info: Pick<NameInfo, 'completions' | 'completionCount'
   return {
     ticks: ticksOf(info),
     exists: notes.find((note) => note.type === 'exists'),
+    ranNow: notes.find((note) => note.type === 'ran-now')?.tick,
     isForgotten: notes[0]?.type === 'forgotten' && noteOf(info.completions?.[0]?.key ?? '') !== undefined,
   };
 }
 
 export interface Situation extends History {
   readonly nowMs: number;
-  readonly times: Pick<CronTimes, 'latest' | 'next' | 'text'>;
+  readonly times: TickTimes;
   readonly catchUpMs: number;
   /** The latest tick at the moment when `schedule` was called. */
   readonly tickAtStart: number;
@@ -89,7 +92,7 @@ function dueTick(situation: Situation): number | undefined {
   const tick = times.latest(nowMs);
   if (tick === settled || (decisiveTicks(ticks, nowMs)[0]?.scheduledAt ?? 0) >= tick) return undefined;
   const missed = ticks.find(({ scheduledAt }) => scheduledAt === tick);
-  if (missed !== undefined && !isInTime(tick, situation)) return undefined;
+  if ((missed !== undefined || isBeforeReturn(tick, situation)) && !isInTime(tick, situation)) return undefined;
   // A first deploy, or a changed pattern, does not make up a tick that was due before `schedule` was called.
   const existed =
     tick !== tickAtStart ||
@@ -97,6 +100,11 @@ function dueTick(situation: Situation): number | undefined {
     (awaitedTick(situation) ?? Number.POSITIVE_INFINITY) <= tick ||
     ticksFitPattern(situation);
   return existed ? tick : undefined;
+}
+
+/** Whether the latest tick was due before the start of a schedule that had been forgotten. */
+function isBeforeReturn(tick: number, { exists, isForgotten, tickAtStart }: Situation): boolean {
+  return tick <= (isForgotten ? tickAtStart : (exists?.returned ?? 0));
 }
 
 function ticksFitPattern({ ticks, nowMs, times }: Situation): boolean {
@@ -148,18 +156,55 @@ export function gapOf(situation: Situation): Extract<ScheduleNote, { type: 'gap'
 
 /** Returns the `exists` note that describes the situation, once its gap is recorded. */
 export function existsNoteOf(situation: Situation): ExistsNote {
-  const { exists, nowMs, times } = situation;
+  const { nowMs, times } = situation;
+  const latest = times.latest(nowMs);
+  const next = dueTick(situation) ?? times.next(Math.max(nowMs, pastTicks(situation)[0]?.scheduledAt ?? 0));
+  return {
+    type: 'exists',
+    // An instance with a slow clock must not move the note back.
+    next: Math.max(next, ownNote(situation)?.next ?? 0),
+    ...resultsOf(situation),
+    returned: isBeforeReturn(latest, situation) ? latest : undefined,
+    pattern: times.text,
+  };
+}
+
+/** The changes to an `exists` note when a run has ended, before its duration and error are added. */
+export function endOf(ended: number, attempt: number): Partial<ExistsNote> {
+  return { ended, attempt, ms: undefined, error: undefined, code: undefined };
+}
+
+/** The changes to an `exists` note when a run has succeeded. */
+export function successOf(succeeded: number): Partial<ExistsNote> {
+  return { succeeded, failing: undefined, error: undefined, code: undefined };
+}
+
+/** Returns the results in the `exists` note, with those that only the other records have. */
+function resultsOf(situation: Situation): Partial<ExistsNote> {
+  const { exists, ranNow = 0 } = situation;
   const past = pastTicks(situation);
-  const next = dueTick(situation) ?? times.next(Math.max(nowMs, past[0]?.scheduledAt ?? 0));
-  let { ended, attempt, ms, failing }: Partial<ExistsNote> = exists ?? {};
+  const { next = 0, ended, attempt, ms, failing, error, code }: Partial<ExistsNote> = exists ?? {};
+  const success = past.find(({ state, runs }) => state === 'finished' && runs.length > 0)?.scheduledAt ?? 0;
+  const succeeded = Math.max(exists?.succeeded ?? 0, success, ranNow);
+  const results = { ended, attempt, ms, failing, error, code };
   for (const { scheduledAt, state, runs } of past.toReversed()) {
-    if (scheduledAt < (exists?.next ?? 0) || ['started', 'interrupted', 'skipped'].includes(state)) continue;
-    failing = state === 'finished' ? undefined : scheduledAt;
-    if (runs[0] !== undefined) [ended, attempt, ms] = [scheduledAt, runs[0].attempt, undefined];
+    const [run] = runs;
+    // `--fail-tick` writes no note, and an interruption may have moved `next` past its tick.
+    const isStopped = state === 'failed' && scheduledAt > Math.max(ended ?? 0, succeeded);
+    if ((scheduledAt < next && !isStopped) || ['started', 'interrupted', 'skipped'].includes(state)) continue;
+    if (run !== undefined) Object.assign(results, endOf(scheduledAt, run.attempt));
+    if (state === 'finished') Object.assign(results, successOf(scheduledAt));
+    else results.failing = Math.max(scheduledAt, results.failing ?? 0);
   }
-  // An instance with a slow clock must not move the note back.
-  const latestNext = Math.max(next, ownNote(situation)?.next ?? 0);
-  return { type: 'exists', next: latestNext, ended, attempt, ms, failing, pattern: times.text };
+  return { ...results, succeeded: succeeded || undefined };
+}
+
+/** Returns how long the records of a tick last: a week, but at least 20 intervals and at most 100. */
+export function retentionMs(tick: number, { nowMs, times }: Pick<Situation, 'nowMs' | 'times'>): number {
+  const intervalMs = times.next(tick) - tick;
+  // The attempts at a frequent job's tick could not be counted if each outlasted the record of its start.
+  const resumedMs = Math.min(2 * Math.ceil(nowMs - tick), DAY_MS);
+  return Math.max(20 * intervalMs, Math.min(100 * intervalMs, 7 * DAY_MS), 2 * MINUTE_MS, resumedMs);
 }
 
 /** Returns how long an `exists` note must last, so that a schedule that has stopped stays listed for a week. */
@@ -170,7 +215,9 @@ export function listedForMs(next: number, nowMs: number): number {
 /** Whether the recorded `exists` note needs neither a change nor a renewal. */
 export function isNoteCurrent(situation: Situation): boolean {
   const { exists, isForgotten, nowMs } = situation;
-  if (isForgotten || exists?.key !== noteKey(existsNoteOf(situation))) return false;
+  if (isForgotten || exists === undefined) return false;
+  // 0.5 drops `succeeded`. If that caused a rewrite, the two versions would keep undoing each other's notes.
+  if (noteKey(exists) !== noteKey({ ...existsNoteOf(situation), succeeded: exists.succeeded })) return false;
   return exists.restMs >= Math.min(listedForMs(exists.next, nowMs), LIMITS.maxKeepMs);
 }
 

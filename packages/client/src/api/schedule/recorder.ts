@@ -3,6 +3,7 @@ import { LockdError } from '../../errors/errors.ts';
 import {
   type ExistsNote,
   LIMITS,
+  MAX_HOLD_ERROR,
   type NameInfo,
   noteKey,
   notesOf,
@@ -17,13 +18,16 @@ import { checkName } from '../options/checks.ts';
 import {
   DAY_MS,
   type Decision,
+  endOf,
   existsNoteOf,
   gapOf,
   listedForMs,
   MAX_CRASHES,
   MINUTE_MS,
   mayHaveLostTick,
+  retentionMs,
   type Situation,
+  successOf,
 } from './plan.ts';
 import { type RunResult, runFunction, type Schedule } from './run.ts';
 
@@ -94,7 +98,7 @@ export class Recorder {
       const error = new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' });
       this.failure = { error, tick, what: 'has failed' };
       await this.#record(tick, { type: 'crashed' }, { type: 'finished' });
-      this.#noteExists({ ended: tick, attempt: decision.attempt, ms: undefined, failing: tick });
+      this.#noteExists({ ...endOf(tick, decision.attempt), failing: tick });
     }
     return true;
   }
@@ -106,8 +110,9 @@ export class Recorder {
     const interrupt = (): void => {
       if (early !== undefined) return;
       early = this.#record(tick, { type: 'interrupted', attempt });
-      // The ticks that were due during this run are no gap.
-      if (times.latest(this.#nowMs) > startedAt) this.#noteExists({ next: times.next(this.#nowMs) });
+      // The ticks that were due during this run are no gap. An unchanged note is written too, because many restarts
+      // would otherwise push it out of the records that `inspect` returns.
+      this.#noteExists(times.latest(this.#nowMs) > startedAt ? { next: times.next(this.#nowMs) } : {});
     };
     const fail = (): void => {
       early ??= this.#record(tick, { type: 'failed' }, { type: 'finished' });
@@ -144,10 +149,9 @@ export class Recorder {
     const skipped = latest > startedAt && this.#record(latest, { type: 'skipped', next: times.next(latest) });
     this.#noteExists({
       next: this.#nextAfter(skipped === false ? tick : latest),
-      ended: tick,
-      attempt,
+      ...endOf(tick, attempt),
       ms: durationMs,
-      failing: hasSucceeded ? undefined : tick,
+      ...(hasSucceeded ? successOf(tick) : { failing: tick, ...errorOf(result) }),
     });
     await ended;
     await skipped;
@@ -169,8 +173,8 @@ export class Recorder {
     const run = this.situation.ticks.find(({ scheduledAt }) => scheduledAt === tick)?.runs[0];
     this.#noteExists({
       next: this.#nextAfter(tick),
-      failing: undefined,
-      ...(isFinished !== true && run !== undefined && { ended: tick, attempt: run.attempt, ms: undefined }),
+      ...successOf(tick),
+      ...(isFinished !== true && run !== undefined && endOf(tick, run.attempt)),
     });
     return result;
   }
@@ -230,11 +234,11 @@ export class Recorder {
     return written;
   }
 
-  /** Records last 100 intervals. A tick's end must also outlast its start, which a rarer pattern may have recorded. */
+  /** A tick's end must outlast its start, which a rarer pattern or an older release may have recorded. */
   #keepMs(tick: number): number {
     const prefix = tickKey(tick, { type: 'finished' });
     const earlier = (this.#info.completions ?? []).flatMap(({ key, restMs }) => (key.startsWith(prefix) ? restMs : []));
-    return Math.max(100 * (this.#schedule.times.next(tick) - tick), 2 * MINUTE_MS, ...earlier);
+    return Math.max(retentionMs(tick, this.situation), ...earlier);
   }
 
   #noteExists(changes: Partial<ExistsNote>): void {
@@ -275,6 +279,20 @@ export class Recorder {
     const fields = [this.#lock.handle, checkName(key), Math.min(keepMs, LIMITS.maxKeepMs)] as const;
     await this.#schedule.core.calls.call('complete', fields, { signal });
   }
+}
+
+/** Returns the name and code of a run's error. Its message is never stored, because it may contain secrets. */
+function errorOf({ outcome, error }: RunResult): Pick<ExistsNote, 'error' | 'code'> {
+  if (outcome === 'timed-out') return { error: MAX_HOLD_ERROR };
+  const read = (property: string): string | undefined => {
+    try {
+      const value: unknown = Reflect.get(Object(error), property);
+      return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined;
+    } catch {
+      return undefined;
+    }
+  };
+  return { error: read('name'), code: read('code') };
 }
 
 export function iso(time: number): string {

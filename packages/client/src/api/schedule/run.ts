@@ -7,11 +7,12 @@ import type { NameInfo } from '../../protocol/index.ts';
 import { dateOf } from '../../time/clock.ts';
 import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
+import type { CallOptions } from '../options/call-options.ts';
 import type { ScheduleSettings } from './schedule-options.ts';
 
 /** The parts of the client that `schedule` uses. */
 export interface ScheduleParts extends ClientParts {
-  readonly inspect: (name: string) => Promise<NameInfo>;
+  readonly inspect: (name: string, options?: CallOptions) => Promise<NameInfo>;
 }
 
 /** One schedule on one client. */

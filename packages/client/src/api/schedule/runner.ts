@@ -20,7 +20,7 @@ import {
   type Situation,
 } from './plan.ts';
 import { iso, Recorder } from './recorder.ts';
-import type { Schedule } from './run.ts';
+import type { Schedule, ScheduleParts } from './run.ts';
 import type { ScheduledJob } from './schedule-options.ts';
 
 const MIN_RETRY_MS = 500;
@@ -76,11 +76,9 @@ export class ScheduleRunner implements ScheduledJob {
   };
 
   readonly runNow = (): Promise<unknown> => {
-    const { sections, holding, name } = this.#schedule;
-    if (sections.enclosing().some((lock) => lock.names.includes(name))) {
-      const message = `runNow() of the schedule ${JSON.stringify(name)} would wait for its caller, which holds the schedule's lock: call it outside the scheduled function`;
-      return rejection(finalError('LOCKD_DEADLOCK', message));
-    }
+    const { holding, name } = this.#schedule;
+    const deadlock = deadlockOf(this.#schedule, name, 'runNow()');
+    if (deadlock !== undefined) return rejection(deadlock);
     const run: Promise<unknown> = holding.outsideOf(() => this.#runNow()).finally(() => this.#work.delete(run));
     this.#work.add(run);
     return settledAs(run, []);
@@ -152,7 +150,7 @@ export class ScheduleRunner implements ScheduledJob {
       }
       // Announcing takes a hold of its own, because a node of 0.4 reserves room for a hold's first four records. It is
       // tried once, so that a refused note does not hold up the tick.
-      const needsNotes = ownNote(situation) === undefined || gapOf(situation) !== undefined;
+      const needsNotes = situation.isForgotten || ownNote(situation) === undefined || gapOf(situation) !== undefined;
       if (needsNotes && this.#announcedFor !== tick) {
         this.#announcedFor = tick;
         recorder.announce();
@@ -282,9 +280,16 @@ export class ScheduleRunner implements ScheduledJob {
  * Throws LOCKD_UNSUPPORTED below cluster level 3, where `inspect` does not return the records of finished jobs. Does
  * nothing while the level is unknown.
  */
-export function checkLevel(core: ClientCore): void {
-  const error = core.calls.levelError([3, '`schedule`']);
+export function checkLevel(core: ClientCore, call = '`schedule`'): void {
+  const error = core.calls.levelError([3, call]);
   if (error !== undefined) throw error;
+}
+
+/** Returns LOCKD_DEADLOCK if the caller of `call` runs under the schedule's lock. */
+export function deadlockOf({ sections }: ScheduleParts, name: string, call: string): LockdError | undefined {
+  if (!sections.enclosing().some((lock) => lock.names.includes(name))) return undefined;
+  const message = `${call} of the schedule ${JSON.stringify(name)} would wait for its caller, which holds the schedule's lock: call it outside the scheduled function`;
+  return finalError('LOCKD_DEADLOCK', message);
 }
 
 function isTransient(error: unknown): boolean {

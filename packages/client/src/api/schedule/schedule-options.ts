@@ -1,8 +1,8 @@
-/** The arguments and the result of `schedule`. */
+/** The arguments and the result of `schedule`, and the options of `forgetSchedule`. */
 import { invalid } from '../../errors/errors.ts';
 import { type Duration, LIMITS } from '../../protocol/index.ts';
-import { CronTimes } from '../../time/cron-times.ts';
 import { MIN_LEASE_MS } from '../../time/lease-clock.ts';
+import { type TickTimes, tickTimesOf } from '../../time/tick-times.ts';
 import type { HeldLock } from '../held-lock.ts';
 import { checkDuration, checkIsObject, shown } from '../options/checks.ts';
 import { checkOptions } from '../options/known-options.ts';
@@ -10,7 +10,7 @@ import { checkOptions } from '../options/known-options.ts';
 /** Options of `schedule`. */
 export interface ScheduleOptions {
   /**
-   * The IANA time zone in which the pattern is read, such as `'Europe/Berlin'`.
+   * The IANA time zone in which the pattern is read, such as `'Europe/Berlin'`. An `@every` interval allows only UTC.
    *
    * @defaultValue `'UTC'`, not the machine's zone
    */
@@ -42,6 +42,22 @@ export interface ScheduleOptions {
     | undefined;
 }
 
+/** Options of `forgetSchedule`. */
+export interface ForgetScheduleOptions {
+  /**
+   * How long to wait for the schedule's lock, as in `acquire`. A run holds that lock.
+   *
+   * @defaultValue `'30s'`
+   */
+  readonly wait?: Duration | undefined;
+  /**
+   * Aborts the call, which rejects with the signal's reason. The schedule may still be forgotten.
+   *
+   * @defaultValue none
+   */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** The argument of a scheduled function: the schedule's lock, and the instant for which this run was scheduled. */
 export type Tick = HeldLock & { readonly scheduledAt: Date };
 
@@ -68,7 +84,7 @@ export interface ScheduledJob {
 }
 
 export interface ScheduleSettings {
-  readonly times: CronTimes;
+  readonly times: TickTimes;
   readonly catchUpMs: number;
   readonly maxHoldMs: number | undefined;
   readonly body: (tick: Tick) => unknown;
@@ -79,7 +95,8 @@ export interface ScheduleSettings {
 export function settingsOf(pattern: unknown, rest: readonly unknown[], nowMs: number): ScheduleSettings {
   const usage = "as in schedule('report', '0 3 * * *', { timeZone: 'UTC' }, fn)";
   const [given, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
-  if (typeof pattern !== 'string') throw invalid(`\`schedule\` needs a name and then a cron pattern, ${usage}`);
+  if (typeof pattern !== 'string')
+    throw invalid(`\`schedule\` needs a name and then a cron pattern or an interval such as '@every 90s', ${usage}`);
   if (typeof body !== 'function' || typeof given === 'function')
     throw invalid(`\`schedule\` needs one function as its last argument, after the options, ${usage}`);
   checkIsObject(given, "{ timeZone: 'Europe/Berlin' }");
@@ -90,6 +107,6 @@ export function settingsOf(pattern: unknown, rest: readonly unknown[], nowMs: nu
   if (onError !== undefined && typeof onError !== 'function') throw invalid('`onError` must be a function');
   const catchUpMs = checkDuration(catchUp, '`catchUp`', 0, LIMITS.maxKeepMs);
   const maxHoldMs = maxHold === undefined ? undefined : checkDuration(maxHold, '`maxHold`', MIN_LEASE_MS);
-  const times = new CronTimes(pattern, timeZone, nowMs);
+  const times = tickTimesOf(pattern, timeZone, nowMs);
   return { times, catchUpMs, maxHoldMs, body: body as ScheduleSettings['body'], onError };
 }

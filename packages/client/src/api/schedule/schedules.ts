@@ -1,10 +1,11 @@
 import { closedError } from '../../errors/errors.ts';
 import { scheduleWarner } from '../../errors/warnings.ts';
+import { forget } from './forget.ts';
 import type { Schedule, ScheduleParts } from './run.ts';
 import { checkLevel, ScheduleRunner } from './runner.ts';
-import { type ScheduledJob, settingsOf } from './schedule-options.ts';
+import { type ForgetScheduleOptions, type ScheduledJob, settingsOf } from './schedule-options.ts';
 
-export type { ScheduledJob, ScheduleOptions, Tick } from './schedule-options.ts';
+export type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Tick } from './schedule-options.ts';
 
 /** The schedules of one client, by name. */
 export class Schedules {
@@ -37,6 +38,10 @@ export class Schedules {
     const job = holding.outsideOf(() => new ScheduleRunner(schedule, () => this.#active.delete(name)));
     this.#active.set(name, { schedule, job });
     return job;
+  }
+
+  forget(name: string, options: ForgetScheduleOptions | undefined): Promise<boolean> {
+    return forget(this.#parts, name, options);
   }
 
   /** Stops all schedules of this client from starting further runs. */

@@ -8,17 +8,19 @@ import {
   isNoteCurrent,
   mayHaveLostTick,
   type Rival,
+  retentionMs,
   rivalOf,
 } from '../../../src/api/schedule/plan.ts';
 import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../../../src/protocol/index.ts';
 import { CronTimes } from '../../../src/time/cron-times.ts';
+import { tickTimesOf } from '../../../src/time/tick-times.ts';
 import { connected, ScheduleKeys } from '../../support/setup.ts';
 
 const at = (time: string): number => Date.parse(`2027-${time}Z`);
 const NOW = at('03-26T12:00');
 
 function ticksAfter(from: string, count: number, pattern: string, timeZone = 'UTC'): string[] {
-  const times = new CronTimes(pattern, timeZone, NOW);
+  const times = tickTimesOf(pattern, timeZone, NOW);
   let ms = at(from);
   return Array.from({ length: count }, () => {
     ms = times.next(ms);
@@ -52,7 +54,8 @@ describe('patterns', () => {
     ['', /use five fields/],
     ['* * * *', /use five fields/],
     ['@reboot', /not supported.*@daily/],
-    ['@every 5m', /not supported.*@daily/],
+    ['5m', /not supported.*'@every 90s'/],
+    ['* /5 * * * * *', /space before a step/],
     ['2027-01-01T03:00:00', /is a date or a time/],
     ['2027-01-01', /is a date or a time/],
     ['03:00', /is a date or a time/],
@@ -64,12 +67,12 @@ describe('patterns', () => {
     ['0 22-2 * * *', /split a range/],
     ['0 3 * * montag', /is invalid.*montag/],
   ])('the invalid cron pattern %j is rejected with a hint', (pattern, message) => {
-    expect(() => new CronTimes(pattern, 'UTC', NOW)).toThrow(message);
+    expect(() => tickTimesOf(pattern, 'UTC', NOW)).toThrow(message);
   });
 });
 
 test('the previous and next run times of a cron pattern are cached until the next run is due', () => {
-  const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+  const times = tickTimesOf('0 12 * * *', 'UTC', NOW);
   times.latest(NOW);
   const spies = [vi.spyOn(Cron.prototype, 'nextRun'), vi.spyOn(Cron.prototype, 'previousRuns')];
   expect([times.latest(at('03-27T11:59:59.999')), times.next(NOW)]).toEqual([NOW, at('03-27T12:00')]);
@@ -95,7 +98,7 @@ describe('time zones', () => {
     ['Europe/Berlim', 'not a known time zone'],
     ['', 'not a known time zone'],
   ])('schedule() rejects the invalid `timeZone` %j, and explains that it is %s', (zone, cause) => {
-    expect(() => new CronTimes('@daily', zone, NOW)).toThrow(new RegExp(`${cause}.*'Europe/Berlin'`));
+    expect(() => tickTimesOf('@daily', zone, NOW)).toThrow(new RegExp(`${cause}.*'Europe/Berlin'`));
   });
 
   test.each([
@@ -234,7 +237,7 @@ describe('the holder of the lock of a job that runs at noon', () => {
       const keys = records.map((record) =>
         record.replace(/^(\d+)(?:T(\d+))?/, (_, day: string, hour = '12') => `2027-03-${day}T${hour}:00:00.000Z`),
       );
-      const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+      const times = tickTimesOf('0 12 * * *', 'UTC', NOW);
       const nowMs = at(`03-${now}`);
       const tickAtStart = times.latest(isStartUp ? nowMs : at('03-01T12:00'));
       const decision = decide({ ...historyOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
@@ -257,20 +260,21 @@ test.each<[ScheduleNote, string]>([
 test.each([
   [['0 9 1-7 * 1', '0 9 */1 * MON', '0 0 9 1 * MON'], 'restricts both'],
   [['0 15 10 ? * 6L', '0 9 ? * 2-6', '0 9 ? * MON,3'], 'has ? with a n'],
-  [['@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'], undefined],
+  [['* /5 * * * *', '0 *\t/2 * * *', '0 9-17 /2 * * *'], 'has a space be'],
+  [['@every 5 m', ' */5 * * * *', '@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'], undefined],
 ])('the ambiguity of the patterns %j begins with %j', (patterns, text) => {
-  for (const pattern of patterns) expect(new CronTimes(pattern, 'UTC', NOW).ambiguity?.slice(0, 14)).toBe(text);
+  for (const pattern of patterns) expect(tickTimesOf(pattern, 'UTC', NOW).ambiguity?.slice(0, 14)).toBe(text);
 });
 
 test('long patterns have short texts that still differ', () => {
   const all = Array.from({ length: 60 }, (_, second) => second).join();
-  const [one, other] = [1, 2].map((hour) => new CronTimes(`${all} ${all} ${hour} * * *`, 'UTC', NOW).text);
+  const [one, other] = [1, 2].map((hour) => tickTimesOf(`${all} ${all} ${hour} * * *`, 'UTC', NOW).text);
   expect(one).not.toBe(other);
   expect(one?.length).toBeLessThan(150);
 });
 
 describe('an instance that starts a job for noon', () => {
-  const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+  const times = tickTimesOf('0 12 * * *', 'UTC', NOW);
   const key = noteKey({ type: 'exists', next: times.next(NOW), pattern: times.text });
   const situationAt = (time: string, restDays?: number) => ({
     ...historyOf({ completions: restDays === undefined ? [] : [{ key, restMs: restDays * 86_400_000 }] }),
@@ -331,8 +335,9 @@ describe('the arguments of schedule()', () => {
 describe('the records of an hourly job', () => {
   const keys = new ScheduleKeys(NOW, 3_600_000);
   const hour = keys.at;
-  const times = new CronTimes('0 * * * *', 'UTC', NOW);
+  const times = tickTimesOf('0 * * * *', 'UTC', NOW);
   const own = (next: number, more?: object): string => keys.exists(next, { pattern: times.text, ...more });
+  const FAILED = { ended: NOW, attempt: 1, failing: NOW, error: 'TypeError', code: 'E1' };
   /** The situation of an instance that has just started. Records are given oldest first. */
   const situationAt = (now: number, ...records: string[]) => ({
     ...historyOf({ completions: records.map((key) => ({ key, restMs: 9e9 })).toReversed() }),
@@ -342,6 +347,22 @@ describe('the records of an hourly job', () => {
   test.each<[string, number, string[], object]>([
     ['a failure on 0.4', 0.5, [own(0), ...keys.run(0, 'failed')], { ended: NOW, attempt: 1, failing: NOW }],
     ['a success on 0.4', 1.5, [own(1, { failing: NOW }), ...keys.run(1)], { ended: hour(1), failing: undefined }],
+    ['a success that 0.5 has dropped', 1.5, [...keys.run(0), ...keys.run(1, 'failed'), own(2)], { succeeded: NOW }],
+    ['a success whose records have expired', 9.5, [own(10, { succeeded: NOW })], { succeeded: NOW }],
+    ['an error, until another run ends', 0.5, [...keys.run(0, 'failed'), own(1, FAILED)], FAILED],
+    ['another failure on 0.4', 1.5, [own(1, FAILED), ...keys.run(1, 'failed')], { error: undefined, code: undefined }],
+    [
+      '--fail-tick after an interruption',
+      2.5,
+      [own(3, FAILED), ...keys.run(1, 'failed')],
+      { ended: hour(1), failing: hour(1), error: undefined },
+    ],
+    [
+      'a runNow() on 0.5 after --fail-tick',
+      1.5,
+      [...keys.run(0, 'failed'), noteKey({ type: 'ran-now', tick: hour(1), ms: 1 }), own(2)],
+      { failing: undefined, succeeded: hour(1) },
+    ],
     ['a run in progress', 0.5, [own(0), keys.started(0)], { ended: undefined, failing: undefined }],
     ['a tick that is due', 2.5, keys.run(0), { next: hour(2) }],
     ['a run by a slightly faster clock', 0.999, keys.run(1), { next: hour(2) }],
@@ -349,6 +370,10 @@ describe('the records of an hourly job', () => {
     ['a note by a wrong clock', 0.5, [own(24)], { next: hour(1) }],
   ])('lead to a note that accounts for %s', (_, now, records, note) => {
     expect(existsNoteOf(situationAt(now, ...records))).toMatchObject(note);
+  });
+
+  test('need no new note after 0.5 has dropped the last success', () => {
+    expect(isNoteCurrent(situationAt(0.5, ...keys.run(0), own(1, { ended: NOW, attempt: 1 })))).toBe(true);
   });
 
   test('let a missed first tick be made up, unless the instance is done with it', () => {
@@ -374,4 +399,18 @@ describe('the records of an hourly job', () => {
     const reviews = [0, 0.5].map((tick) => rivalOf(situationAt(3, keys.started(tick)), undefined)?.reviewAt);
     expect(reviews).toEqual([undefined, hour(3) + 5000]);
   });
+});
+
+test.each([
+  ['1s', 0, 2],
+  ['1m', 0, 100],
+  ['1h', 0, 100 * 60],
+  ['6h', 0, 7 * 1440],
+  ['1d', 0, 20 * 1440],
+  ['1s', 20, 40],
+  ['1s', 9000, 1440],
+])('with an interval of %s, a run that starts %i minutes late is recorded for %i minutes', (interval, late, kept) => {
+  const times = tickTimesOf(`@every ${interval}`, 'UTC', NOW);
+  const tick = times.latest(NOW);
+  expect(retentionMs(tick, { times, nowMs: tick + late * 60_000 })).toBe(kept * 60_000);
 });

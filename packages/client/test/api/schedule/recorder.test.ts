@@ -203,6 +203,39 @@ describe('a run', () => {
 });
 
 describe('the notes', () => {
+  test.each<[string, unknown, string]>([
+    ['an error', Object.assign(new TypeError('secret'), { code: 'ECONNRESET' }), ' error=TypeError code=ECONNRESET'],
+    ['an object', { code: 11_000, message: 'secret' }, ' code=11000'],
+    ['a name that is no word', { name: 'a pattern=secret', code: 'x'.repeat(41) }, ''],
+    [
+      'a getter that throws',
+      Object.defineProperty(new Error('secret'), 'code', { get: () => JSON.parse('') }),
+      ' error=Error',
+    ],
+    ['a string', 'secret', ''],
+    ['null', null, ''],
+  ])('have at most the name and code of %s', async (_, thrown, fields) => {
+    const { world, schedule, notes, errors } = await setUp();
+    schedule(DAILY, () => Promise.reject(thrown));
+    await world.advance(1100);
+    expect([(await notes())[0]?.key.match(/failing=\S+(.*) pattern=21/)?.[1], errors.length]).toEqual([fields, 1]);
+  });
+
+  test('keep the last success through failures, and the error until a run ends or runNow() succeeds', async () => {
+    const { world, schedule, notes, startMs } = await setUp();
+    const bodies = [() => {}, () => Promise.reject({ code: 'E1' }), untilAborted];
+    const job = schedule('@every 2s', (tick) => bodies.shift()?.(tick), { maxHold: '1s' });
+    const results = async (ms: number): Promise<unknown[]> => {
+      await world.advance(ms);
+      const { succeeded = 0, error, code } = (await notes()).find((note) => note.type === 'exists') ?? {};
+      return [succeeded - startMs, error, code];
+    };
+    expect(await results(4100)).toEqual([2000, undefined, 'E1']);
+    expect(await results(3000)).toEqual([2000, 'maxHold', undefined]);
+    await soon(world, job.runNow());
+    expect(await results(10)).toEqual([6000, undefined, undefined]);
+  });
+
   test('name a missed tick as failing', async () => {
     const { world, schedule, jump, notes, startMs } = await setUp();
     schedule(DAILY);
