@@ -1,6 +1,5 @@
 import { type LockClient, LockdError } from '@lockd/client';
-import { LIMITS, noteKey, printable, type ScheduleInfo } from '@lockd/client/protocol';
-import { scheduleOf } from '../../explain/schedule-report.ts';
+import { printable, type ScheduleInfo } from '@lockd/client/protocol';
 import { errorText, placeOf, relativeText, runText, startText } from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { withClient } from '../client/connection.ts';
@@ -42,22 +41,18 @@ export async function forgetSchedule(name: string, settings: Settings): Promise<
 
 async function forget(client: LockClient, name: string): Promise<void> {
   const shown = printable(name, 'name');
-  const info = await client.inspect(name);
-  const schedule = scheduleOf(info, realClock.wallMs());
-  if (schedule === undefined)
-    throw new CommandFailure(`there is no schedule ${shown}: lockd schedules lists the full names`, EXIT.failed);
-  if (schedule.isForgotten) return;
-  // The key is new each time, because `once` would not renew the note of an earlier `forget`.
-  const key = `${noteKey({ type: 'forgotten' })} index=${info.index}`;
-  try {
-    await client.once(name, { key, keep: LIMITS.maxKeepMs, wait: 0 }, () => {});
-  } catch (error) {
-    if (!(error instanceof LockdError) || error.code !== 'LOCKD_BUSY') throw error;
+  const isKnown = await client.forgetSchedule(name, { wait: 0 }).catch((error: unknown) => {
+    const code = error instanceof LockdError ? error.code : undefined;
+    // A cluster below level 3 has no schedules.
+    if (code === 'LOCKD_UNSUPPORTED') return false;
+    if (code !== 'LOCKD_BUSY') throw error;
     throw new CommandFailure(
       `cannot forget ${shown} while its lock is in use: lockd why NAME shows the holder`,
       EXIT.failed,
     );
-  }
+  });
+  if (!isKnown)
+    throw new CommandFailure(`there is no schedule ${shown}: lockd schedules lists the full names`, EXIT.failed);
 }
 
 function isJson(settings: Settings): boolean {
