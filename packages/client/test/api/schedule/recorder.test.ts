@@ -216,21 +216,21 @@ describe('the notes', () => {
     ['null', null, ''],
   ])('have at most the name and code of %s', async (_, thrown, fields) => {
     const { world, schedule, notes, errors } = await setUp();
-    schedule(DAILY, () => Promise.reject(thrown));
+    schedule(DAILY, vi.fn<() => Promise<void>>().mockRejectedValue(thrown));
     await world.advance(1100);
     expect([(await notes())[0]?.key.match(/failing=\S+(.*) pattern=21/)?.[1], errors.length]).toEqual([fields, 1]);
   });
 
   test('keep the last success through failures, and the error until a run ends or runNow() succeeds', async () => {
     const { world, schedule, notes, startMs } = await setUp();
-    const bodies = [() => {}, () => Promise.reject({ code: 'E1' }), untilAborted];
+    const bodies = [() => {}, () => Promise.reject(Object.assign(new Error('failed'), { code: 'E1' })), untilAborted];
     const job = schedule('@every 2s', (tick) => bodies.shift()?.(tick), { maxHold: '1s' });
     const results = async (ms: number): Promise<unknown[]> => {
       await world.advance(ms);
       const { succeeded = 0, error, code } = (await notes()).find((note) => note.type === 'exists') ?? {};
       return [succeeded - startMs, error, code];
     };
-    expect(await results(4100)).toEqual([2000, undefined, 'E1']);
+    expect(await results(4100)).toEqual([2000, 'Error', 'E1']);
     expect(await results(3000)).toEqual([2000, 'maxHold', undefined]);
     await soon(world, job.runNow());
     expect(await results(10)).toEqual([6000, undefined, undefined]);
