@@ -131,7 +131,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     const { page, screenshot, overflow } = await open('schedules');
     const row = page.getByRole('row', { name: 'billing/invoices' });
     const facts = await row.textContent();
-    expect(facts).toContain('Last error: DatabaseError (code 57P03)');
+    expect(facts).toContain('DatabaseError (code 57P03)');
     await row.getByRole('link').click();
     await page.getByText('threw DatabaseError (code 57P03) on web-1').waitFor();
     expect(await row.textContent()).toBe(facts);

@@ -54,7 +54,12 @@ const COLUMNS: readonly Column<ScheduleInfo>[] = [
             {startText(run, Date.now())}
             {run.host !== null && [' · ', <bdi key="host">{placeOf(run)}</bdi>]}
           </small>
-          {lastError && <small class="last-error">Last error: {errorText(lastError)}</small>}
+          {lastError && (
+            <small class="last-error">
+              {run.outcome !== 'failed' && 'Last error: '}
+              {errorText(lastError)}
+            </small>
+          )}
         </>
       ),
   },
