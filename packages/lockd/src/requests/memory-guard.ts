@@ -3,6 +3,7 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import type { LocalSession } from './local-session.ts';
+import { FEWER_RECORDS } from './refusals.ts';
 
 /** Multiples of the lock table's memory budget up to which a command is admitted. */
 export const CEILING: Readonly<Record<'normal' | 'lenient' | 'operator', number>> = {
@@ -45,9 +46,6 @@ export function memoryText({ tableBytes, recordBytes, budgetBytes, member }: Mem
       : 'Release locks';
   return `it uses ${mib(tableBytes)} of the ${mib(budgetBytes)} MiB that ${member} has for it, not counting requests in flight. ${remedy}, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
 }
-
-/** The remedy for too many records. `schedule` has no `keep`. */
-export const FEWER_RECORDS = 'fewer schedules, or give other jobs and latches a shorter `keep`';
 
 export interface MemoryGuardDependencies {
   readonly self: NodeId;

@@ -18,14 +18,8 @@ import { NO_CREDENTIAL, RecordAccounts } from '../security/record-accounts.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
-import {
-  FEWER_RECORDS,
-  type MemoryGuard,
-  type MemoryUse,
-  memoryText,
-  ORDINARY_BYTES,
-  WARN_EVERY_MS,
-} from './memory-guard.ts';
+import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVERY_MS } from './memory-guard.ts';
+import { FEWER_RECORDS } from './refusals.ts';
 
 /** Fraction of the memory budget that new job records and latches must leave free. */
 const FREE_SHARE = 1 / 10;

@@ -2,10 +2,12 @@ import type { Condition } from '@lockd/client/protocol';
 import { condition } from '../explain/conditions.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
-import { FEWER_RECORDS } from './memory-guard.ts';
 
 /** A refused request is reported in the node's health status for this long. */
 export const RECENT_MS = 60_000;
+
+/** The remedy for too many records. `schedule` has no `keep`. */
+export const FEWER_RECORDS = 'fewer schedules, or give other jobs and latches a shorter `keep`';
 
 /** Every cause for which a node refuses a valid request, and how its condition describes it. No text names a lock. */
 export const REFUSAL_CAUSES = {
