@@ -86,6 +86,11 @@ test('the JavaScript snippets in the manual type-check against the real API', { 
     );
   expect(snippets.length).toBeGreaterThan(14);
   const programs = new Map(snippets.map(({ page, text }, at) => [`${page.replaceAll(/\W/g, '-')}-${at}.mjs`, text]));
+  // The tutorial's files import one another by the names in their first lines.
+  for (const { text } of snippets) {
+    const name = /^\/\/ (\w+\.mjs)\n/.exec(text)?.[1];
+    if (name !== undefined) programs.set(name, text);
+  }
   programs.set('mistaken.mjs', "await client.withLocks('a', work)");
   expect(await errorsIn(programs)).toEqual([expect.stringMatching(/mistaken\.mjs.*withLocks/)]);
 });
