@@ -38,6 +38,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   const words = separator === -1 ? argv : argv.slice(0, separator);
   const operands = separator === -1 ? undefined : argv.slice(separator + 1);
   let exitCode: number = EXIT.ok;
+  let settings: Settings | undefined;
   const program = new Command('lockd')
     .description('Raft-replicated locks, semaphores and leader election.')
     .version(VERSION)
@@ -54,7 +55,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     if (parseOperands !== undefined) command.allowExcessArguments().allowUnknownOption(operands === undefined);
     if (load === undefined) continue;
     command.action(async () => {
-      const settings = settingsOf(command, declaration);
+      settings = settingsOf(command, declaration);
       const values: readonly unknown[] = parseOperands?.(command.args, operands, settings) ?? command.processedArgs;
       const handler = (await load()) as (...values: unknown[]) => Promise<number>;
       exitCode = await handler(...values, settings);
@@ -62,10 +63,14 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
   try {
     await program.parseAsync(words, { from: 'user' });
-    return exitCode;
+    // This may be the exit code of the other program.
+    if (takesOperands) return exitCode;
   } catch (error) {
-    return reportFailure(error, words);
+    exitCode = reportFailure(error, words);
   }
+  if (exitCode === EXIT.unavailable && settings !== undefined)
+    await (await import('./client/target.ts')).noteLastHost(settings);
+  return exitCode;
 }
 
 function addCommand(program: Command, declaration: AnyCommand): Command {

@@ -3,7 +3,7 @@
  * changing the file `heartbeat`, and no other process opens the log meanwhile. This misses a paused host, so no guarantee
  * depends on it.
  */
-import { closeSync, constants, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, fchmodSync, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { StorageError } from '@lockd/raft/system';
 import { type Clock, sleep } from '../support/clock.ts';
@@ -40,6 +40,8 @@ export interface HeartbeatOptions extends Silence {
   readonly id: string;
   /** Called at most once, if another process has claimed the directory. The node must not write again. */
   readonly onLost: () => void;
+  /** Called for the first of a series of failed writes. Other processes then see a dead host. */
+  readonly onWriteFailure?: (error: Error) => void;
 }
 
 /** Resolves once no host is beating. Rejects as for a locked directory if one is. */
@@ -59,15 +61,20 @@ export async function awaitSilence(file: HeartbeatFile, clock: Pick<Clock, 'afte
  * Claims the directory, and keeps beating. Rejects as for a locked directory if another candidate wins. Resolves to a
  * function that ends the heartbeat: call it after the log has closed.
  */
-export async function startHeartbeat({ file, clock, id, lastBeat, onLost }: HeartbeatOptions): Promise<() => void> {
+export async function startHeartbeat(options: HeartbeatOptions): Promise<() => void> {
+  const { file, clock, id, lastBeat, onLost, onWriteFailure } = options;
+  let isFailing = false;
   let count = 0;
   const write = (mode: 'create' | 'overwrite'): void => {
     try {
       file.write(`${id} ${String(count).padStart(COUNT_DIGITS, '0')}\n`, mode);
       count++;
+      isFailing = false;
     } catch (error) {
-      // Other errors are ignored, because the node must also run on a full disk.
       if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw lockedError();
+      // Go on, because the node must also run on a full disk.
+      if (!isFailing) onWriteFailure?.(error as Error);
+      isFailing = true;
     }
   };
   const isLost = (): boolean => {
@@ -108,6 +115,7 @@ export function heartbeatFile(dataDir: string): HeartbeatFile {
     write(text, mode) {
       const file = openSync(path, mode === 'create' ? 'wx' : constants.O_WRONLY | constants.O_CREAT);
       try {
+        shareWithOwner(file);
         writeFileSync(file, text);
       } finally {
         closeSync(file);
@@ -121,6 +129,15 @@ export function heartbeatFile(dataDir: string): HeartbeatFile {
       }
     },
   };
+}
+
+/** Root may host and leave the file behind, and the directory's owner must then be able to write it. */
+function shareWithOwner(file: number): void {
+  try {
+    if (process.geteuid?.() === 0) fchmodSync(file, 0o666);
+  } catch {
+    // Some file systems have no modes.
+  }
 }
 
 function lockedError(): NodeStartError {

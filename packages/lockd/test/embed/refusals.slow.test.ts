@@ -7,6 +7,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
+import { stubContainer } from './helpers.ts';
 
 /** Timeout for thousands of requests, which can take longer than the default of `until` on a busy machine. */
 const FILL_MS = 90_000;
@@ -16,6 +17,7 @@ let options: EmbedOptions & { readonly dataDir: string };
 beforeEach(async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-refusals-'));
   options = { peers: 'this-machine', dataDir, port: await neighbouringPorts(1), releaseTimeout: 200 };
+  stubContainer(undefined);
   vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true, maxRetries: 5 }));
 });

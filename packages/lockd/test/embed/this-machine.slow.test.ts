@@ -335,7 +335,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
       `For replicas, ${remedy}`,
     );
     refuseOrchestrator(parseOptions(options).settings);
-    expect(replicaWarnings(options.dataDir, undefined).map(({ message }) => message)).toEqual([
+    expect(replicaWarnings(parseOptions(options).settings, undefined).map(({ message }) => message)).toEqual([
       expect.stringContaining(`For replicas, ${remedy}`),
     ]);
   });
@@ -355,7 +355,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
       vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
       vi.stubEnv(variable, 'set');
       refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings);
-      expect(replicaWarnings(options.dataDir, undefined).map(({ message }) => message)).toEqual([
+      expect(replicaWarnings(parseOptions(options).settings, undefined).map(({ message }) => message)).toEqual([
         expect.stringContaining(`runs on ${platform}, and with peers: 'this-machine'`),
       ]);
     },

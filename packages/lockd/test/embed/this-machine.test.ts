@@ -128,6 +128,15 @@ describe('starting', () => {
     expect([readIdentity(dataDir), calls]).toEqual([identity, []]);
   });
 
+  test.runIf(process.platform === 'linux')('no thread is started beside a slow host that has the socket', async () => {
+    const { start, dataDir, askNode, calls } = await machine();
+    const server = createServer((socket) => socket.destroy()).listen(join(dataDir, 'socket'));
+    onTestFinished(() => void server.close());
+    askNode.mockResolvedValue({ isReachable: false, reason: 'no response' });
+    await start();
+    expect(calls).toEqual([]);
+  });
+
   test('a late dial does not restart a stopped node', async () => {
     const { start, clock, calls, dial } = await machine();
     const instance = await start();

@@ -1,5 +1,7 @@
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import { ManualClock } from '@lockd/raft/testing';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { isDirectoryLocked } from '../../src/embed/app-thread/host-election.ts';
 import { awaitSilence, heartbeatFile, startHeartbeat } from '../../src/storage/heartbeat.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
@@ -12,7 +14,14 @@ function directory(text?: string) {
     const note = (event: string) => void events.push(`${id} ${event} at ${clock.nowMs()}`);
     try {
       const silence = await awaitSilence(file, clock);
-      const end = await startHeartbeat({ ...silence, file, clock, id, onLost: () => note('stops') });
+      const end = await startHeartbeat({
+        ...silence,
+        file,
+        clock,
+        id,
+        onLost: () => note('stops'),
+        onWriteFailure: () => note('warns'),
+      });
       note('hosts');
       return end;
     } catch (error) {
@@ -53,14 +62,27 @@ test.each(['b 0', undefined])('a host that finds the heartbeat %s stops, and lea
   expect([events, file.text]).toEqual([['a hosts at 0', 'a stops at 500'], text]);
 });
 
-test.each([undefined, '', 'dead 7'])('failed writes over the heartbeat %j do not stop a host', async (text) => {
-  const { clock, file, events, claim } = directory(text);
-  file.isWritable = false;
-  void claim('a');
-  await clock.advance(10_000);
-  file.isWritable = true;
-  await clock.advance(1000);
-  expect([events, file.text]).toEqual([[expect.stringContaining('a hosts')], expect.stringMatching(/^a /)]);
+test.each([undefined, '', 'dead 7'])(
+  'failed writes over the heartbeat %j cause one warning, and do not stop a host',
+  async (text) => {
+    const { clock, file, events, claim } = directory(text);
+    file.isWritable = false;
+    void claim('a');
+    await clock.advance(10_000);
+    file.isWritable = true;
+    await clock.advance(1000);
+    expect([events, file.text]).toEqual([
+      [expect.stringContaining('a warns'), expect.stringContaining('a hosts')],
+      expect.stringMatching(/^a /),
+    ]);
+  },
+);
+
+test.runIf(process.platform === 'linux')("the directory's owner can write a heartbeat that root has left", () => {
+  vi.spyOn(process, 'geteuid').mockReturnValue(0);
+  const dataDir = temporaryDirectory();
+  heartbeatFile(dataDir).write('a', 'create');
+  expect(statSync(join(dataDir, 'heartbeat')).mode & 0o666).toBe(0o666);
 });
 
 test('only one candidate creates the real file', () => {

@@ -47,9 +47,8 @@ export function secretOf(settings: Settings): string | undefined {
 
 /** With `--peers this-machine`, returns the application's data directory, with its auth token and cluster ID. */
 export function localIdentityOf(settings: Settings): (LocalIdentity & { readonly dataDir: string }) | undefined {
-  const { peers, port } = peersOf(settings) ?? {};
-  if (peers?.type !== 'this-machine' || port === undefined) return undefined;
-  const dataDir = settings.text('data-dir') ?? applicationDirectory(peers, port);
+  const dataDir = localDirectoryOf(settings);
+  if (dataDir === undefined) return undefined;
   let reason = 'no application has used this directory';
   try {
     const identity = readIdentity(dataDir);
@@ -61,6 +60,22 @@ export function localIdentityOf(settings: Settings): (LocalIdentity & { readonly
     `cannot read the auth token in ${dataDir} (${reason}): run this as the application's user, with its --port and --data-dir`,
     EXIT.unavailable,
   );
+}
+
+/** With `--peers this-machine`, names the host of an unavailable node, whose URL is the same in every container. */
+export async function noteLastHost(settings: Settings): Promise<void> {
+  const dataDir = localDirectoryOf(settings);
+  const name = dataDir && (await import('../../storage/local-machine.ts')).lastHostName(dataDir);
+  if (name)
+    printError(
+      `lockd: the node of ${dataDir} last ran on ${name}. If the application there is frozen or unreachable, resume or restart it`,
+    );
+}
+
+function localDirectoryOf(settings: Settings): string | undefined {
+  const { peers, port } = peersOf(settings) ?? {};
+  if (peers?.type !== 'this-machine' || port === undefined) return undefined;
+  return settings.text('data-dir') ?? applicationDirectory(peers, port);
 }
 
 /**

@@ -80,7 +80,11 @@ function absolutePath(read: () => string): string | undefined {
 export function unwritableRemedy(dataDir: string): string {
   const elsewhere = 'set `dataDir` to a writable directory';
   let nearest = dataDir;
-  while (!existsSync(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest);
+  const parents: string[] = [];
+  while (!existsSync(nearest) && nearest !== dirname(nearest)) {
+    nearest = dirname(nearest);
+    parents.unshift(nearest);
+  }
   const code = writeErrorOf(nearest);
   if (code !== 'EACCES' && code !== 'EROFS') return elsewhere;
   const mount = containerMountOf(realpathSync(nearest));
@@ -99,7 +103,9 @@ export function unwritableRemedy(dataDir: string): string {
   const commands = [
     `mkdir -p ${shellWord(dataDir)}`,
     `chown -R ${uid}:${gid} ${shellWord(dataDir)}`,
-    ...(nearest === dataDir || (mode & constants.S_IXOTH) !== 0 ? [] : [`chown ${uid}:${gid} ${shellWord(nearest)}`]),
+    ...(nearest === dataDir || (mode & constants.S_IXOTH) !== 0
+      ? []
+      : [`chown ${uid}:${gid} ${parents.map(shellWord).join(' ')}`]),
   ];
   return `${problem}. Run this once as root, in a container with the same volume: ${commands.join(' && ')}`;
 }

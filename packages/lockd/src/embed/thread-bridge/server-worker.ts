@@ -88,8 +88,12 @@ function guardDirectory(dataDir: string, silence: Silence): Promise<() => void> 
     // End the thread, because a graceful shutdown would write to the other host's log.
     throw new Error(message);
   };
+  const onWriteFailure = (error: Error): void => {
+    const message = `cannot write the file heartbeat in ${dataDir} (${error.message}), so a second container could grant the same locks: run one container only`;
+    post({ type: 'warning', message });
+  };
   const file = heartbeatFile(dataDir);
-  return keptAlive(startHeartbeat({ ...silence, file, clock: realClock, id: randomUUID(), onLost }));
+  return keptAlive(startHeartbeat({ ...silence, file, clock: realClock, id: randomUUID(), onLost, onWriteFailure }));
 }
 
 function invoke(server: Server, method: string, args: readonly unknown[]): unknown {

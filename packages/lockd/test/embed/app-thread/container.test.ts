@@ -9,7 +9,8 @@ const NAMED = '/var/lib/docker/volumes/shop_state/_data';
 const mount = (point: string, type: string, root = NAMED) =>
   `9 8 254:0 ${root} ${point} rw master:1 - ${type} none rw\n`;
 const LAYER = '8 7 0:50 / / ro,relatime - overlay overlay rw\n';
-const warningsOf = (dataDir: string) => replicaWarnings(dataDir, containerMountOf(dataDir));
+const warningsOf = (dataDir: string, isDataDirGiven = true) =>
+  replicaWarnings({ dataDir, isDataDirGiven }, containerMountOf(dataDir));
 
 test.each([
   ['', 'LOCKD_NO_VOLUME', 'is not on a volume'],
@@ -29,6 +30,18 @@ test.each([
 test.each(['nonsense', new Error('denied')])('an unusable mount table (%s) causes a general warning', (table) => {
   stubContainer(table);
   expect(warningsOf('/state')).toMatchObject([{ code: 'LOCKD_UNKNOWN_MOUNT' }]);
+});
+
+test('the advice names only the setting that selects the directory', () => {
+  stubContainer(LAYER);
+  expect(warningsOf('/state', true)[0]?.message).toContain('set `dataDir` to');
+  expect(warningsOf('/state', false)[0]?.message).toContain('set XDG_STATE_HOME to');
+});
+
+test('on Dokku with a volume, the warning states which containers share the locks', () => {
+  stubContainer(LAYER + mount('/state', 'ext4'));
+  vi.stubEnv('DYNO', 'web.1');
+  expect(warningsOf('/state')[0]?.message).toContain('Dokku, and only containers that mount this volume');
 });
 
 test('outside a container, there is no warning', () => {
@@ -51,6 +64,7 @@ test.each([
 test.runIf(process.platform === 'linux').each([
   ['/state/a', 'EACCES', 0, 0o755, /^\/state belongs to root.*: mkdir -p \/state\/a && chown -R 7:8 \/state\/a$/],
   ['/state/a', 'EACCES', 0, 0o700, /chown -R 7:8 \/state\/a && chown 7:8 \/state$/],
+  ['/state/a/b', 'EACCES', 0, 0o700, /chown 7:8 \/state \/state\/a$/],
   ['/state/a', 'EACCES', 5, 0o700, /Run all containers as user 5$/],
   ['/state/a', 'EACCES', 7, 0o500, /^check the permissions/],
   ['/state/a', 'EROFS', 7, 0o700, /^its volume is read-only/],

@@ -57,12 +57,13 @@ const PLATFORMS: readonly Platform[] = [
   },
 ];
 const SEPARATE = "with peers: 'this-machine', each container has its own locks, so two replicas can hold the same lock";
-const USE_VOLUME = 'Mount one named volume in all containers, and set XDG_STATE_HOME or `dataDir` to its path';
 const NO_VOLUME = {
   'container-layer': 'is not on a volume',
   memory: 'is in memory (tmpfs), not on a named volume',
   'anonymous-volume': 'is on an anonymous volume',
 } as const;
+
+type Directory = Pick<InstanceSettings, 'dataDir' | 'isDataDirGiven'>;
 
 export interface ReplicaWarning {
   /** For `node --disable-warning`. */
@@ -83,11 +84,14 @@ export function refuseOrchestrator({ isDataDirGiven }: InstanceSettings): void {
 }
 
 /** Returns warnings about which replicas would not share this process's locks. `mount` is undefined outside a container. */
-export function replicaWarnings(dataDir: string, mount: Mount | undefined): ReplicaWarning[] {
-  const ofMount = mount === undefined ? [] : [mountWarning(dataDir, mount)];
+export function replicaWarnings(directory: Directory, mount: Mount | undefined): ReplicaWarning[] {
+  const ofMount = mount === undefined ? [] : [mountWarning(directory, mount)];
   const platform = PLATFORMS.find(isCurrent);
   if (platform === undefined) return ofMount;
-  const message = `${describePlatform(platform)}. Otherwise run only one replica, also during a deploy`;
+  const message =
+    platform.mayShareVolume === true && mount?.type === 'local-volume'
+      ? `${platform.variable} is set, so this process runs on ${platform.name}, and ${volumeScope(directory.dataDir)}`
+      : `${describePlatform(platform)}. Otherwise run only one replica, also during a deploy`;
   // The advice to share a volume would be wrong where replicas run on several machines.
   const isMountRelevant = platform.mayShareVolume === true || mount?.type === 'unsafe-file-system';
   return [
@@ -96,12 +100,12 @@ export function replicaWarnings(dataDir: string, mount: Mount | undefined): Repl
   ];
 }
 
-function mountWarning(dataDir: string, mount: Mount): ReplicaWarning {
+function mountWarning({ dataDir, isDataDirGiven }: Directory, mount: Mount): ReplicaWarning {
   switch (mount.type) {
     case 'local-volume':
       return {
         code: 'LOCKD_LOCAL_VOLUME',
-        message: `only containers that mount the volume of ${dataDir} on this machine share these locks. A second server has separate locks`,
+        message: volumeScope(dataDir),
         isUnsafe: false,
       };
     case 'unsafe-file-system':
@@ -119,10 +123,14 @@ function mountWarning(dataDir: string, mount: Mount): ReplicaWarning {
     default:
       return {
         code: 'LOCKD_NO_VOLUME',
-        message: `this process runs in a container, and ${dataDir} ${NO_VOLUME[mount.type]}. So each container has its own locks, two replicas can hold the same lock, and a deploy can delete all records. ${USE_VOLUME}`,
+        message: `this process runs in a container, and ${dataDir} ${NO_VOLUME[mount.type]}. So each container has its own locks, two replicas can hold the same lock, and a deploy can delete all records. Mount one named volume in all containers, and set ${isDataDirGiven ? '`dataDir`' : 'XDG_STATE_HOME'} to its path in each`,
         isUnsafe: true,
       };
   }
+}
+
+function volumeScope(dataDir: string): string {
+  return `only containers that mount this volume on this machine, and use its directory ${dataDir}, share these locks. A second server has separate locks`;
 }
 
 function isCurrent({ variable }: Platform): boolean {

@@ -71,7 +71,7 @@ export class ThisMachine implements Instance {
     this.#url = `ws://${HOST}:${settings.port}`;
     this.#sockets = webSocketTransport({ agent: directoryAgent(settings.dataDir) });
     const mount = containerMountOf(settings.dataDir);
-    this.#warnings = replicaWarnings(settings.dataDir, mount);
+    this.#warnings = replicaWarnings(settings, mount);
     this.#needsHeartbeat = mount?.type === 'unsafe-file-system';
     this.#election = new HostElection({
       marker: startMarker(settings.dataDir, clock),
@@ -112,7 +112,8 @@ export class ThisMachine implements Instance {
       await instance.#findOrHost(async () => {
         const answer = (await isHostListening(settings)) ? await instance.#askNode() : undefined;
         if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
-        return answer?.isReachable === true;
+        // Only the directory's host listens on the socket. If it is slow, a second thread would make it slower.
+        return answer !== undefined && (answer.isReachable || isListeningInDirectory(settings.dataDir));
       });
       const hosted = await instance.#election.server?.status().catch(() => undefined);
       if (hosted !== undefined) instance.#adoptClusterId(hosted);

@@ -130,6 +130,7 @@ test('a frozen host keeps the directory, and errors name its container', async (
   const [waiter, error] = await Promise.all([
     container('waiter'),
     script('script', `await locks.acquire('a', { wait: '5s' }).catch(console.log); process.exit()`),
+    expect(outputOf(cli('status'))).rejects.toThrow(/exit code 69.*last ran on frozen-one/s),
   ]);
   expect(error).toContain('frozen-one');
   expect(await statusOf(waiter)).toMatchObject({ isHost: false, reason: including('frozen-one') });
