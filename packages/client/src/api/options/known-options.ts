@@ -1,7 +1,6 @@
 /** Lists the valid option names of each API call, so that unknown options can be reported. */
 
 import { warnOnce } from '../../errors/warnings.ts';
-import type { ForgetScheduleOptions, ScheduleOptions } from '../schedule/schedule-options.ts';
 import type { CloseOptions } from '../shutdown.ts';
 import type { WatchOptions } from '../watch.ts';
 import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';
@@ -9,6 +8,7 @@ import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job-options.ts';
 import type { AcquireLockOptions, OnceOptions } from './lock-options.ts';
 import { checkNames, type Kind, type Kinds, type OuterCall } from './option-names.ts';
+import type { ForgetScheduleOptions, ScheduleOptions } from './schedule-options.ts';
 
 type Call =
   | 'connect'

@@ -2,11 +2,11 @@ import { HOLD_METADATA, LIMITS, noteKey, RETIRED_KEEP_MS, showsSchedule } from '
 import { checkIsObject } from '../options/checks.ts';
 import { checkOptions } from '../options/known-options.ts';
 import { checkWait, DEFAULT_WAIT_MS } from '../options/lock-options.ts';
+import type { ForgetScheduleOptions } from '../options/schedule-options.ts';
 import { LOCK } from '../results.ts';
 import { historyOf } from './plan.ts';
 import type { ScheduleParts } from './run.ts';
 import { checkLevel, deadlockOf } from './runner.ts';
-import type { ForgetScheduleOptions } from './schedule-options.ts';
 
 /** The first read may outlast `wait` by this much, so that a short wait does not look like an outage. */
 const READ_MARGIN_MS = 1000;

@@ -8,7 +8,7 @@ import { dateOf } from '../../time/clock.ts';
 import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
 import type { CallOptions } from '../options/call-options.ts';
-import type { ScheduleSettings } from './schedule-options.ts';
+import type { ScheduleSettings } from '../options/schedule-options.ts';
 
 /** The parts of the client that `schedule` uses. */
 export interface ScheduleParts extends ClientParts {

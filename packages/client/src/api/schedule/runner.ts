@@ -6,6 +6,7 @@ import { type ErrorCode, HOLD_METADATA, LIMITS, type NameInfo, tickKey, unfinish
 import { dateOf } from '../../time/clock.ts';
 import { Alarm } from '../../time/deadline-heap.ts';
 import type { HeldLock } from '../held-lock.ts';
+import type { ScheduledJob } from '../options/schedule-options.ts';
 import { LOCK } from '../results.ts';
 import {
   decide,
@@ -21,7 +22,6 @@ import {
 } from './plan.ts';
 import { iso, Recorder } from './recorder.ts';
 import type { Schedule, ScheduleParts } from './run.ts';
-import type { ScheduledJob } from './schedule-options.ts';
 
 const MIN_RETRY_MS = 500;
 const MAX_RETRY_MS = 15_000;

@@ -1,11 +1,11 @@
 import { closedError } from '../../errors/errors.ts';
 import { scheduleWarner } from '../../errors/warnings.ts';
+import { type ForgetScheduleOptions, type ScheduledJob, settingsOf } from '../options/schedule-options.ts';
 import { forget } from './forget.ts';
 import type { Schedule, ScheduleParts } from './run.ts';
 import { checkLevel, ScheduleRunner } from './runner.ts';
-import { type ForgetScheduleOptions, type ScheduledJob, settingsOf } from './schedule-options.ts';
 
-export type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Tick } from './schedule-options.ts';
+export type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Tick } from '../options/schedule-options.ts';
 
 /** The schedules of one client, by name. */
 export class Schedules {

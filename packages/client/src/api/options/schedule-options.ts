@@ -4,8 +4,8 @@ import { type Duration, LIMITS } from '../../protocol/index.ts';
 import { MIN_LEASE_MS } from '../../time/lease-clock.ts';
 import { type TickTimes, tickTimesOf } from '../../time/tick-times.ts';
 import type { HeldLock } from '../held-lock.ts';
-import { checkDuration, checkIsObject, shown } from '../options/checks.ts';
-import { checkOptions } from '../options/known-options.ts';
+import { checkDuration, checkIsObject, shown } from './checks.ts';
+import { checkOptions } from './known-options.ts';
 
 /** Options of `schedule`. */
 export interface ScheduleOptions {
