@@ -186,7 +186,7 @@ function resultsOf(situation: Situation): Partial<ExistsNote> {
   const { next = 0, ended, attempt, ms, failing, error, code }: Partial<ExistsNote> = exists ?? {};
   const success = past.find(({ state, runs }) => state === 'finished' && runs.length > 0)?.scheduledAt ?? 0;
   const succeeded = Math.max(exists?.succeeded ?? 0, success, ranNow);
-  const results = { ended, attempt, ms, failing, error, code };
+  const results = { ended, attempt, ms, failing, succeeded, error, code };
   for (const { scheduledAt, state, runs } of past.toReversed()) {
     const [run] = runs;
     // `--fail-tick` writes no note, and an interruption may have moved `next` past its tick.

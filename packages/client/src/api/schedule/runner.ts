@@ -232,10 +232,7 @@ export class ScheduleRunner implements ScheduledJob {
         checkLevel(core);
         const info = await inspect(name);
         signal.throwIfAborted();
-        const situation = {
-          ...this.#observe(info),
-          queuedAt: queued?.session === lock.session ? queued.at : undefined,
-        };
+        const situation = this.#observe(info, queued?.session === lock.session ? queued.at : undefined);
         recorder = new Recorder(this.#schedule, lock, info, situation, this.#existsKey);
         return action(recorder);
       });
@@ -249,10 +246,10 @@ export class ScheduleRunner implements ScheduledJob {
   }
 
   /** Parses the records, and sets the time of the next review. */
-  #observe(info: NameInfo): Situation {
+  #observe(info: NameInfo, queuedAt?: number): Situation {
     const { times, catchUpMs, warn } = this.#schedule;
     const [nowMs, tickAtStart, settled] = [this.#nowMs, this.#tickAtStart, this.#settled];
-    const situation = { ...historyOf(info), nowMs, times, catchUpMs, tickAtStart, settled };
+    const situation = { nowMs, times, catchUpMs, tickAtStart, settled, queuedAt, ...historyOf(info) };
     this.#rival = rivalOf(situation, this.#rival);
     if (this.#rival?.lateTick !== undefined)
       warn(

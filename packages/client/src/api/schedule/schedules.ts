@@ -34,7 +34,8 @@ export class Schedules {
         `no longer runs at "${earlier.schedule.times.text}", because a second call has replaced that with "${text}": give each pattern its own name, or call stop() first`,
       );
     void earlier?.job.stop();
-    const schedule = { ...this.#parts, ...settings, name, warn };
+    // With a spread first, V8 would create a hidden class for each of thousands of schedules.
+    const schedule = { name, warn, ...this.#parts, ...settings };
     const job = holding.outsideOf(() => new ScheduleRunner(schedule, () => this.#active.delete(name)));
     this.#active.set(name, { schedule, job });
     return job;
