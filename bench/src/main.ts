@@ -16,6 +16,7 @@ import { runHttp } from './scenarios/http.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
 import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
+import { runSchedules, type SchedulesOptions } from './scenarios/schedules.ts';
 import { runSessions } from './scenarios/sessions.ts';
 import { runSoak, type SoakOptions } from './scenarios/soak.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
@@ -337,6 +338,15 @@ withCommon(program.command('cost'))
   .option('--calls <n>', 'calls that age the directory (default: 350000, or 20000 with --short)', wholeNumber)
   .action(async (options: CommonOptions & CostOptions) => {
     await runReport(options, (context) => runCost(context, options));
+  });
+
+withCommon(program.command('schedules'))
+  .description('records of daily schedules over months on a small heap, and CPU time of many beside lockd 0.5.0')
+  .option('--daily <n>', 'daily schedules', wholeNumber, 500)
+  .option('--days <n>', 'simulated days', wholeNumber, 150)
+  .option('--count <n>', 'schedules whose start and tick are measured', wholeNumber, 10_000)
+  .action(async (options: CommonOptions & SchedulesOptions) => {
+    await runReport(options, (context) => runSchedules(context, options));
   });
 
 withCommon(program.command('soak'))
