@@ -29,7 +29,7 @@ declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
 declare const lock: import('lockd/client').HeldLock;
 declare const isRetryable: typeof import('lockd/fencing').isRetryable;
-declare const pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
+declare const admin: any, pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;

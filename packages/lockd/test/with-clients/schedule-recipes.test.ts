@@ -1,0 +1,95 @@
+/** Runs the recipes of the jobs reference, as they are printed there. */
+import { readFileSync } from 'node:fs';
+import { compileFunction } from 'node:vm';
+import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { TestNodes } from '../support/nodes.ts';
+import { runMain } from '../support/run-main.ts';
+import { setUp } from './schedule-fixture.ts';
+
+const PAGE = readFileSync(new URL('../../../../docs/reference/jobs.md', import.meta.url), 'utf8');
+
+function codeOf(title: string, language: string): string {
+  return PAGE.split(`### ${title}\n`)[1]?.split(`\`\`\`${language}\n`)[1]?.split('\n```')[0] ?? expect.fail(title);
+}
+
+function run(title: string, scope: object, result = ''): unknown {
+  return compileFunction(`${codeOf(title, 'js')}\nreturn ${result}`, Object.keys(scope))(...Object.values(scope));
+}
+
+test('a job that is paused by a flag does no work, and stays ok', async () => {
+  const { cluster, a, jumpTo } = await setUp();
+  const paused = { rowCount: 1 };
+  const sendInvoices = vi.fn<() => void>();
+  run('Pause a job', { client: a, pool: { query: () => paused }, sendInvoices });
+  await cluster.advance('3s');
+  expect(await a.listSchedules()).toMatchObject([{ state: 'ok', latestRun: { outcome: 'succeeded' } }]);
+  paused.rowCount = 0;
+  await jumpTo('02T03:00');
+  expect(sendInvoices).toHaveBeenCalledExactlyOnceWith(new Date('2027-03-02T03:00Z'), expect.anything());
+});
+
+test('the commands for an emergency pause a job, and end the pause', { tags: 'thorough' }, async () => {
+  const nodes = await TestNodes.start(1);
+  onTestFinished(() => nodes.stop());
+  const endpoint = (await nodes.leader()).clientUrl;
+  await using client = await connect({ endpoints: [endpoint] });
+  await until('level 3', async () => (await client.status()).level === 3);
+  const command = async (line: number): Promise<void> => {
+    const [, name = '', ...rest] = codeOf('Pause a job', 'sh').split('\n')[line]?.split(' ') ?? [];
+    // Windows has no `true`.
+    const args = rest.flatMap((word) => (word === 'true' ? [process.execPath, '-e', '0'] : word));
+    expect((await runMain(name, '--endpoints', endpoint, ...args)).code).toBe(0);
+  };
+  let runs = 0;
+  client.schedule('invoices', '@every 1s', () => runs++);
+  await command(0);
+  const before = runs;
+  await until('a waiting tick', async () => (await client.inspect('invoices')).waiterCount === 1);
+  expect([runs, await client.inspect('invoices')]).toMatchObject([before, { reservationCount: 1 }]);
+  await command(1);
+  await until('a run', () => runs > before);
+});
+
+test('an admin route runs the job, and gets its error', async () => {
+  const { a } = await setUp();
+  const post = vi.fn<(path: string, route: (...args: unknown[]) => void) => void>();
+  const sendInvoices = vi.fn<() => Promise<void>>().mockRejectedValueOnce('no database');
+  run('Run a job from elsewhere', { client: a, admin: { post }, sendInvoices });
+  const request = () => new Promise((resolve) => post.mock.lastCall?.[1]({}, { sendStatus: resolve }, resolve));
+  expect([await request(), await request(), sendInvoices.mock.calls.length]).toEqual(['no database', 204, 2]);
+});
+
+test('a job that runs at start does so once for each release', async () => {
+  const { cluster, a, b } = await setUp();
+  const runs: string[] = [];
+  for (const RELEASE of ['1.0', '1.1', '1.0']) {
+    for (const client of [a, b])
+      run('Run at start', { client, process: { env: { RELEASE } }, work: () => runs.push(RELEASE) });
+    await cluster.advance(100);
+  }
+  expect(runs).toEqual(['1.0', '1.1']);
+});
+
+test('a customer’s schedule can be changed, and is gone once the last instance has removed it', async () => {
+  const { cluster, a, b, jumpTo, warnings } = await setUp();
+  const sent: unknown[] = [];
+  const sendInvoices = (...args: unknown[]): number => sent.push(args[2]);
+  const instances = [a, b].map(
+    (client) =>
+      run('A schedule per customer', { client, sendInvoices }, '[addCustomer, removeCustomer]') as [
+        (customer: object) => void,
+        (id: number) => Promise<void>,
+      ],
+  );
+  for (const timeZone of ['Asia/Tokyo', 'Europe/London'])
+    for (const [add] of instances) for (const id of [1, 2]) add({ id, timeZone });
+  await cluster.advance('3s');
+  for (const [position, [, remove]] of instances.entries()) {
+    await remove(1);
+    await jumpTo(`0${2 + position}T03:02`);
+  }
+  expect([sent.sort(), warnings()]).toEqual([[1, 1, 2, 2, 2], []]);
+  expect(await a.listSchedules()).toMatchObject([{ name: 'invoices/2', state: 'ok' }]);
+});
