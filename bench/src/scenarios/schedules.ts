@@ -58,7 +58,11 @@ async function run<Result>(
 async function measureStart(context: Context, library: string, count: number): Promise<StartCost> {
   context.log(`starting ${formatCount(count)} schedules …`);
   const system = await startLockd(context.scratch, { nodes: 1 });
-  return run<StartCost>(context, 'start', { library, count, endpoints: system.endpoints }).finally(() => system.stop());
+  try {
+    return await run<StartCost>(context, 'start', { library, count, endpoints: system.endpoints });
+  } finally {
+    await system.stop();
+  }
 }
 
 function monthsTable(daily: number, samples: readonly DaySample[]): Table {

@@ -90,6 +90,6 @@ test('a customer’s schedule can be changed, and is gone once the last instance
     await remove(1);
     await jumpTo(`0${2 + position}T03:02`);
   }
-  expect([sent.sort(), warnings()]).toEqual([[1, 1, 2, 2, 2], []]);
+  expect([sent.map(String).sort().join(), warnings()]).toEqual(['1,1,2,2,2', []]);
   expect(await a.listSchedules()).toMatchObject([{ name: 'invoices/2', state: 'ok' }]);
 });
