@@ -1,10 +1,12 @@
 /** Generates histories of deploys and faults, and checks that no tick is lost in silence or runs twice. */
+// oxlint-disable vitest/no-standalone-expect -- The methods of `World` run only inside tests.
 import * as current from '@lockd/client';
-import { notesOf } from '@lockd/client/protocol';
+import { HOLD_METADATA, notesOf } from '@lockd/client/protocol';
 import { Release } from '@lockd/testkit';
 import fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { afterAll, expect, test, vi } from 'vitest';
+import { failTick } from '../../src/cli/commands/fail-tick.ts';
 import { never } from './schedule-fixture.ts';
 
 // The test cluster supplies a client's network and clock. This lets it supply them to a released client too.
@@ -12,22 +14,36 @@ vi.mock('@lockd/client', async (original) => {
   const sdk = await original<typeof current>();
   return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
 });
-const release = new Release('45778d6');
-afterAll(() => release.remove());
+const RELEASES = { '0.4.0': new Release('45778d6'), '0.5.0': new Release('d890bd4') };
+type Version = keyof typeof RELEASES | 'current';
+afterAll(() => {
+  for (const release of Object.values(RELEASES)) release.remove();
+});
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
 /** Within this time, the lock of a dead instance is free, or a client has reconnected. */
 const RECOVERY = 10 * SECOND;
 const MAX_HOLD = 47 * SECOND;
-/** Each job has two patterns, which the model knows by their periods. */
+/** Each job has two patterns, which the model knows by their periods. The current version writes one as an interval. */
 const JOBS = {
-  limited: { periods: [20 * SECOND, 30 * SECOND], patterns: ['*/20 * * * * *', '*/30 * * * * *'] },
-  unlimited: { periods: [2 * MINUTE, 3 * MINUTE], patterns: ['*/2 * * * *', '*/3 * * * *'] },
+  limited: { periods: [20 * SECOND, 30 * SECOND], patterns: ['*/20 * * * * *', '*/30 * * * * *'], interval: 0 },
+  unlimited: { periods: [2 * MINUTE, 3 * MINUTE], patterns: ['*/2 * * * *', '*/3 * * * *'], interval: 1 },
 } as const;
 type Name = keyof typeof JOBS;
 const NAMES = Object.keys(JOBS) as Name[];
-const FAULTS = ['deploy', 'forced deploy', 'new pattern', 'crash', 'downtime', 'outage'] as const;
+const FAULTS = [
+  'deploy',
+  'forced deploy',
+  'new pattern',
+  'crash',
+  'downtime',
+  'outage',
+  'restart loop',
+  'manual run',
+  'forget',
+  'fail tick',
+] as const;
 const BODIES = ['short', 'short', 'short', 'throws', 'long', 'ignores signal', 'hangs'] as const;
 
 const histories = fc.record({
@@ -40,6 +56,7 @@ const histories = fc.record({
 
 interface Instance {
   readonly client: current.LockClient;
+  readonly jobs: Map<Name, current.ScheduledJob>;
   isDead: boolean;
 }
 
@@ -68,8 +85,12 @@ class World {
   readonly #results: { name: Name; tick: number; isSuccess: boolean; period: number; at: number }[] = [];
   readonly #gaps: { name: Name; first: number; last: number }[] = [];
   readonly #due: { name: Name; tick: number }[] = [];
-  readonly #downtimes: { from: number; until: number }[] = [];
+  readonly #downtimes: { from: number; until: number; variant: number }[] = [];
+  readonly #versions = new Set<Version>();
+  readonly #forgotten: { from: number; until: number }[] = [];
   #instances: Instance[] = [];
+  /** The `runNow()` that is waiting or running. */
+  #manual: { readonly succeeds: boolean; lock?: current.Tick } | undefined;
   #variant: 0 | 1 = 0;
   #isChanging = false;
   #hasQuorum = true;
@@ -87,14 +108,16 @@ class World {
     return this.#open.cluster.date.getTime();
   }
 
-  async start(isOld: boolean): Promise<void> {
-    if (isOld) vi.mocked(current.connect).mockImplementationOnce((await release.client()).connect);
+  async start(version: Version): Promise<Instance> {
+    if (version !== 'current')
+      vi.mocked(current.connect).mockImplementationOnce((await RELEASES[version].client()).connect);
     const { cluster } = this.#open;
     const client = await cluster.advanceUntil(
       cluster.connect({ sessionTtl: '4s', releaseTimeout: '1s', onReleaseError: () => {} }),
     );
-    const instance = { client, isDead: false };
+    const instance = { client, jobs: new Map(), isDead: false };
     this.#instances.push(instance);
+    this.#versions.add(version);
     for (const name of NAMES) {
       const period = JOBS[name].periods[this.#variant];
       const onError: current.ScheduleOptions['onError'] = (error, { scheduledAt }) => {
@@ -102,19 +125,35 @@ class World {
         if (/catchUp|crashed/.test(String(error))) this.#end({ name, tick: scheduledAt.getTime(), period }, false);
         else if (!/planned|maxHold/.test(String(error))) this.problems.push(String(error));
       };
-      const options = { onError, catchUp: 40 * SECOND, ...(name === 'limited' && !isOld && { maxHold: MAX_HOLD }) };
-      const job = client.schedule(name, JOBS[name].patterns[this.#variant], options, (lock) => {
+      const options = {
+        onError,
+        catchUp: 40 * SECOND,
+        ...(name === 'limited' && version !== '0.4.0' && { maxHold: MAX_HOLD }),
+      };
+      const isInterval = version === 'current' && JOBS[name].interval === this.#variant;
+      const pattern = isInterval ? `@every ${period / SECOND}s` : JOBS[name].patterns[this.#variant];
+      const job = client.schedule(name, pattern, options, (lock) => {
         const tick = lock.scheduledAt.getTime();
         return this.#work({ name, tick, period, instance, lock, start: this.#now, heldUntil: this.#now });
       });
-      if ('runNow' in job === isOld) this.problems.push('an instance has the wrong version');
+      expect(['runNow' in job, 'forgetSchedule' in client]).toEqual([version !== '0.4.0', version === 'current']);
+      instance.jobs.set(name, job);
     }
+    return instance;
   }
 
   async #work(run: Run): Promise<void> {
     const { name, tick, lock, instance } = run;
+    const manual = name === 'limited' ? this.#manual : undefined;
+    if (this.#running(name) !== undefined || manual?.lock?.held) this.problems.push(`${label(name, tick)} overlaps`);
+    const holder = manual && (await instance.client.inspect(name)).holders[0];
+    if (manual !== undefined && holder?.metadata?.[HOLD_METADATA.purpose] === 'runNow') {
+      manual.lock = lock;
+      await this.#open.cluster.sleep(2300);
+      if (!manual.succeeds) throw new Error('only for the caller');
+      return this.#end(run, true);
+    }
     if (this.#hasEnded(name, tick)) this.problems.push(`${label(name, tick)} runs again`);
-    if (this.#running(name) !== undefined) this.problems.push(`${label(name, tick)} overlaps`);
     const body = this.bodies[this.runs.push(run) % this.bodies.length];
     const canRecord = (): boolean => lock.held && !instance.isDead && this.#hasQuorum;
     const aborted = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
@@ -160,7 +199,12 @@ class World {
     await this.pass(RECOVERY);
   }
 
-  async inject(fault: (typeof FAULTS)[number], ms: number, isOld: boolean, check: () => Promise<void>): Promise<void> {
+  async inject(
+    fault: (typeof FAULTS)[number],
+    ms: number,
+    version: Version,
+    check: () => Promise<void>,
+  ): Promise<void> {
     const { cluster, internet, nodes, hostOf } = this.#open;
     const from = this.#now;
     if (fault === 'crash') {
@@ -171,13 +215,13 @@ class World {
         internet.cut(hostOf(victim.client), node);
         internet.cut(node, hostOf(victim.client));
       }
-      await this.start(isOld);
+      await this.start(version);
       await this.#stop([victim], { force: true });
     } else if (fault === 'downtime') {
       await this.#stop(this.#instances, {});
       await this.pass(ms);
       await check();
-      for (const _ of [1, 2]) await this.start(isOld);
+      for (const _ of [1, 2]) await this.start(version);
     } else if (fault === 'outage') {
       await cluster.killLeader();
       await this.pass(2 * SECOND);
@@ -187,20 +231,101 @@ class World {
       await cluster.restartNodes();
       this.#hasQuorum = true;
       // A function that hangs without a limit blocks its instance's schedule, even after the loss of its lock.
-      await this.start(isOld);
+      await this.start(version);
       await this.#stop(this.#instances.slice(0, 1), {});
-    } else {
+    } else if (fault === 'restart loop') await this.#restartOften(version);
+    else if (fault === 'manual run') await this.#runNow(version === '0.4.0' ? 'current' : version, ms % 3000 !== 0);
+    else if (fault === 'forget') await this.#forget(ms, version);
+    else if (fault === 'fail tick') await this.#failTick(version);
+    else {
       this.#isChanging = fault === 'new pattern';
       if (this.#isChanging) this.#variant = this.#variant === 0 ? 1 : 0;
       for (const instance of [...this.#instances]) {
-        await this.start(isOld);
+        await this.start(version);
         await this.pass(RECOVERY);
         await this.#stop([instance], { drain: '3s', force: fault === 'forced deploy' });
       }
       this.#isChanging = false;
     }
     await this.pass(RECOVERY);
-    if (fault === 'downtime' || fault === 'outage') this.#downtimes.push({ from, until: this.#now });
+    if (fault === 'downtime' || fault === 'outage')
+      this.#downtimes.push({ from, until: this.#now, variant: this.#variant });
+  }
+
+  async #replaceAll(version: Version): Promise<Instance> {
+    const earlier = [...this.#instances];
+    await this.start(version);
+    const instance = await this.start(version);
+    await this.#stop(earlier, {});
+    return instance;
+  }
+
+  async #passUntil(isDone: () => boolean): Promise<void> {
+    for (const start = this.#now; !isDone(); await this.pass(SECOND))
+      expect(this.#now - start).toBeLessThan(5 * MINUTE);
+  }
+
+  async #row(name: Name): Promise<current.ScheduleInfo | undefined> {
+    return (await this.#open.cluster.advanceUntil(this.#observer.listSchedules(name)))[0];
+  }
+
+  /** Restarts faster than a run can end, in alternating versions. The same tick must be resumed each time. */
+  async #restartOften(version: Version): Promise<void> {
+    const { bodies } = this;
+    this.bodies = ['long'];
+    await this.#replaceAll('current');
+    await this.#passUntil(() => this.#running('limited') !== undefined);
+    const tick = this.#running('limited')?.tick;
+    for (const each of [version, 'current', version, 'current'] as const) {
+      await this.#replaceAll(each);
+      expect(this.#running('limited')?.tick).toBe(tick);
+    }
+    this.bodies = bodies;
+  }
+
+  async #runNow(version: Version, succeeds: boolean): Promise<void> {
+    const { jobs } = await this.#replaceAll(version);
+    this.#manual = { succeeds };
+    const settled = Promise.allSettled([jobs.get('limited')?.runNow()]);
+    await this.#passUntil(() => this.#manual?.lock !== undefined);
+    expect((await this.#row('limited'))?.latestRun?.outcome).toBe('running');
+    await this.pass(3 * SECOND);
+    expect(await settled).toMatchObject([{ status: succeeds ? 'fulfilled' : 'rejected' }]);
+    this.#manual = undefined;
+  }
+
+  /** Removes both jobs for `ms`. Neither their return nor a further start may report the ticks of that time. */
+  async #forget(ms: number, version: Version): Promise<void> {
+    const from = this.#now;
+    await this.#stop(this.#instances, {});
+    for (const name of NAMES)
+      expect(await this.#open.cluster.advanceUntil(this.#observer.forgetSchedule(name))).toBe(true);
+    await this.pass(ms);
+    for (const name of NAMES) expect(await this.#row(name)).toBeUndefined();
+    this.#forgotten.push({ from, until: this.#now });
+    const warn = vi.spyOn(process, 'emitWarning').mockClear();
+    for (const _ of [1, 2]) {
+      await this.start('current');
+      await this.pass(SECOND);
+    }
+    expect(warn.mock.calls.map(([, options]) => options?.code)).not.toContain('LOCKD_SCHEDULE_GAP');
+    expect(this.#results.filter(({ tick }) => tick > from)).toEqual([]);
+    await this.#replaceAll(version);
+  }
+
+  async #failTick(version: Version): Promise<void> {
+    const unfinished = (): Run | undefined =>
+      this.runs.find(({ name, tick, lock }) => lock.held && !this.#hasEnded(name, tick));
+    await this.#passUntil(() => unfinished() !== undefined);
+    const run = unfinished() as Run;
+    const stopping = failTick(this.#observer, run.name, { breakMs: 2 * SECOND, nowMs: this.#now });
+    expect((await this.#open.cluster.advanceUntil(stopping)).tick).toBe(run.tick);
+    this.#end(run, false);
+    const row = await this.#row(run.name);
+    expect([row?.latestRun?.outcome, row?.lastError]).toEqual(['failed', undefined]);
+    // A function that ignores its signal goes on until its process is stopped.
+    await this.start(version);
+    await this.#stop([run.instance], {});
   }
 
   /** The model of the listing. */
@@ -254,6 +379,10 @@ class World {
     // A resumed run also skips the tick that was the latest at its start.
     if (runs.some((run) => run.tick < tick && run.start - run.period < tick && tick <= run.heldUntil + RECOVERY))
       return 'skipped';
+    if (this.#forgotten.some(({ from, until }) => from <= tick && tick <= until)) return 'forgotten';
+    // A rollback turns an interval into a cron pattern, and a changed pattern is no gap.
+    const downtime = this.#downtimes.find(({ from, until }) => from <= tick && tick <= until);
+    if (this.#versions.size > 1 && downtime?.variant === JOBS[name].interval) return 'of a changed pattern';
     const isBrief = this.#downtimes.some(
       ({ from, until }) => from <= tick && tick <= until && until - tick <= MINUTE + 2 * RECOVERY,
     );
@@ -274,60 +403,54 @@ async function inWorld(bodies: World['bodies'], action: (world: World) => Promis
 
 type History = typeof histories extends fc.Arbitrary<infer Value> ? Value : never;
 
-function play({ steps, bodies }: History, isMixed: boolean): Promise<World> {
+function play({ steps, bodies }: History, old: Version): Promise<World> {
+  // 0.4 records neither gaps nor next ticks, which the model needs.
+  const hasModel = old !== '0.4.0';
   return inWorld(bodies, async (world) => {
-    const check = async (): Promise<void> => (isMixed ? undefined : world.checkListing());
-    for (const isOld of [isMixed, false]) await world.start(isOld);
+    const check = async (): Promise<void> => (hasModel ? world.checkListing() : undefined);
+    for (const version of [old, 'current'] as const) await world.start(version);
     await world.pass(SECOND);
     for (const { fault, seconds, isOld } of steps) {
-      await world.inject(fault, seconds * SECOND, isMixed && isOld, check);
+      await world.inject(fault, seconds * SECOND, isOld ? old : 'current', check);
       await check();
       await world.pass((seconds % 60) * SECOND);
       await check();
     }
     world.bodies = ['short'];
-    await world.inject('deploy', 0, false, check);
+    await world.inject('deploy', 0, 'current', check);
     await check();
     await world.pass(3 * MINUTE + RECOVERY);
     await world.checkListing();
-    if (!isMixed) world.checkTicks();
+    if (hasModel) world.checkTicks();
   });
 }
 
-/**
- * Set `SCHEDULE_HISTORIES` to search that many histories from `FC_SEED`. The default seed is fixed, because the model
- * only estimates when a record is committed, so a new failure may be the model's.
- */
-const searched = process.env['SCHEDULE_HISTORIES'];
-const RUNS = {
-  ...(searched ? { numRuns: Number(searched) } : { numRuns: 1, seed: 11 }),
-  endOnFailure: true,
-  unbiased: true,
-};
+/** Set `SCHEDULE_HISTORIES` to search more histories. They start from `FC_SEED`, which CI takes from the commit. */
+const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, unbiased: true };
+vi.setConfig({ testTimeout: RUNS.numRuns * 5 * MINUTE });
 
-test('every due tick ends, is skipped or is reported, and the listed states agree with a model', async () => {
+test.each<[string, Version]>([
+  ['every due tick ends, is skipped or is reported, and the listed states agree with a model', 'current'],
+  ['the model also holds through upgrades from 0.5.0 and rollbacks', '0.5.0'],
+  ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
+])('%s', async (_, old) => {
   await fc.assert(
-    fc.asyncProperty(histories, async (history) => void (await play(history, false))),
-    RUNS,
-  );
-});
-
-test('through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', async () => {
-  await fc.assert(
-    fc.asyncProperty(histories, async (history) => void (await play(history, true))),
+    fc.asyncProperty(histories, async (history) => void (await play(history, old))),
     RUNS,
   );
 });
 
 test('a history with every fault reaches each outcome of the model', async () => {
   const steps = FAULTS.map((fault) => ({ fault, seconds: 170, isOld: false }));
-  const { seen } = await play({ steps, bodies: [...BODIES] }, false);
-  expect([...seen]).toEqual(expect.arrayContaining(['ok', 'failed', 'overdue', 'ended', 'skipped', 'in a gap']));
+  const { seen } = await play({ steps, bodies: [...BODIES] }, 'current');
+  expect([...seen]).toEqual(
+    expect.arrayContaining(['ok', 'failed', 'overdue', 'ended', 'skipped', 'in a gap', 'forgotten']),
+  );
 });
 
 test('after an hour, a hung job is listed as stuck, or as failed if it has maxHold', async () => {
   const { seen } = await inWorld(['hangs'], async (world) => {
-    await world.start(false);
+    await world.start('current');
     await world.pass(62 * MINUTE);
     await world.checkListing();
   });
