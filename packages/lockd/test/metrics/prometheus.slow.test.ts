@@ -157,11 +157,12 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     const { groups } = await ask<{ groups: { rules: Rule[] }[] }>('rules');
     const rules = groups.flatMap((group) => group.rules);
     expect(rules.filter(({ duration }) => duration === 0)).toEqual([]);
-    // Add PromQL's `bool` to each rule's last comparison, so that it returns 0 instead of nothing for a healthy node.
+    // Add PromQL's `bool` to each rule's last comparison, and to those before an `and`, so that it returns 0 instead of
+    // nothing for a healthy node.
     const conditions = rules
       // Skip this alert: only instances in Kubernetes export the metric that it uses.
       .filter(({ name }) => name !== 'LockdClusterCreated')
-      .map(({ query }) => query.replace(/^(.*) (==|<|>) /, '$1 $2 bool '));
+      .map(({ query }) => query.replace(/^(.*) (==|<|>) /, '$1 $2 bool ').replace(/ > (?=\S+ and )/g, ' > bool '));
     const { panels } = JSON.parse(readFileSync(DASHBOARD, 'utf8')) as Dashboard;
     const queries = panels
       .flatMap(({ targets = [] }) => targets)
