@@ -9,7 +9,7 @@ const conditions = ['lockd-source', 'module', 'node', 'development|production'];
 /** Tests that mock or reload modules, emit signals, or change their process permanently. Each gets its own process. */
 const isolated = [
   'bench/test/scratch.test.ts',
-  'packages/client/test/{api,clock,contexts,instanceof,known-options,older-copy,web-locks}.test.ts',
+  'packages/client/test/{api,clock,contexts,instanceof,api/options/known-options,older-copy,web-locks}.test.ts',
   'packages/lockd/test/cli/{backup,guarded-command,reservations,why-blockers}.test.ts',
   'packages/lockd/test/embed/{default-directory,exit-warning,options,thread/settings}.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
