@@ -9,25 +9,38 @@ const conditions = ['lockd-source', 'module', 'node', 'development|production'];
 /** Tests that mock or reload modules, emit signals, or change their process permanently. Each gets its own process. */
 const isolated = [
   'bench/test/scratch.test.ts',
-  'packages/client/test/{api,clock,contexts,instanceof,api/options/known-options,older-copy,web-locks}.test.ts',
-  'packages/lockd/test/cli/{backup,guarded-command,reservations,why-blockers}.test.ts',
-  'packages/lockd/test/embed/{default-directory,exit-warning,options,thread/settings}.test.ts',
+  'packages/client/test/api/{api,contexts,web-locks}.test.ts',
+  'packages/client/test/api/options/known-options.test.ts',
+  'packages/client/test/errors/instanceof.test.ts',
+  'packages/client/test/session/older-copy.test.ts',
+  'packages/client/test/time/clock.test.ts',
+  'packages/lockd/test/cli/commands/{backup,reservations,why-blockers}.test.ts',
+  'packages/lockd/test/cli/run/guarded-command.test.ts',
+  'packages/lockd/test/embed/app-thread/{default-directory,options}.test.ts',
+  'packages/lockd/test/embed/app-thread/several-machines/exit-warning.test.ts',
+  'packages/lockd/test/embed/thread-bridge/settings.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
   'packages/lockd/test/testing/{scheduler-recipes,test-cluster}.test.ts',
-  'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',
+  'packages/raft/test/log/{directory-claim,real-syncs}.test.ts',
 ];
 
 /** Files that `npm test` loads only with `--thorough`. Single tests get the tag `thorough` instead. */
 const thorough = [
   'bench/test/{pipeline,scratch}.test.ts',
-  'jepsen-style-tests/test/{acceptance/access-file,check-command,leftovers,linearizability-differential,namespaces}.test.ts',
+  'jepsen-style-tests/test/{check-command,leftovers,linearizability-differential,namespaces}.test.ts',
+  'jepsen-style-tests/test/acceptance/access-file.test.ts',
   'jepsen-style-tests/test/sim/{programs,raft,service}.test.ts',
-  'packages/client/test/{older-copy,web-locks}.test.ts',
-  'packages/lockd/test/cli/{backup,full-node,reservations}.test.ts',
-  'packages/lockd/test/{embed/thread/not-admitted,lock-table/queue-index,with-clients/round-trips}.test.ts',
+  'packages/client/test/api/web-locks.test.ts',
+  'packages/client/test/session/older-copy.test.ts',
+  'packages/lockd/test/cli/full-node.test.ts',
+  'packages/lockd/test/cli/commands/{backup,reservations}.test.ts',
+  'packages/lockd/test/embed/thread-bridge/not-admitted.test.ts',
+  'packages/lockd/test/lock-table/state/queue-index.test.ts',
   'packages/lockd/test/node/{disk-handover,replace,scaling}.test.ts',
   'packages/lockd/test/testing/{coming-from,scheduler-recipes}.test.ts',
-  'packages/raft/test/{damage/full-volume,damage/power-failure,readme}.test.ts',
+  'packages/lockd/test/with-clients/round-trips.test.ts',
+  'packages/raft/test/readme.test.ts',
+  'packages/raft/test/log/damage/{full-volume,power-failure}.test.ts',
   'test/{released-types,unloading-page}.test.ts',
 ];
 const isQuick = process.env['QUICK_TESTS'] === '1';

@@ -13,7 +13,7 @@ interface Fault {
 }
 
 const LEASES = 'packages/lockd/test/leases/lease-manager.test.ts';
-const STORAGE = 'packages/raft/test/storage/faults.test.ts';
+const STORAGE = 'packages/raft/test/log/faults.test.ts';
 
 const FAULTS: readonly Fault[] = [
   { row: 1, what: 'a vote is answered before it is durable' },
@@ -53,7 +53,7 @@ const FAULTS: readonly Fault[] = [
     row: 27,
     what: 'a member comes back under its name with an empty disk',
     shownBy: [
-      'packages/raft/test/driver/driver.test.ts',
+      'packages/raft/test/node/driver.test.ts',
       'just after bootstrap, a node refuses a member that reconnects with a different data directory',
     ],
   },
@@ -83,7 +83,7 @@ const FAULTS: readonly Fault[] = [
     row: 36,
     what: 'a client treats an expired lock as held',
     shownBy: [
-      'packages/client/test/lease.test.ts',
+      'packages/client/test/session/lease.test.ts',
       'after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run',
     ],
   },
@@ -91,7 +91,7 @@ const FAULTS: readonly Fault[] = [
     row: 37,
     what: 'a request that is sent again takes effect again',
     shownBy: [
-      'packages/lockd/test/lock-table/sessions.test.ts',
+      'packages/lockd/test/lock-table/apply/sessions.test.ts',
       'a resent operation gets the stored response of the original, and is not applied again',
     ],
   },

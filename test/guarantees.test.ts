@@ -11,7 +11,7 @@ type Evidence = Readonly<Record<string, readonly string[]>>;
 /** The tests that would fail if a promise of docs/guarantees.md were false, by the promise's heading there. */
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
   '1. The lock table is linearizable': {
-    'packages/lockd/test/lock-table/modes.test.ts': [
+    'packages/lockd/test/lock-table/apply/modes.test.ts': [
       'an exclusive lock is granted to the first request, and the second waits',
       'raising a semaphore’s limit grants permits to waiters, and lowering it revokes none',
     ],
@@ -22,7 +22,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/lockd/test/node/three-nodes.test.ts': [
       'a read at a follower reflects every write that the leader acknowledged before it',
     ],
-    'packages/lockd/test/gateway/reads.test.ts': [
+    'packages/lockd/test/requests/reads.test.ts': [
       'a follower answers a read only after it has applied the leader’s read index',
     ],
     'jepsen-style-tests/test/acceptance/failover.slow.test.ts': [
@@ -30,7 +30,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     ],
   },
   '2. Fencing tokens never decrease': {
-    'packages/lockd/test/lock-table/modes.test.ts': [
+    'packages/lockd/test/lock-table/apply/modes.test.ts': [
       'a fencing token is the log index of its grant, so it keeps increasing after the lock was removed from the table',
       'overlapping shared grants all carry the fencing token of the first of them',
     ],
@@ -39,16 +39,16 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     ],
   },
   "3. A release affects only the caller's own grant": {
-    'packages/lockd/test/lock-table/sessions.test.ts': [
+    'packages/lockd/test/lock-table/apply/sessions.test.ts': [
       'releasing another session’s lock, an already released lock or a waiting request fails with LOCKD_NOT_HELD',
     ],
-    'packages/lockd/test/gateway/attachments.test.ts': [
+    'packages/lockd/test/requests/attachments.test.ts': [
       'a client without a session’s secret nonce cannot release its locks by pipelining the release behind a refused attach',
       'a client without a session’s secret nonce cannot release its locks through a follower that does not know the session yet',
     ],
   },
   '4. Operations take effect at most once': {
-    'packages/lockd/test/lock-table/sessions.test.ts': [
+    'packages/lockd/test/lock-table/apply/sessions.test.ts': [
       'a resent operation gets the stored response of the original, and is not applied again',
       'if a cancel arrives before its acquire, the acquire is answered as cancelled and takes no lock',
       'a delayed duplicate of an open request does not revive a closed session',
@@ -56,10 +56,10 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'packages/lockd/test/node/three-nodes.test.ts': [
       'a resent operation that was already applied is never reported as not applied, even without a quorum',
     ],
-    'packages/client/test/window.test.ts': [
+    'packages/client/test/session/window.test.ts': [
       'under random faults, every operation takes effect exactly once and every lock is released',
     ],
-    'packages/client/test/loss.test.ts': [
+    'packages/client/test/locks/loss.test.ts': [
       'a wait timeout has the outcome `not-applied` if the acquire was still queued',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
@@ -67,7 +67,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     ],
   },
   '5. Waiters are served in FIFO order': {
-    'packages/lockd/test/lock-table/modes.test.ts': [
+    'packages/lockd/test/lock-table/apply/modes.test.ts': [
       'a disconnected waiter is skipped, and keeps its position in the queue',
       'a shared request that is queued behind an exclusive request waits for it',
     ],
@@ -103,19 +103,19 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     ],
   },
   '7. The holder is notified first': {
-    'packages/client/test/lease-renewer.test.ts': [
+    'packages/client/test/session/lease-renewer.test.ts': [
       'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (case: %s)',
     ],
-    'packages/client/test/lease.test.ts': [
+    'packages/client/test/session/lease.test.ts': [
       'a client counts the session TTL from when the acknowledged renewal was sent, not from when the response arrived',
       'after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run',
       'after a long process pause, lock signals abort before a response that arrived meanwhile resolves its promise',
       'after a host suspension, a client detects its expired session before the server can grant its locks to others',
     ],
-    'packages/client/test/many-losses.test.ts': [
+    'packages/client/test/session/many-losses.test.ts': [
       'when a session with 100,000 locks expires, all lock signals abort before the server can grant the locks again (TTL %i ms, maximum clock drift)',
     ],
-    'packages/client/test/loss.test.ts': [
+    'packages/client/test/locks/loss.test.ts': [
       'every public SDK method aborts the signals of expired locks before it returns',
       'a session expires 50 ms earlier if 1,000 lock signals are in use, to leave time to abort them all',
     ],
@@ -147,16 +147,16 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'jepsen-style-tests/test/acceptance/failover.slow.test.ts': [
       'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
     ],
-    'packages/raft/test/driver/driver.test.ts': [
+    'packages/raft/test/node/driver.test.ts': [
       'nodes that are killed or lose power keep every committed entry, and converge',
     ],
-    'packages/raft/test/damage/leveldb-files.slow.test.ts': [
+    'packages/raft/test/log/damage/leveldb-files.slow.test.ts': [
       'a data directory with one flipped bit either opens with all its data or is refused',
     ],
-    'packages/raft/test/damage/power-failure.test.ts': [
+    'packages/raft/test/log/damage/power-failure.test.ts': [
       'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file is damaged (it %s)',
     ],
-    'packages/raft/test/storage/faults.test.ts': [
+    'packages/raft/test/log/faults.test.ts': [
       'after a power failure, the log store has every acknowledged write, and all or none of the interrupted one',
       'a log database that lost its last writes is refused, whether or not it reports corruption',
     ],

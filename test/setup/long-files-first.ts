@@ -16,8 +16,8 @@ const LONG: readonly string[] = [
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',
   'packages/lockd/test/cluster/stored-data.test.ts',
-  'packages/lockd/test/embed/default-directory.test.ts',
-  'packages/lockd/test/embed/thread/',
+  'packages/lockd/test/embed/app-thread/default-directory.test.ts',
+  'packages/lockd/test/embed/thread-bridge/',
   'packages/lockd/test/cli/',
   'packages/lockd/test/peers/links.test.ts',
 ];

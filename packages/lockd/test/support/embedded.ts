@@ -42,7 +42,7 @@ export class Application {
   readonly exitCode: Promise<number | null>;
 
   constructor(configuration: NodeConfiguration) {
-    const program = fileURLToPath(new URL('../embed/thread/application.mjs', import.meta.url));
+    const program = fileURLToPath(new URL('../embed/thread-bridge/application.mjs', import.meta.url));
     this.#process = fork(program, [PACKAGE], { execArgv: [], serialization: 'advanced' });
     this.#process.send(configuration);
     this.exitCode = new Promise((resolve) => {

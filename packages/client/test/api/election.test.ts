@@ -1,0 +1,125 @@
+import { readFileSync } from 'node:fs';
+import { createContext, runInContext } from 'node:vm';
+import type { HeldLock } from '@lockd/client';
+import { expect, test } from 'vitest';
+import { connected, connecting, outcome, soon } from '../support/setup.ts';
+
+/** A leader callback that returns when its signal aborts. */
+const untilTold = (term: HeldLock): Promise<void> =>
+  new Promise((resolve) => term.signal.addEventListener('abort', () => resolve()));
+
+test('election.run() campaigns again after it loses leadership, and resigns when its callback returns', async () => {
+  const { world, cluster, client } = await connected();
+  const tokens: number[] = [];
+  const running = outcome(
+    client.election('cron').run(async (term) => {
+      tokens.push(term.token);
+      if (tokens.length === 1) await untilTold(term);
+      return 'done';
+    }),
+  );
+  await world.settle();
+  expect(cluster.holder('cron')?.token).toBe(tokens[0]);
+
+  cluster.take('cron', 'stolen');
+  await world.advance(2000);
+  expect(running).toEqual({ state: 'fulfilled', value: 'done' });
+  expect(tokens[1]).toBeGreaterThan(tokens[0] as number);
+  expect(cluster.holder('cron')).toBeUndefined();
+});
+
+test('election.run() keeps campaigning while the cluster is unavailable', async () => {
+  const { world, cluster, client } = await connected();
+  const free = cluster.occupy('cron');
+  const running = outcome(client.election('cron').run(() => 'elected'));
+  await world.settle();
+  for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
+  await world.advance(60_000);
+  expect(running.state).toBe('pending');
+  for (const endpoint of cluster.endpoints) cluster.resume(endpoint);
+  free();
+  await world.advance(60_000);
+  expect(running).toEqual({ state: 'fulfilled', value: 'elected' });
+});
+
+test('election.run() ends when its signal aborts, the client closes, or its callback throws', async () => {
+  const { world, cluster, client } = await connected();
+  const failure = new Error('mine');
+  const failing = outcome(client.election('cron').run(() => Promise.reject(failure)));
+  await world.settle();
+  expect(failing).toEqual({ state: 'rejected', error: failure });
+  expect(cluster.holder('cron')).toBeUndefined();
+
+  cluster.occupy('cron');
+  const controller = new AbortController();
+  const cancelled = outcome(client.election('cron').run(() => {}, { signal: controller.signal }));
+  const closed = outcome(client.election('cron').run(() => {}));
+  await world.settle();
+  controller.abort(failure);
+  await world.settle();
+  expect(cancelled).toEqual({ state: 'rejected', error: failure });
+  void client.close();
+  await world.advance(2000);
+  expect(closed).toEqual({ state: 'fulfilled', value: undefined });
+});
+
+test('election.run rejects if it was given the signal of another lock, and that lock is lost', async () => {
+  const { world, cluster, client } = await connected();
+  const acquired = outcome(client.acquire('invoice:7'));
+  await world.settle();
+  const other = acquired.value as HeldLock;
+  cluster.occupy('cron');
+  const running = outcome(client.election('cron').run(() => {}, { signal: other.signal }));
+  await world.settle();
+  cluster.take('invoice:7', 'stolen');
+  await world.advance(3000);
+  expect(running).toEqual({ state: 'rejected', error: other.signal.reason });
+});
+
+test('a loop of election.run calls ends with LOCKD_CLOSED after close()', async () => {
+  const { world, client } = await connected();
+  let runs = 0;
+  const stand = async (): Promise<void> => {
+    for (; runs < 100; runs++) await client.election('cron').run(untilTold);
+  };
+  const loop = outcome(stand());
+  await world.settle();
+  void client.close();
+  await world.advance(100);
+  expect([runs, loop.error]).toMatchObject([1, { code: 'LOCKD_CLOSED', outcome: 'not-applied' }]);
+});
+
+test('a loop that retries election.run() after close() does not starve the event loop', async () => {
+  const { world, client } = await connected();
+  await soon(world, client.close());
+  const loop = { hasTurned: false, runs: 0 };
+  setImmediate(() => {
+    loop.hasTurned = true;
+  });
+  for (; !loop.hasTurned && loop.runs < 100; loop.runs++)
+    await client
+      .election('cron')
+      .run(untilTold)
+      .catch(() => {});
+  expect(loop.runs).toBe(1);
+});
+
+test('with the hot reloading example of the leader election guide, reloaded code leads only after the old code has stopped', async () => {
+  const guide = readFileSync(new URL('../../../../docs/guides/leader-election.md', import.meta.url), 'utf8');
+  const [, recipe] = /## Hot reloading.*?```js\n(.*?)```/s.exec(guide) ?? [];
+  const { world, cluster } = await connected();
+  const events: string[] = [];
+  const application = createContext({ connect: () => connecting(world, cluster) });
+  for (const version of [1, 2, 3]) {
+    const tick = async (term: HeldLock) => {
+      events.push(`${version} leads`);
+      await untilTold(term);
+      await new Promise<void>((resolve) => world.clock.after(500, resolve));
+      events.push(`${version} stops`);
+    };
+    const loading = outcome(runInContext(`async (tick) => {${recipe}}`, application)(tick));
+    await world.advance(1000);
+    expect(loading.state).toBe('fulfilled');
+  }
+  expect(events).toEqual(['1 leads', '1 stops', '2 leads', '2 stops', '3 leads']);
+});

@@ -1,0 +1,59 @@
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { expect, test } from 'vitest';
+import { EMBEDDING } from '../../src/connection/transport.ts';
+import { ScriptedCluster } from '../support/scripted-cluster.ts';
+import { connecting, outcome } from '../support/setup.ts';
+import { World } from '../support/world.ts';
+
+/** Connects to a cluster that is down, with a transport whose pods pause for the first `pauseMs`. */
+function startInPod(pauseMs: number, options: ConnectOptions) {
+  const world = new World();
+  const cluster = new ScriptedCluster(world);
+  for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+  const startMs = world.clock.now().monotonicMs;
+  const pausedMs = (): number => Math.min(pauseMs, world.clock.now().monotonicMs - startMs);
+  const transport = { ...cluster.transport, [EMBEDDING]: { pausedMs } };
+  return { world, cluster, opening: connecting(world, cluster, { transport, ...options }) };
+}
+
+async function secondsUntilFailure(world: World, call: Promise<unknown>): Promise<number> {
+  const result = outcome(call);
+  let seconds = 0;
+  for (; result.state !== 'rejected' && seconds < 200; seconds++) await world.advance(1000);
+  return seconds;
+}
+
+test.each([
+  [undefined, 50],
+  ['10s', 10],
+] as const)(
+  'with a pause of 40 s and the connectTimeout %s, connecting fails after %i s',
+  async (connectTimeout, seconds) => {
+    const { world, opening } = startInPod(40_000, { connectTimeout });
+    expect(await secondsUntilFailure(world, opening)).toBe(seconds);
+  },
+);
+
+test.each<[string, number, (client: LockClient) => Promise<unknown>]>([
+  ['withLock', 70, (client) => client.withLock('a', () => {})],
+  ['once', 70, (client) => client.once('a', { key: 'k' }, () => {})],
+  ['a semaphore', 70, (client) => client.semaphore('a', { limit: 2 }).acquire()],
+  ['a latch', 70, (client) => client.latch('a', { count: 1 }).wait()],
+  ['keyed.acquire', 71, (client) => client.keyed.acquire('a', { lease: '1m' })],
+  ['a set wait', 30, (client) => client.acquire('a', { wait: '30s' })],
+  ['a set timeout', 5, (client) => client.acquire('a', { timeout: '5s' })],
+  ['tryAcquire', 10, (client) => client.tryAcquire('a')],
+])('with a pause of 40 s, %s fails after %i s', async (_, seconds, call) => {
+  const { world, opening } = startInPod(40_000, { background: true });
+  expect(await secondsUntilFailure(world, call(await opening))).toBe(seconds);
+});
+
+test('after the first session, a pause extends no wait', async () => {
+  const { world, cluster, opening } = startInPod(Number.POSITIVE_INFINITY, { background: true, sessionTtl: '5m' });
+  const client = await opening;
+  cluster.unreachable.clear();
+  await world.advance(3000);
+  for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+  cluster.breakConnections();
+  expect(await secondsUntilFailure(world, client.acquire('a'))).toBe(30);
+});

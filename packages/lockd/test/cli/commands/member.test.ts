@@ -1,0 +1,53 @@
+import { jsonCodec } from '@lockd/client/protocol';
+import { freePorts } from '@lockd/testkit';
+import { afterEach, expect, test, vi } from 'vitest';
+import { WebSocketServer } from 'ws';
+import { promoteMember, removeMember, replaceMember } from '../../../src/cli/commands/member.ts';
+import { Settings } from '../../../src/cli/common/settings.ts';
+
+let server: WebSocketServer | undefined;
+afterEach(() => server?.close());
+
+test.each([{ peer: 'host3' }, { peer: 'host2:7201' }, { client: 'ws://[host3' }])(
+  'lockd member replace removes no member if the new address is invalid or in use (arguments %j)',
+  async (given) => {
+    const [port] = (await freePorts(1)) as [number];
+    const asked: unknown[] = [];
+    server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
+    server.on('connection', (socket) => {
+      const members = ['n2', 'n3'].map((name) => ({ name, peer: `host${name.slice(1)}:7201` }));
+      socket.on('message', (data) => {
+        const [[kind, , op]] = JSON.parse((data as Buffer).toString()) as [unknown[]];
+        if (kind !== 'admin') return;
+        asked.push(op);
+        socket.send(JSON.stringify([['result', 1, { ok: op === 'member-list', reason: 'refused', members }]]));
+      });
+    });
+    const settings = new Settings({ endpoints: `ws://127.0.0.1:${port}`, ...given }, {});
+    await expect(replaceMember('n3', settings)).rejects.toMatchObject({ exitCode: 64 });
+    expect(asked).toEqual(['member-list']);
+  },
+);
+
+test('lockd member promote ignores a LOCKD_WAIT duration, which is meant for lockd run', async () => {
+  const [port] = (await freePorts(1)) as [number];
+  server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
+  server.on('connection', (socket) => socket.send(JSON.stringify([['result', 1, { ok: true }]])));
+  const settings = new Settings({ endpoints: `ws://127.0.0.1:${port}`, output: 'json' }, { LOCKD_WAIT: '60' });
+  expect(await promoteMember('n3', settings)).toBe(0);
+});
+
+test('lockd member remove warns that the cluster tolerates no failure if only two voters remain', async () => {
+  const [port] = (await freePorts(1)) as [number];
+  server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
+  const voters = ['n1', 'n2', 'n4'];
+  server.on('connection', (socket) => socket.send(JSON.stringify([['result', 1, { ok: true, voters }]])));
+  const settings = new Settings({ endpoints: `ws://127.0.0.1:${port}` }, {});
+  const said = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  await removeMember('n5', settings);
+  voters.pop();
+  await removeMember('n4', settings);
+  const lines = said.mock.calls.map(([line]) => String(line));
+  said.mockRestore();
+  expect(lines.map((line) => line.includes('only while both n1 and n2 are running'))).toEqual([false, true]);
+});

@@ -1,0 +1,145 @@
+import { connect, type LockClient } from '@lockd/client';
+import { noteKey } from '@lockd/client/protocol';
+import { jsonLines, until } from '@lockd/testkit';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestNodes } from '../../support/nodes.ts';
+import { runMain } from '../../support/run-main.ts';
+import { ScheduleKeys } from '../../support/schedule-keys.ts';
+
+const HOUR_MS = 3_600_000;
+/** A daily job, whose tick 0 was due six hours ago. */
+const keys = new ScheduleKeys(Math.floor(Date.now() / 1000) * 1000 - 6 * HOUR_MS, 24 * HOUR_MS);
+let cluster: TestNodes;
+let client: LockClient;
+let endpoint: string;
+
+const lockd = (...args: string[]) => runMain(...args, '--endpoints', endpoint);
+const record = (name: string, ...records: string[]) =>
+  Promise.all(records.map((key) => client.once(name, { key }, () => {})));
+
+beforeAll(async () => {
+  cluster = await TestNodes.start(1);
+  endpoint = (await cluster.leader()).clientUrl;
+  client = await connect({ endpoints: [endpoint] });
+  await until('level 3', async () => (await client.status()).level === 3);
+  await record('a/good', ...keys.run(0), keys.exists(1, { ended: keys.at(0), attempt: 1, ms: 1500 }));
+  await record('a/mail', ...keys.run(-1), ...keys.run(0, 'failed', 'web-2'));
+  await record('a/new', keys.exists(0));
+});
+
+afterAll(async () => {
+  await client.close();
+  await cluster.stop();
+});
+
+test('lockd schedules lists problems first, and fails for them only with --check', async () => {
+  const { code, stdout, stderr } = await lockd('schedules', 'a/');
+  expect(
+    stdout
+      .trim()
+      .split('\n')
+      .map((line) =>
+        line
+          .split(/ {2,}/)
+          .join('|')
+          .replace(/\|[\d.]+ (ms|s|min) ago,/, '|just now,'),
+      ),
+  ).toEqual([
+    'SCHEDULE|STATE|LAST SUCCESS|LATEST RUN|HOST|NEXT TICK',
+    'a/new|overdue|none recorded|-|-|due 6 h ago',
+    'a/mail|failed|30 h ago|just now, failed|web-2 (pid 7)|in 18 h',
+    'a/good|ok|6 h ago|just now, succeeded in 1.5 s|web-1 (pid 7)|in 18 h',
+  ]);
+  expect([code, stderr]).toEqual([0, expect.stringContaining('2 schedules have a problem')]);
+  expect((await lockd('schedules', '--check')).code).toBe(1);
+  expect((await lockd('schedules', '--check', 'a/good')).code).toBe(0);
+  expect((await client.status()).conditions).toEqual([]);
+});
+
+test('lockd schedules --check fails for an empty list only with --not-empty', async () => {
+  expect((await lockd('schedules', 'typo', '--check')).code).toBe(0);
+  expect((await lockd('schedules', 'a/good', '--check', '--not-empty')).code).toBe(0);
+  expect((await lockd('schedules', 'a/mail', '--check', '--not-empty')).code).toBe(1);
+  for (const flags of [[], ['--check'], ['--check', '--json']])
+    expect(await lockd('schedules', 'typo', '--not-empty', ...flags)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('no schedule is listed'),
+    });
+});
+
+test('lockd schedules shows the name and code of the last error', async () => {
+  const note = keys.exists(1, { ended: keys.at(0), attempt: 1, failing: keys.at(0), error: 'DbError', code: '23505' });
+  await record('tax', ...keys.run(0, 'failed'), note);
+  expect((await lockd('schedules', 'tax')).stdout).toMatch(/LAST ERROR\n.* DbError \(code 23505\)\n$/);
+  expect((await client.listSchedules('tax'))[0]?.lastError).toEqual({ name: 'DbError', code: '23505' });
+});
+
+test('lockd release --force announces that a tick is resumed, and --fail-tick ends it during the break', async () => {
+  await record('runaway', keys.started(0));
+  await client.acquire('runaway');
+  const release = (...flags: string[]) => lockd('release', 'runaway', '--force', '--break', '1h', ...flags);
+  expect((await release()).stderr).toMatch(/will be resumed .* second crash.* --fail-tick/);
+  expect((await release('--fail-tick', '--holder', '1')).code).toBe(64);
+  const { code, stdout, stderr } = await release('--fail-tick', '-o', 'json');
+  expect([code, JSON.parse(stdout)]).toMatchObject([0, { from: [], failedTick: keys.at(0), freeInMs: 4_200_000 }]);
+  expect(stderr).toMatch(/replaces the break .*\n.* later ticks run .* ignores its signal/);
+  expect(await release('--fail-tick')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('no unfinished tick'),
+  });
+  const why = (await lockd('why', 'runaway')).stdout;
+  expect(why).toMatch(/listed as failed.* is in the break/s);
+  expect(why).not.toContain('onError');
+});
+
+test.each([[['--json']], [['-o', 'json']]])('lockd schedules %j prints one schedule per line', async (flags) => {
+  const rows = jsonLines((await lockd('schedules', 'a/', ...flags)).stdout);
+  expect(rows).toMatchObject([{ name: 'a/new', latestRun: null }, { state: 'failed' }, { lastSuccess: keys.at(0) }]);
+});
+
+test('lockd why explains the listed state, gaps and runNow(), without the keys of notes', async () => {
+  const { stdout } = await lockd('why', 'a/new');
+  expect(stdout).toContain('No run is recorded.\nIt is overdue. The tick due at');
+  expect(stdout).not.toMatch(/lockd:schedule|DUE/);
+  expect((await lockd('why', 'a/mail')).stdout).toContain('It is listed as failed');
+  const gap = noteKey({ type: 'gap', first: keys.at(-3), last: keys.at(-1) });
+  await record('b', gap, ...keys.run(0, 'failed'), noteKey({ type: 'ran-now', tick: keys.at(0), ms: 1, host: 'ops' }));
+  expect((await lockd('why', 'b')).stdout).toMatch(
+    /succeeded with runNow\(\) on ops.*\nNo instance ran the ticks from/,
+  );
+});
+
+test('lockd schedules forget adds one record, and hides the schedule until it runs again', async () => {
+  for (const round of [1, 2]) {
+    await record('old', ...keys.run(round - 9));
+    expect(await client.listSchedules('old')).toHaveLength(1);
+    for (const _ of [1, 2]) expect((await lockd('schedules', 'forget', 'old')).code).toBe(0);
+    expect(await lockd('schedules', 'old', '--check')).toMatchObject({
+      code: 0,
+      stdout: 'No schedule starts with old.\n',
+    });
+    expect((await client.inspect('old')).completionCount).toBe(3 * round);
+  }
+  expect((await lockd('why', 'old')).stdout).toContain('It was forgotten');
+});
+
+test('lockd schedules forget refuses an unknown name and a held lock', async () => {
+  expect(await lockd('schedules', 'forget', 'mail')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('no schedule mail'),
+  });
+  await using _ = await client.acquire('a/mail');
+  expect(await lockd('schedules', 'forget', 'a/mail')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('in use'),
+  });
+  expect(await client.listSchedules('a/mail')).toHaveLength(1);
+});
+
+test('listSchedules() reads every page, sorts across pages, and applies the prefix of its client', async () => {
+  const names = Array.from({ length: 201 }, (_, number) => `${100 + number}\ud800`);
+  await Promise.all(names.map((name, at) => record(`team/${name}`, keys.exists(at === 200 ? 0 : 1))));
+  await using team = await connect({ endpoints: [endpoint], prefix: 'team/' });
+  expect((await team.listSchedules()).map(({ name }) => name)).toEqual([names.pop(), ...names]);
+  await expect(team.listSchedules({ timeout: 1 } as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+});

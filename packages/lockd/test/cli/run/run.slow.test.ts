@@ -1,0 +1,213 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Settings } from '../../../src/cli/common/settings.ts';
+import { run as runInProcess } from '../../../src/cli/run/run.ts';
+
+describe('lockd run (built package)', { timeout: 240_000 }, () => {
+  let directory: string;
+  let cluster: LockdProcess;
+  let endpoints: string;
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'lockd-run-'));
+    const port = await neighbouringPorts(2);
+    const ports = ['--client-port', `${port}`, '--peer-port', `${port + 1}`];
+    cluster = new LockdProcess([
+      'cluster',
+      '--nodes',
+      '1',
+      '--data-dir',
+      join(directory, 'data'),
+      ...ports,
+      '-o',
+      'json',
+    ]);
+    await cluster.event('ready');
+    endpoints = `127.0.0.1:${port}`;
+  });
+  afterAll(async () => {
+    cluster.child.kill('SIGTERM');
+    await cluster.ended();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  function start(...args: string[]): LockdProcess {
+    const run = new LockdProcess(['run', ...args], { LOCKD_ENDPOINTS: endpoints, SHELL: '/bin/sh' });
+    onTestFinished(() => void run.child.kill('SIGKILL'));
+    return run;
+  }
+
+  async function run(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
+    const process = start(...args);
+    return { code: await process.ended(), stdout: process.stdout, stderr: process.stderr };
+  }
+
+  /** Returns a shell snippet that runs `sleep` in the background, and a function that waits for its process ID. */
+  function sleeper(name: string): { readonly text: string; readonly pid: () => Promise<number> } {
+    const file = join(directory, name);
+    return {
+      // The redirection keeps `sleep` from holding the pipes that the test waits on.
+      text: `sleep 600 >/dev/null 2>&1 & echo $! > ${file}.new; mv ${file}.new ${file}`,
+      pid: async () => {
+        const pid = Number(await until('the sleeper to run', () => readIfThere(file)));
+        onTestFinished(() => {
+          if (isAlive(pid)) process.kill(pid, 'SIGKILL');
+        });
+        return pid;
+      },
+    };
+  }
+
+  test('lockd run --key runs a command once across concurrent and later invocations, but runs it again after a failure', async () => {
+    const job = (text: string) => run('nightly', '--key', 'monday', '-c', text);
+    expect(await job('exit 3')).toEqual({ code: 3, stdout: '', stderr: '' });
+    const results = [...(await Promise.all([job('echo ran'), job('echo ran')])), await job('echo ran')];
+    expect(results.map(({ code, stderr }) => `${code}${stderr}`)).toEqual(['0', '0', '0']);
+    expect(results.map(({ stdout }) => stdout).join('')).toBe('ran\n');
+  });
+
+  test('lockd run --key does not record the key as completed if the command exits with code 0 after a signal', async () => {
+    const first = start('import', '--key', 'monday', '-c', 'trap "exit 0" TERM; echo ready; sleep 60 & wait');
+    await until('the command to run', () => first.stdout.includes('ready'));
+    first.child.kill('SIGTERM');
+    expect(await first.ended()).toBe(0);
+    expect(first.stderr).toContain('is not recorded');
+    expect((await run('import', '--key', 'monday', '-c', 'echo again')).stdout).toBe('again\n');
+  });
+
+  test('lockd run --limit takes a semaphore permit, and --min-hold keeps it reserved after the command exits', async () => {
+    const build = () => run('builds', '--limit', '2', '--min-hold', '1h', '-n', '-c', 'echo $LOCKD_SLOT');
+    expect([await build(), await build(), await build()]).toMatchObject([
+      { code: 0, stdout: '1\n' },
+      { code: 0, stdout: '2\n' },
+      { code: 1, stdout: '', stderr: expect.stringContaining('minHold') as string },
+    ]);
+  });
+
+  test.each([
+    [{ key: '' }, /--key is empty/],
+    [{ limit: '0' }, /--limit 0/],
+    [{ 'min-hold': '8d' }, /7 days/],
+    [{ key: 'a', limit: '2' }, /mutually exclusive/],
+    [{ key: 'a', shared: true }, /mutually exclusive/],
+  ])('lockd run rejects the invalid flags %j', async (flags, message) => {
+    await expect(runInProcess('job', ['true'], new Settings(flags, {}))).rejects.toThrow(message);
+  });
+
+  test("lockd run keeps the lock while the command's background processes run, lists them, and stops them on a signal", async () => {
+    const { text, pid } = sleeper('background');
+    const holder = start('job', '--', 'sh', '-c', `${text}; exit 3`);
+    const left = await pid();
+    await until('a word about it', () => /keep the lock: sleep \(pid \d+\)/.test(holder.stderr));
+    expect(await run('job', '-n', '--', 'true')).toMatchObject({ code: 1 });
+    expect(isAlive(left)).toBe(true);
+    holder.child.kill('SIGTERM');
+    expect(await holder.ended()).toBe(3);
+    expect(isAlive(left)).toBe(false);
+  });
+
+  test('lockd run waits without a warning for a short-lived background process of the command', async () => {
+    const file = join(directory, 'late');
+    expect(await run('job', '--', 'sh', '-c', `(sleep 0.3; echo done > ${file}) &`)).toMatchObject({
+      code: 0,
+      stderr: '',
+    });
+    expect(readIfThere(file)).toBe('done');
+  });
+
+  test("lockd run -o exits without waiting for the command's background processes", async () => {
+    const { text, pid } = sleeper('closed');
+    expect(await run('job', '-o', '--', 'sh', '-c', text)).toMatchObject({ code: 0, stderr: '' });
+    expect(isAlive(await pid())).toBe(true);
+  });
+
+  test('the command is stopped if lockd run itself is killed with SIGKILL', async () => {
+    const { text, pid } = sleeper('orphan');
+    const holder = start('killed', '--', 'sh', '-c', `${text}; wait`);
+    const command = await pid();
+    await untilGuarded(holder);
+    expect(isAlive(command)).toBe(true);
+    holder.child.kill('SIGKILL');
+    await until('the command to end', () => !isAlive(command));
+  });
+
+  test('if lockd run is frozen, its command is killed before another client gets the lock', async () => {
+    const { text, pid } = sleeper('frozen');
+    // The command ignores SIGTERM.
+    const holder = start('--session-ttl', '8', 'frozen', '--', 'sh', '-c', `trap '' TERM; ${text}; wait`);
+    const command = await pid();
+    await untilGuarded(holder);
+    holder.child.kill('SIGSTOP');
+    const next = await run('frozen', '--', 'sh', '-c', `ps -o stat= -p ${command}`);
+    // The process is gone, or a zombie.
+    expect(next.stdout).toMatch(/^(Z.*)?$/m);
+    expect(next.stdout).not.toMatch(/^[^Z\s]/);
+    holder.child.kill('SIGCONT');
+    expect([await holder.ended(), holder.stderr]).toEqual([75, expect.stringMatching(/lost/)]);
+  });
+
+  test('lockd run accepts the flag aliases of flock(1), and prints the holder of a busy lock', async () => {
+    expect(await run('job', '-c', 'echo "$LOCKD_NAME"; exit 5')).toMatchObject({ code: 5, stdout: 'job\n' });
+    expect(await run('-c', 'echo "$LOCKD_NAME"', '--', '-x')).toMatchObject({ code: 0, stdout: '-x\n' });
+    expect(await run('job', '-c', 'true', '--', 'true')).toMatchObject({ code: 64 });
+    const { text, pid } = sleeper('holder');
+    const holder = start('job', '-e', '--', 'sh', '-c', `${text}; wait`);
+    await pid();
+    const owner = new RegExp(`held by .*, pid ${holder.child.pid} \\(sh\\)`);
+    const refused = { code: 1, stderr: expect.stringMatching(owner) as string };
+    for (const spelling of [['-n'], ['--nb'], ['--nonblock'], ['-w', '10ms'], ['--timeout', '.01'], ['--wait', '0']])
+      expect([spelling, await run('job', ...spelling, '--', 'true')]).toMatchObject([spelling, refused]);
+    expect(await run('job', '-nE9', '--', 'true')).toMatchObject({ ...refused, code: 9 });
+    holder.child.kill('SIGTERM');
+    expect(await holder.ended()).toBe(143);
+  });
+
+  test('lockd run -n fails quickly if the nodes refuse connections or do not respond', async () => {
+    const silent = createServer();
+    await new Promise<void>((done) => silent.listen(0, '127.0.0.1', done));
+    onTestFinished(() => void silent.close());
+    const { port } = silent.address() as AddressInfo;
+    const unused = await neighbouringPorts(1);
+    const refused = await run('-n', '--endpoints', `127.0.0.1:${unused},127.0.0.1:${port}`, 'x', '--', 'true');
+    expect(refused).toMatchObject({
+      code: 69,
+      stderr: expect.stringMatching(
+        /no node responds at .*\(connection refused\), .*\(no response within \d+ ms\)/,
+      ) as string,
+    });
+  });
+});
+
+/**
+ * Waits until the watchdog shell of `lockd run` is watching the command, which shows as a timer child process. That
+ * happens only after the command has started.
+ */
+function untilGuarded({ child }: LockdProcess): Promise<unknown> {
+  return until('the watchdog to guard the command', () => {
+    const table = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8', maxBuffer: 1 << 26 });
+    const watchdog = new RegExp(`^ *(\\d+) +${child.pid} .*lockd-watchdog$`, 'm').exec(table)?.[1];
+    return watchdog !== undefined && new RegExp(`^ *\\d+ +${watchdog} `, 'm').test(table);
+  });
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+  // A zombie still accepts signal 0, so check its state.
+  return process.platform !== 'linux' || !/\) Z /.test(readIfThere(`/proc/${pid}/stat`) ?? ') Z ');
+}
+
+function readIfThere(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8').trim() || undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,22 @@
+import fs from 'node:fs';
+import { expect, test, vi } from 'vitest';
+import { warnAtExit } from '../../../../src/embed/app-thread/several-machines/exit-warning.ts';
+import { including, replaceBuiltin } from '../../helpers.ts';
+
+test('one warning is printed at exit if any instance abandons its vote, unless warnings are off', () => {
+  const writes: unknown[][] = [];
+  replaceBuiltin(fs, 'writeSync', (...args: unknown[]) => writes.push(args));
+  const others = process.listeners('exit');
+  const exit = (noWarnings = '') => {
+    vi.stubEnv('NODE_NO_WARNINGS', noWarnings);
+    for (const listener of process.listeners('exit')) if (!others.includes(listener)) listener(0);
+    return writes.splice(0);
+  };
+  const [first, second, third] = [warnAtExit(() => true), warnAtExit(() => true), warnAtExit(() => false)];
+  first();
+  expect([exit(), exit('1')]).toEqual([[[2, including('The vote was not handed over')]], []]);
+  second();
+  expect(exit()).toEqual([]);
+  third();
+  expect(process.listeners('exit')).toEqual(others);
+});

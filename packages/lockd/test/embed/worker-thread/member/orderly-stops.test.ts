@@ -1,0 +1,154 @@
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
+import type { Platform } from '../../../../src/embed/worker-thread/member/controller.ts';
+import { LeftLog, type LeftStore } from '../../../../src/embed/worker-thread/member/left-log.ts';
+import { Fleet, type Instance } from './fleet.ts';
+
+let fleet: Fleet;
+beforeEach(() => {
+  fleet = new Fleet();
+});
+
+async function shutDown({ controller, kill }: Instance, withinMs?: number): Promise<void> {
+  await fleet.finish(controller.leave(60_000), withinMs);
+  await fleet.finish(controller.stop());
+  kill();
+}
+
+describe('minVoters: 3', () => {
+  beforeEach(() => {
+    fleet.minVoters = 3;
+  });
+
+  test('a serial shutdown waits for no timeout, and the first two machines resume without the last', async () => {
+    const [a, b, c] = await fleet.cluster('a', 'b', 'c');
+    for (const instance of [a, b]) await shutDown(instance, 1500);
+    await shutDown(c, 5000);
+    await fleet.ready(await fleet.start('a', a.volume), await fleet.start('b', b.volume));
+    expect([a, b, c].flatMap(({ changes }) => changes)).toEqual(['create', 'create', 'create']);
+  });
+
+  test('a kept voter can stay after all, or hand its vote to an instance that starts later', async () => {
+    const [, b] = await fleet.cluster('a', 'b', 'c');
+    await fleet.finish(b.controller.leave(60_000));
+    b.controller.setLeaving(false);
+    await fleet.ready(b);
+    await fleet.finish(b.controller.leave(60_000));
+    expect(isVoter(b.report())).toBe(true);
+    const d = await fleet.start('d');
+    await fleet.until(() => b.controller.hasLeft && isVoter(d.report()));
+  });
+
+  test.each([
+    [3, undefined, 'b-\\d+ or c'],
+    [undefined, 3, 'a'],
+  ] as const)("the leader's value (%s) decides, and it warns of the others' (%s)", async (own, others, named) => {
+    fleet.minVoters = own;
+    const [a] = await fleet.cluster('a');
+    fleet.minVoters = others;
+    const [b, c] = [await fleet.start('b'), await fleet.start('c')];
+    await fleet.until(() => isVoter(b.report()) && isVoter(c.report()));
+    expect(a.report().warnings.join()).toMatch(new RegExp(`differ in .minVoters.* leader is ${named}-\\d+\\.`));
+    await fleet.finish(b.controller.leave(60_000));
+    expect(b.controller.hasLeft).toBe(own === undefined);
+  });
+});
+
+describe('member.left', () => {
+  const platform: Platform = {
+    start() {},
+    stop() {},
+    isLeaving: false,
+    amend: (report) => report,
+    accepts: () => true,
+  };
+
+  /** Returns a restarted leaver whose cluster has lost its only voter. */
+  async function survivor(more = {}) {
+    const [a, old] = await fleet.cluster('a', 'b');
+    const replaces = a.report().cluster?.id;
+    await shutDown(old);
+    a.kill();
+    const b = await fleet.start('b', old.volume, more);
+    const preview = async (): Promise<string> => {
+      await expect(fleet.init({ replaces })).rejects.toMatchObject({ code: 'unconfirmed' });
+      return fleet.initLines.join('\n');
+    };
+    return {
+      ...b,
+      left: b.store.left as LeftStore,
+      preview,
+      replace: (pauseMs = 0) => fleet.init({ replaces, force: true, pauseMs }),
+    };
+  }
+
+  test('is named with its age and risk before the confirmation, runs no node, and is deleted after the recovery', async () => {
+    const b = await survivor();
+    expect(await b.preview()).toMatch(
+      /Likely source: \/data\/member.left of b:7101, which left the cluster 3 days ago.\n.*release --force.*delete/,
+    );
+    expect(b.controller.service).toBeUndefined();
+    await b.replace();
+    expect(fleet.initLines.join()).toContain('Recovering from /data/member.left');
+    await fleet.until(() => b.volume.left === undefined);
+  });
+
+  test('is skipped with the reason if it cannot be read', async () => {
+    const b = await survivor();
+    vi.spyOn(b.left, 'readLog').mockRejectedValue(new Error('EIO'));
+    expect(await b.preview()).toMatch(/Skipping .*member.left.*EIO.\nNo log has survived/);
+    expect(await b.replace()).toMatchObject({ already: false });
+  });
+
+  test('is not read for another cluster', async () => {
+    const b = await survivor();
+    expect(await new LeftLog(b.left, b.environment.node).read('other')).toEqual({ logs: [] });
+  });
+
+  test('fails the recovery if it is deleted during the pause, and the next run goes without it', async () => {
+    const b = await survivor();
+    b.process.clock.after(500, () => void b.left.discard());
+    await expect(b.replace(1000)).rejects.toThrow('deleted or changed');
+    expect(await b.preview()).toContain('No log has survived');
+    expect(await b.replace()).toMatchObject({ already: false });
+  });
+
+  test('is not replaced by the shorter log of a member that leaves before it has caught up', async () => {
+    const b = await survivor();
+    const left = new LeftLog(b.left, b.environment.node);
+    const [end = expect.unreachable()] = (await fleet.finish(left.read(b.report().cluster?.id))).logs;
+    expect(await fleet.finish(left.keep({ ...end, index: end.index - 1, leftMs: undefined }))).toBe(false);
+  });
+
+  test('is deleted when the disk lacks room', async () => {
+    const b = await survivor();
+    b.kill();
+    b.volume.freeBytes = 1;
+    await fleet.start('b', b.volume);
+    await fleet.until(() => b.volume.left === undefined);
+  });
+
+  test('is deleted when the cluster has no seat for the instance', async () => {
+    const [a] = await fleet.cluster('a', 'b', 'c', 'd', 'e', 'f', 'g');
+    const { volume } = await fleet.start('h', { left: fleet.copy(a.volume, 'files').member });
+    await fleet.until(() => volume.left === undefined);
+    expect(volume.member).toBeUndefined();
+  });
+
+  test('is neither read nor kept in a pod', async () => {
+    const b = await survivor({ platform });
+    expect(await b.preview()).toContain('No log has survived');
+    await b.replace();
+    await fleet.ready(await fleet.start('c'));
+    await shutDown(b);
+    expect(b.changes.at(-1)).toBe('discard');
+  });
+});
+
+test('the loser of a fork drops its history', async () => {
+  const [a] = await fleet.cluster('a');
+  const copy = await fleet.start('copy', fleet.copy(a.volume, 'files'));
+  const prepare = vi.spyOn(copy.store, 'prepareHistory');
+  await fleet.ready(copy);
+  expect(prepare.mock.calls.slice(-2)).toEqual([[undefined], [a.report().cluster?.family]]);
+});
