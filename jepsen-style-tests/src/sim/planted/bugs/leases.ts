@@ -80,8 +80,9 @@ export const LEASES_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: LEASE_DRIVER,
-        find: 'const nextMs = leases.nextDeadlineMs();',
-        replace: `const lookedMs = this.lookedMs ?? clock.nowMs();
+        find: 'const nextMs = this.#dependencies.leases.nextDeadlineMs();',
+        replace: `const { clock, leases } = this.#dependencies;
+        const lookedMs = this.lookedMs ?? clock.nowMs();
         this.lookedMs = clock.nowMs();
         this.pausedMs = (this.pausedMs ?? 0) + (this.lookedMs - lookedMs > 120 ? this.lookedMs - lookedMs : 0);
         const firstMs = leases.nextDeadlineMs();
