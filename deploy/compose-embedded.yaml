@@ -8,7 +8,7 @@
 # Deploy:     docker compose up -d
 # Then, once: docker compose exec shop-1 node_modules/.bin/lockd init
 #
-# If `init` reports that an instance does not respond, the replicas are still starting: repeat it.
+# `init` waits 10 s for the replicas to start. If they take longer, repeat it.
 # One-off scripts must call `connect`. With `embed`, `docker compose run` gets no locks.
 #
 # A deploy stops all replicas together, so only the volumes keep the cluster. `docker compose down -v` deletes it.
