@@ -20,17 +20,15 @@ const STOPS =
 
 const project = mkdtempSync(join(tmpdir(), 'first-steps-'));
 const port = await reservePorts(7);
-try {
-  await step('npm run pack', () => execute('npm', ['run', 'pack'], root));
-  for (const [name, stop] of Object.entries(STOPS)) await step(`npm start, and ${name}`, () => startCluster(stop));
-  await step('install the archive after npm init -y', async () => {
-    await execute('npm', ['init', '-y'], project);
-    await execute('npm', ['install', join(root, 'dist', fileNameOf(publicPackages[0]))], project);
-  });
-  await step('the first example, with a takeover', runExample);
-} finally {
-  rmSync(project, { recursive: true, force: true, maxRetries: 10 });
-}
+await step('npm run pack', () => execute('npm', ['run', 'pack'], root));
+for (const [name, stop] of Object.entries(STOPS)) await step(`npm start, and ${name}`, () => startCluster(stop));
+await step('install the archive after npm init -y', async () => {
+  await execute('npm', ['init', '-y'], project);
+  await execute('npm', ['install', join(root, 'dist', fileNameOf(publicPackages[0]))], project);
+});
+await step('the first example, with a takeover', runExample);
+// Only after a success: on Windows, a file that is still open would replace the real error.
+rmSync(project, { recursive: true, force: true, maxRetries: 10 });
 
 /** @type {(name: string, body: () => Promise<unknown>) => Promise<void>} */
 async function step(name, body) {
