@@ -224,12 +224,17 @@ export class Members {
     return clusterId !== undefined && this.#clusterId !== undefined && clusterId !== this.#clusterId;
   }
 
+  /** Makes `judge` accept any start of this data directory, until `remember` records the next one. */
+  forgetStarts(instanceId: string): void {
+    this.#starts.delete(instanceId);
+  }
+
   /** Records the directory that the peer reported in its handshake. */
   remember(peer: NodeId, { instanceId, incarnation, start, clusterId, isInDoubt }: PeerIdentity): void {
     this.#shown.set(peer, { instanceId, clusterId, isMissed: false });
     // A peer that declares that its data may be an old copy is brought up to date by the leader. So forget the earlier
     // process starts of its directory, and accept its restart counter even if it is lower.
-    if (isInDoubt === true) this.#starts.delete(instanceId);
+    if (isInDoubt === true) this.forgetStarts(instanceId);
     const seen = this.#starts.get(instanceId);
     if (
       seen === undefined ||

@@ -78,7 +78,10 @@ export class PeerHandler implements TransportHandler {
   };
 
   readonly onPeerIdentity = (peer: NodeId, identity: PeerIdentity): PeerVerdict => {
-    const { condition, members, loop } = this.#parts;
+    const { condition, members, joining, loop } = this.#parts;
+    // A joining node may have met a stray copy of its leader first. If it refused the original as outdated, it would
+    // never be admitted.
+    if (joining.isUnderWay) members.forgetStarts(identity.instanceId);
     const verdict = members.judge(peer, identity, loop.node);
     if (!verdict.accept) return verdict;
     this.#remember(peer, identity);

@@ -575,6 +575,16 @@ describe('disk faults', () => {
 });
 
 describe('bootstrap and membership', () => {
+  test('a node that has not joined yet accepts a peer after it has met a copy with a later start', async () => {
+    const cluster = new Cluster();
+    await cluster.start('n1');
+    const { driver } = cluster.nodes[0]!;
+    expect(driver.condition()).toBe('joining');
+    const meet = (incarnation: number) =>
+      driver.handler.onPeerIdentity('n2' as NodeId, { instanceId: 'directory', clusterId: undefined, incarnation });
+    expect([meet(2), meet(1)]).toEqual([{ accept: true }, { accept: true }]);
+  });
+
   test('one of three initial members waits for the other two before it bootstraps', async () => {
     const cluster = new Cluster();
     await cluster.start('n1');
