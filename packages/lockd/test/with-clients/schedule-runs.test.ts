@@ -121,7 +121,7 @@ describe('interruptions', () => {
       expect(starts).toEqual(['01T03:00', '01T03:00']);
       // If the record of the end expired first, the tick would be resumed again.
       const { completions = [] } = await b.inspect('job');
-      expect(completions.find(({ key }) => key === '2027-03-01T03:00:00.000Z')?.restMs).toBe(100 * 86_400_000);
+      expect(completions.find(({ key }) => key === '2027-03-01T03:00:00.000Z')?.restMs).toBe(20 * 86_400_000);
     },
   );
 
