@@ -15,7 +15,8 @@ const patterns = new Map<string, CronTimes>();
 /** Throws LOCKD_INVALID for a pattern or a zone that is invalid or could be misread. */
 export function tickTimesOf(pattern: string, timeZone: string, nowMs: number): TickTimes {
   const zone = cached(zones, timeZone, () => checkTimeZone(timeZone));
-  const [, interval] = /^\s*@every(.*)/is.exec(pattern) ?? [];
+  // The listing shows an interval with ` UTC`, and people copy that.
+  const [, interval] = /^@every(.*?)(?: UTC)?$/is.exec(pattern.trim()) ?? [];
   if (interval !== undefined) return intervalTimes(pattern, durationMs(interval) ?? 0, zone);
   return cached(patterns, `${zone} ${pattern}`, () => new CronTimes(pattern, zone, nowMs));
 }
