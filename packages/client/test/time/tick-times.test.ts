@@ -19,7 +19,7 @@ test.each([
   expect(times.next(times.latest(tick - 1))).toBe(tick);
 });
 
-test.each(['', '90', '0s', '-5s', '500ms', '1.5s', '366d1s', '1w', '1 month', 'day', '5m UTC'])(
+test.each(['', '90', '0s', '-5s', '500ms', '1.5s', '366d1s', '1w', '1 month', 'day', '5m CET'])(
   'the interval %j is rejected with the valid range and units',
   (interval) => {
     expect(() => tickTimesOf(`@every ${interval}`, 'UTC', NOW)).toThrow(/whole seconds, from 1s to 366d/);
