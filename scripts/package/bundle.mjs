@@ -4,7 +4,7 @@ import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
-import { root } from '../lib/root.mjs';
+import { readJson, root } from '../lib/root.mjs';
 import { entriesOf } from './contents.mjs';
 import { buildWebPage, STATUS_PAGE } from './web-pages.mjs';
 import { workspace } from './workspace-plugin.mjs';
@@ -22,6 +22,8 @@ export async function bundle(description, folder) {
   const pageFiles = description.sources === 'packages/lockd' ? await buildWebPage(STATUS_PAGE) : [];
   const common = {
     absWorkingDir: root,
+    // An alias is resolved in the root, which has the pinned versions. Yarn 1 installs later ones below their dependents.
+    alias: Object.fromEntries(Object.keys(readJson('package.json').devDependencies).map((name) => [name, name])),
     bundle: true,
     target: 'es2023',
     conditions: ['lockd-source'],
@@ -144,7 +146,7 @@ const nativeLevel = {
     // `loadLevelDb` only keeps the addon loaded, and needs none of the library around it.
     onResolve({ filter: /^level$/ }, ({ importer }) =>
       importer === join(root, 'packages/raft/src/log/system.ts')
-        ? { path: createRequire(createRequire(importer).resolve('level')).resolve('classic-level/binding.js') }
+        ? { path: createRequire(import.meta.url).resolve('classic-level/binding.js') }
         : undefined,
     );
     onResolve({ filter: /^prebuilds$/ }, ({ resolveDir }) => ({
