@@ -19,6 +19,7 @@ const machine: Machine = {
   fileSystem: 'ext4',
   syncMicros: 195,
   busyPercent: 2,
+  version: '1.2.3',
   commit: '0123456789',
 };
 
@@ -79,12 +80,12 @@ test('a benchmark table is rendered as aligned Markdown, with pipes in cells esc
   );
 });
 
-test('a Markdown benchmark report includes the machine, the commit, the service versions and the notes', () => {
+test('a Markdown benchmark report includes the machine, the version and commit, the service versions and the notes', () => {
   const text = reportToMarkdown(report, ['a.svg']);
   for (const part of [
     '2 cores (a processor)',
     'fdatasync 195 µs',
-    'commit 0123456789',
+    'lockd 1.2.3 · commit 0123456789',
     '**lockd** (this checkout)',
     'a note',
     '](a.svg)',

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { closeSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import { closeSync, fdatasyncSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { arch, availableParallelism, cpus, platform, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { pause } from '../processes/children.ts';
@@ -20,6 +20,8 @@ export interface Machine {
    * run.
    */
   readonly busyPercent: number;
+  /** The version of lockd in the checkout. */
+  readonly version: string;
   /** The Git commit, followed by `+changes` if there are uncommitted changes. `unknown` outside a Git checkout. */
   readonly commit: string;
 }
@@ -38,7 +40,8 @@ export async function describeMachine(directory: string): Promise<Machine> {
     fileSystem: fileSystemOf(directory),
     syncMicros: measureSyncMicros(directory, SYNC_SAMPLES),
     busyPercent: await measureBusyPercent(),
-    commit: readCommit(),
+    version: readVersion(),
+    commit: readCommit(import.meta.dirname),
   };
 }
 
@@ -50,6 +53,7 @@ export function machineLine(machine: Machine): string {
     `Node ${machine.node}`,
     `${machine.fileSystem}, 4 KiB append + fdatasync ${machine.syncMicros.toFixed(0)} µs`,
     `${machine.busyPercent.toFixed(0)} % busy before the run`,
+    `lockd ${machine.version}`,
     `commit ${machine.commit}`,
   ].join(' · ');
 }
@@ -97,12 +101,18 @@ function fileSystemOf(directory: string): string {
   return FILE_SYSTEMS[type] ?? `file system 0x${type.toString(16)}`;
 }
 
-function readCommit(): string {
+function readVersion(): string {
+  const manifest = new URL('../../../packages/lockd/package.json', import.meta.url);
+  return (JSON.parse(readFileSync(manifest, 'utf8')) as { readonly version: string }).version;
+}
+
+/** The commit of the checkout around `directory`. Saved results do not count as changes, because they affect no run. */
+export function readCommit(directory: string): string {
   try {
     const run = (...args: string[]): string =>
       execFileSync('git', args, {
         encoding: 'utf8',
-        cwd: import.meta.dirname,
+        cwd: directory,
         stdio: ['ignore', 'pipe', 'ignore'],
       }).trim();
     const changed =
