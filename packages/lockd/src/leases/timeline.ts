@@ -95,7 +95,7 @@ export class Timeline implements DeadlineStarts {
     this.steps = new LogTime(STEP_MS, table.steps ?? 0, stepOriginMs, earliestMs, at.timeMs);
     this.minutes = new LogTime(MINUTE_MS, table.minutes, minuteOriginMs, earliestMs, at.timeMs);
     this.at = at;
-    this.untilMs = untilMs;
+    this.untilMs = Math.max(untilMs, earliestMs);
     this.#table = table;
     this.#offsetMs = nowMs - at.timeMs + uncertaintyMs(at);
     for (const [session, heardMs] of sessions) this.#heardMs.set(session, Math.max(heardMs, earliestMs));

@@ -325,6 +325,23 @@ describe('downtime between scripts on one machine', () => {
     expect(await run(machine, isFree)).toBe(false);
   });
 
+  test.each([true, false])(
+    'a session outlasts a power loss, whichever version of the serving record is left (Linux: %s)',
+    async (isLinux) => {
+      for (let kept = 0, count = 1; kept < count; kept++) {
+        const machine = await afterKill(isLinux);
+        await machine.pass(HOUR_MS);
+        await start(machine, (locks) => locks.acquire('job'));
+        const versions = machine.recordVersions;
+        count = versions.length;
+        await machine.reboot(0);
+        machine.record = versions[kept];
+        await machine.pass(10_000);
+        expect(await run(machine, isFree), `version ${kept}`).toBe(false);
+      }
+    },
+  );
+
   test('downtime tracking adds no disk syncs to a process that embeds a single node and acquires one lock', async () => {
     const syncsOf = async (isOld: boolean): Promise<number> => {
       const machine = new SimulatedMachine(1);

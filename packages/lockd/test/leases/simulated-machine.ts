@@ -59,6 +59,10 @@ export class SimulatedMachine {
     this.disk = newDisk(this.world, chance.split('disk'), () => chance.between(100, 2000));
   }
 
+  get recordVersions(): readonly (string | undefined)[] {
+    return this.#versions;
+  }
+
   /** Simulated real time, which no clock error affects. */
   get nowMs(): number {
     return this.world.nowUs / 1000;

@@ -45,6 +45,7 @@ describe('the start of a deadline after a restart', () => {
     ['its last renewal', EARLIER, 1, AT, 70_027],
     ['the end of serving, if it is unlisted', EARLIER, 2, AT, 90_027],
     ['the boot, which may have lost renewals', EARLIER, 1, { ...AT, uptimeMs: 1000 }, 499_027],
+    ['the boot also if it is unlisted', EARLIER, 2, { ...AT, uptimeMs: 1000 }, 499_027],
     ['now, without a record', undefined, 1, AT, 500_027],
   ])('of a session is %s', (_, earlier, session, at, expectedMs) => {
     expect(continued(earlier, at).timeline.lastHeardMs(session)).toBe(expectedMs);
