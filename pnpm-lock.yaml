@@ -98,6 +98,9 @@ importers:
       '@lockd/client':
         specifier: workspace:^
         version: link:../packages/client
+      '@lockd/example-databases':
+        specifier: workspace:^
+        version: link:../examples/databases
       '@lockd/raft':
         specifier: workspace:^
         version: link:../packages/raft
@@ -119,6 +122,9 @@ importers:
       msgpackr:
         specifier: 'catalog:'
         version: 2.1.4
+      pg:
+        specifier: ^8.23.1
+        version: 8.23.1
       proper-lockfile:
         specifier: ^4.1.2
         version: 4.1.2
@@ -129,6 +135,9 @@ importers:
         specifier: 'catalog:'
         version: 8.23.4
     devDependencies:
+      '@types/pg':
+        specifier: ^8.23.1
+        version: 8.23.1
       '@types/ws':
         specifier: 'catalog:'
         version: 8.18.2

@@ -6,6 +6,7 @@ import { type CommonOptions, runReport } from './run-report.ts';
 import { runAccess } from './scenarios/access.ts';
 import { runAgainst } from './scenarios/against.ts';
 import { runClusterSize } from './scenarios/cluster-size.ts';
+import { type ContentionOptions, runContention } from './scenarios/contention.ts';
 import type { Timing } from './scenarios/context.ts';
 import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CountsOptions, runCounts } from './scenarios/counts.ts';
@@ -228,6 +229,14 @@ withRounds(program.command('with-lock'), '1,16,256')
   .action(async (options: RoundsOptions & { quietSeconds: number; only?: readonly string[] }) => {
     const chosen = { ...options, ...timingOf(options), quietMs: options.quietSeconds * 1000 };
     await runReport(options, (context) => runWithLock(context, chosen));
+  });
+
+withCommon(program.command('contention'))
+  .description('four processes and one lock, beside proper-lockfile, redlock and PostgreSQL: waits and fairness')
+  .option('--short', 'one brief round instead of five')
+  .option('--only <list>', 'rows whose name contains one of these texts', (text: string) => text.split(','))
+  .action(async (options: CommonOptions & ContentionOptions) => {
+    await runReport(options, (context) => runContention(context, options));
   });
 
 withCommon(program.command('counts'))

@@ -19,7 +19,8 @@ export interface DriverSpec {
     | 'redlock-using'
     | 'redlock-unawaited'
     | 'redlock-on-lockd'
-    | 'proper-lockfile';
+    | 'proper-lockfile'
+    | 'postgresql';
   readonly endpoints: readonly string[];
   /**
    * Maps a server's advertised address to its direct address, to bypass the relay that adds latency. Only lockd needs
@@ -28,6 +29,10 @@ export interface DriverSpec {
   readonly shortcuts?: Readonly<Record<string, string>>;
   /** The directory of another built checkout of lockd. If set, the driver uses the SDK of that checkout. */
   readonly checkout?: string;
+  /** The URL of the directory with a bundled lockd package. If set, the driver uses that package. */
+  readonly library?: string;
+  /** The retry options of `redlock` or `proper-lockfile`, as that package takes them. */
+  readonly retry?: Readonly<Record<string, number | boolean>>;
   readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials'>;
   readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir'>;
 }
@@ -57,10 +62,10 @@ export interface LockDriver<Handle = unknown> {
 }
 
 /**
- * A driver whose `run` acquires a lock, runs an empty critical section and releases the lock in one library call. Only
- * the `cycles` workload supports such drivers.
+ * A driver whose `run` acquires a lock, runs `body` (empty by default) and releases the lock. Of the workloads, only
+ * `cycles` supports such drivers.
  */
 export interface SectionDriver {
-  run(worker: number, name: string): Promise<void>;
+  run(worker: number, name: string, body?: () => Promise<void>): Promise<void>;
   close(): Promise<void>;
 }

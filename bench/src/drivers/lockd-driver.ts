@@ -9,7 +9,8 @@ const CONTENDED_WAIT_MS = 120_000;
 
 type Sdk = typeof sdk;
 
-export function loadSdk({ checkout }: DriverSpec): Promise<Sdk> {
+export function loadSdk({ checkout, library }: DriverSpec): Promise<Sdk> {
+  if (library !== undefined) return import(`${library}client.js`) as Promise<Sdk>;
   if (checkout === undefined) return import('@lockd/client');
   return import(pathToFileURL(join(checkout, 'packages', 'client', 'dist', 'index.js')).href) as Promise<Sdk>;
 }

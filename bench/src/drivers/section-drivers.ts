@@ -1,13 +1,14 @@
-/** Drivers that run an empty critical section through a library's usual API. Each driver has one client. */
+/** Drivers that run a critical section through a library's usual API. Each driver has one client. */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { LockClient } from '@lockd/client';
+import type * as lockd from 'lockd';
 import type { ConnectOptions, DriverSpec, SectionDriver } from './driver.ts';
 import { loadSdk } from './lockd-driver.ts';
 
 const require = createRequire(import.meta.url);
 
-const body = async (): Promise<void> => {};
+const empty = async (): Promise<void> => {};
 
 /** Connects a driver that calls `withLock` on a client of a standalone lockd cluster. */
 export async function connectWithLock(spec: DriverSpec, options: ConnectOptions): Promise<SectionDriver> {
@@ -19,13 +20,13 @@ export async function connectWithLock(spec: DriverSpec, options: ConnectOptions)
 
 /** Connects a driver that calls `withLock` on the client that `embed()` returns, so this process also runs a node. */
 export async function connectEmbedded(spec: DriverSpec, options: ConnectOptions): Promise<SectionDriver> {
-  const { embed } = await import('lockd');
+  const { embed } = (await import(spec.library === undefined ? 'lockd' : `${spec.library}index.js`)) as typeof lockd;
   const client = await embed({ peers: spec.endpoints.join(','), sessionTtl: options.ttlMs, ...spec.embedOptions });
   return { ...withLockOf(client), close: () => client.close({ handover: 0 }) };
 }
 
 function withLockOf(client: LockClient): SectionDriver {
-  return { run: (_worker, name) => client.withLock(name, body), close: () => client.close() };
+  return { run: (_worker, name, body = empty) => client.withLock(name, body), close: () => client.close() };
 }
 
 /** The methods of the `redlock` package that are used here. Node's module resolution cannot find version 5's types. */
@@ -34,29 +35,45 @@ interface Redlock {
   acquire(names: readonly string[], durationMs: number): Promise<{ release(): Promise<unknown> }>;
 }
 
-function createRedlock(clients: readonly object[]): Redlock {
+function createRedlock(clients: readonly object[], settings?: object): Redlock {
   const library = require('redlock') as {
-    readonly default: new (clients: readonly object[]) => Redlock;
+    readonly default: new (clients: readonly object[], settings?: object) => Redlock;
   };
-  return new library.default(clients);
+  return new library.default(clients, settings);
 }
 
 /**
  * Connects a driver that calls `redlock.using` across all Redis servers. The driver type `redlock-unawaited` calls
- * `redlock.acquire` instead, and does not await the release.
+ * `redlock.acquire` instead, and does not await the release. With `spec.retry`, a call that gives up is repeated.
  */
 export async function connectRedlock(spec: DriverSpec, { ttlMs }: ConnectOptions): Promise<SectionDriver> {
   const { Redis } = await import('ioredis');
   const clients = spec.endpoints.map((url) => new Redis(url, { enableAutoPipelining: true }));
   await Promise.all(clients.map((client) => client.ping()));
-  const redlock = createRedlock(clients);
-  const runUnawaited = async (_worker: number, name: string): Promise<void> => {
+  const redlock = createRedlock(clients, spec.retry);
+  const runUnawaited = async (_worker: number, name: string, body = empty): Promise<void> => {
     const lock = await redlock.acquire([name], ttlMs);
     await body();
     void lock.release();
   };
+  const runOnce: SectionDriver['run'] = (_worker, name, body = empty) => redlock.using([name], ttlMs, body);
+  // `retryCount: -1` is no alternative: redlock frees the keys of a split vote only when it gives up, so the clients
+  // would block each other until those keys expire.
+  const runUntilAcquired: SectionDriver['run'] = async (worker, name, body = empty) => {
+    const call = { hasEntered: false };
+    const enter = (): Promise<void> => {
+      call.hasEntered = true;
+      return body();
+    };
+    const ignoreGivingUp = (error: unknown): void => {
+      const hasGivenUp = !call.hasEntered && error instanceof Error && error.name === 'ExecutionError';
+      if (!hasGivenUp || clients.some(({ status }) => status !== 'ready')) throw error;
+    };
+    while (!call.hasEntered) await runOnce(worker, name, enter).catch(ignoreGivingUp);
+  };
+  const runAwaited = spec.retry === undefined ? runOnce : runUntilAcquired;
   return {
-    run: spec.type === 'redlock-unawaited' ? runUnawaited : (_worker, name) => redlock.using([name], ttlMs, body),
+    run: spec.type === 'redlock-unawaited' ? runUnawaited : runAwaited,
     async close() {
       await Promise.all(clients.map((client) => client.quit()));
     },
@@ -68,29 +85,51 @@ export async function connectRedlockOnLockd(spec: DriverSpec, { ttlMs }: Connect
   const [{ connect }, { redisForLocks }] = await Promise.all([loadSdk(spec), import('@lockd/client/redis')]);
   const client = await connect({ endpoints: [...spec.endpoints] });
   const redlock = createRedlock([redisForLocks(client)]);
-  return { run: (_worker, name) => redlock.using([name], ttlMs, body), close: () => client.close() };
+  return { run: (_worker, name, body = empty) => redlock.using([name], ttlMs, body), close: () => client.close() };
 }
 
 /** The part of the `proper-lockfile` package that is used. */
 interface Lockfile {
-  lock(file: string, options: { readonly realpath: boolean; readonly stale: number }): Promise<() => Promise<void>>;
+  lock(
+    file: string,
+    options: { readonly realpath: boolean; readonly stale: number; readonly retries: object | undefined },
+  ): Promise<() => Promise<void>>;
 }
 
 /** Creates a driver that locks files with `proper-lockfile`. `endpoints[0]` is the directory for the lock files. */
 export function connectLockfile(
-  { endpoints: [directory = '.'] }: DriverSpec,
+  { endpoints: [directory = '.'], retry }: DriverSpec,
   { ttlMs }: ConnectOptions,
 ): SectionDriver {
   const lockfile = require('proper-lockfile') as Lockfile;
   return {
-    async run(_worker, name) {
+    async run(_worker, name, body = empty) {
       const release = await lockfile.lock(join(directory, name.replaceAll('/', '-')), {
         realpath: false,
         stale: ttlMs,
+        retries: retry,
       });
       await body();
       await release();
     },
     async close() {},
+  };
+}
+
+/**
+ * Connects a driver that takes advisory locks with `pg`. `endpoints[0]` is the directory of the server's socket. It
+ * supports one worker, because a connection does not exclude itself.
+ */
+export async function connectPostgresql({ endpoints: [host] }: DriverSpec): Promise<SectionDriver> {
+  const { Client } = await import('pg');
+  const client = new Client({ host, user: 'postgres', database: 'postgres' });
+  await client.connect();
+  return {
+    async run(_worker, name, body = empty) {
+      await client.query('SELECT pg_advisory_lock(hashtext($1))', [name]);
+      await body();
+      await client.query('SELECT pg_advisory_unlock(hashtext($1))', [name]);
+    },
+    close: () => client.end(),
   };
 }

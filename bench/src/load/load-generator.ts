@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
 import type { ConnectOptions, DriverSpec } from '../drivers/driver.ts';
 import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './messages.ts';
+import type { Round, Section } from './sections.ts';
 import type { GapReport, Workload, WorkloadResult } from './workload.ts';
 
 /** Points into `dist` even if tests run this module from source, because the child process needs JavaScript. */
@@ -44,6 +45,11 @@ export class LoadGenerator {
   async run(workload: Workload, onPhase?: (phase: 'measuring' | 'measured') => void): Promise<WorkloadResult> {
     this.#onPhase = onPhase;
     return (await this.#ask({ type: 'run', workload })) as WorkloadResult;
+  }
+
+  /** Competes with other load generators for one lock. Needs a `SectionDriver`. */
+  async compete(round: Round): Promise<readonly Section[]> {
+    return (await this.#ask({ type: 'compete', round })) as readonly Section[];
   }
 
   async mark(): Promise<void> {

@@ -10,6 +10,7 @@ import { GapMonitor } from './gap-monitor.ts';
 import { Holding } from './holding.ts';
 import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './messages.ts';
 import { RawSessions } from './raw-sessions.ts';
+import { compete } from './sections.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
 
 let driver: LockDriver | SectionDriver | undefined;
@@ -29,6 +30,9 @@ async function serve(request: LoadRequest): Promise<LoadAnswer> {
       return undefined;
     case 'run':
       return run(request.workload);
+    case 'compete':
+      if (driver === undefined || !('run' in driver)) throw new Error('compete needs a driver that runs a body');
+      return compete(driver, request.round);
     case 'mark':
       watch?.mark();
       return undefined;

@@ -1,15 +1,17 @@
 import type { ConnectOptions, DriverSpec } from '../drivers/driver.ts';
+import type { Round, Section } from './sections.ts';
 import type { GapReport, Workload, WorkloadResult } from './workload.ts';
 
 /** An IPC request to the load generator's process. Each request gets one response with the same ID. */
 export type LoadRequest =
   | { readonly type: 'connect'; readonly spec: DriverSpec; readonly options: ConnectOptions }
   | { readonly type: 'run'; readonly workload: Workload }
+  | { readonly type: 'compete'; readonly round: Round }
   /** Controls the `watch-gaps` workload: `mark` resets its statistics, `report` returns them, and `finish` stops it. */
   | { readonly type: 'mark' | 'report' | 'finish' }
   | { readonly type: 'close' };
 
-export type LoadAnswer = WorkloadResult | GapReport | undefined;
+export type LoadAnswer = WorkloadResult | GapReport | readonly Section[] | undefined;
 
 export interface RequestMessage {
   readonly id: number;

@@ -40,7 +40,7 @@ export async function describeMachine(directory: string): Promise<Machine> {
     fileSystem: fileSystemOf(directory),
     syncMicros: measureSyncMicros(directory, SYNC_SAMPLES),
     busyPercent: await measureBusyPercent(),
-    version: readVersion(),
+    version: versionOf('lockd'),
     commit: readCommit(import.meta.dirname),
   };
 }
@@ -101,8 +101,9 @@ function fileSystemOf(directory: string): string {
   return FILE_SYSTEMS[type] ?? `file system 0x${type.toString(16)}`;
 }
 
-function readVersion(): string {
-  const manifest = new URL('../../../packages/lockd/package.json', import.meta.url);
+/** The installed version of a dependency of the benchmarks. */
+export function versionOf(dependency: string): string {
+  const manifest = new URL(`../../node_modules/${dependency}/package.json`, import.meta.url);
   return (JSON.parse(readFileSync(manifest, 'utf8')) as { readonly version: string }).version;
 }
 

@@ -35,11 +35,20 @@ export const redlockSystem: LockSystem = {
   start: (scratch) => startRedis(scratch, 'Redlock', 'redlock', 3),
 };
 
+/** One Redis server that keeps its locks only in memory, which is the fastest way to run Redis. */
+export const volatileRedisSystem: LockSystem = {
+  name: 'Redis',
+  description: '1 server, not replicated, no persistence: a restart loses all locks',
+  unavailable,
+  start: (scratch) => startRedis(scratch, 'Redis', 'redis', 1, { isDurable: false }),
+};
+
 async function startRedis(
   scratch: Scratch,
   name: string,
   type: 'redis' | 'redlock',
   servers: number,
+  { isDurable } = { isDurable: true },
 ): Promise<RunningSystem> {
   const directory = scratch.make(type);
   const firstPort = await reservePorts(servers);
@@ -57,7 +66,7 @@ async function startRedis(
         '--dir',
         home,
         '--appendonly',
-        'yes',
+        isDurable ? 'yes' : 'no',
         '--appendfsync',
         'always',
         '--save',
