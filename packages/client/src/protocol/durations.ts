@@ -51,6 +51,7 @@ export function durationMs(value: unknown, plainMs?: number): number | undefined
     if (unitMs === undefined) return undefined;
     sum += Number(amount) * unitMs;
   }
-  const ms = Math.ceil(sum);
+  // Digits after the 15th are floating-point error, which must not round up: 1.1 * 3_600_000 is 3960000.0000000005.
+  const ms = Number.isInteger(sum) ? sum : Math.ceil(Number(sum.toPrecision(15)));
   return Number.isSafeInteger(ms) ? ms : undefined;
 }

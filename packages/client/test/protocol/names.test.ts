@@ -89,9 +89,23 @@ describe('durations', () => {
     ['10 sec', 10_000],
     ['2 minutes', 120_000],
     ['1m30s', 90_000],
+    ['1.1h1.1m', 4_026_000],
+    [`${5 / 6}h`, 3_000_000],
+    ['0.0000001ms', 1],
+    ['1.1h0.001ms', 3_960_001],
+    ['366d0.001ms', 31_622_400_001],
+    ['9007199254740991ms', Number.MAX_SAFE_INTEGER],
   ] as const)('durationMs() parses the duration %s as %d ms', (duration, expected) => {
     expect(durationMs(duration)).toBe(expected);
   });
+
+  test.each(Object.entries({ '': 1, s: 1, m: 60, h: 3600, d: 86_400 }))(
+    'durationMs() adds no millisecond to a decimal number with the unit %j',
+    (unit, seconds) => {
+      const thousandths = Array.from({ length: 3000 }, (_, count) => count);
+      expect(thousandths.filter((count) => durationMs(`${count / 1000}${unit}`, 1000) !== count * seconds)).toEqual([]);
+    },
+  );
 
   test.each([
     -1,
