@@ -1,5 +1,6 @@
 import type { HolderInfo, LockClient, NameInfo } from '@lockd/client';
 import { LIMITS, printable, tickKey, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/protocol';
+import { describeBreak } from '../../explain/lock-text.ts';
 import { scheduleOf } from '../../explain/schedule-report.ts';
 import { failureOf } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
@@ -30,16 +31,20 @@ export async function failTick(
   if (tick === undefined) throw new CommandFailure(describeNoTick(seen, nowMs), EXIT.failed);
   const subject = tickText(name, tick);
   const lock = await client.acquire(name, { steal: true, minHold: breakMs, metadata });
+  // The holder is not named, because it may have changed since `seen`.
+  const taken = `The lock was taken from any holder, and is free after a break of ${breakMs / 1000} s`;
+  const replaced = describeReplaced(seen);
+  const effects = replaced === undefined ? taken : `${taken}; ${replaced}`;
   try {
     const info = await client.inspect(name);
     const unfinished = unfinishedTick(ticksOf(info), nowMs)?.scheduledAt;
     if (unfinished !== tick) {
       const later =
         unfinished === undefined
-          ? 'lockd why NAME shows its result'
-          : 'That interrupted a later tick, which will be resumed unless you repeat this command';
+          ? 'The tick is unchanged: lockd why NAME shows its result'
+          : 'Taking the lock interrupted a later tick, which will be resumed unless you repeat this command';
       throw new CommandFailure(
-        `${subject} had ended when its lock was taken, so no failure was recorded. ${later}`,
+        `${subject} had already ended, so no failure was recorded. ${effects}. ${later}`,
         EXIT.failed,
       );
     }
@@ -55,7 +60,7 @@ export async function failTick(
     const failure = failureOf(error);
     if (error instanceof CommandFailure || !(failure instanceof CommandFailure)) throw error;
     throw new CommandFailure(
-      `the lock was taken, but the failure of ${subject} is not confirmed, so it may be resumed. Check lockd why NAME, and repeat this command: ${failure.message}`,
+      `the failure of ${subject} is not confirmed, so it may be resumed. ${effects}. Check lockd why NAME, and repeat this command: ${failure.message}`,
       failure.exitCode,
     );
   } finally {
@@ -66,6 +71,12 @@ export async function failTick(
 
 export function tickText(name: string, tick: number): string {
   return `the tick of ${printable(name, 'name')} due at ${zonedTime(tick)}`;
+}
+
+/** Describes the reservation that a steal ends, if the lock has one. */
+export function describeReplaced(info: NameInfo): string | undefined {
+  if ((info.reservationCount ?? 0) === 0) return undefined;
+  return `this break replaces ${describeBreak(info) ?? "the lock's reservation"}`;
 }
 
 function describeNoTick(info: NameInfo, nowMs: number): string {

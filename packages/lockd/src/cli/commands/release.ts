@@ -9,7 +9,7 @@ import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { failTick, tickText } from './fail-tick.ts';
+import { describeReplaced, failTick, tickText } from './fail-tick.ts';
 
 /**
  * Default of --break. An unreachable holder with the default session TTL detects the loss of its lock within this time.
@@ -56,8 +56,8 @@ export async function release(name: string, settings: Settings): Promise<number>
         const { tick, from } = await failTick(client, name, { breakMs: minHold, nowMs: realClock.wallMs(), metadata });
         if (!settings.isJson) print(`${tickText(name, tick)} has failed, and will not be resumed`);
         const code = conclude(takenText(from), from, minHold, tick);
-        if (reservationCount > 0)
-          printError(`lockd: this break replaces ${describeBreak(info) ?? "the lock's reservation"}`);
+        const replaced = describeReplaced(info);
+        if (replaced !== undefined) printError(`lockd: ${replaced}`);
         printError(
           'lockd: later ticks run after the break, and one that is already due follows catchUp. A function that ignores its signal goes on until you stop its process',
         );

@@ -56,7 +56,10 @@ test.each([
   const stale = await operator.inspect('job');
   await cluster.advance(delay);
   vi.spyOn(operator, 'inspect').mockResolvedValueOnce(stale);
-  await expect(fail()).rejects.toThrow(text);
+  const failing = fail();
+  await expect(failing).rejects.toThrow(text);
+  await expect(failing).rejects.toThrow('The lock was taken from any holder, and is free after a break of 2 s.');
+  expect((await operator.inspect('job')).reservationCount).toBe(1);
   expect(await states()).toEqual(expected.map((state) => `01T03:00 ${state}`));
 });
 
@@ -69,6 +72,16 @@ test('the end is not recorded after a refused failure, and repeating the command
   await expect(fail()).rejects.toMatchObject({ exitCode: 69, message: expect.stringContaining('not confirmed') });
   await fail();
   expect(await states()).toEqual(['01T03:00 failed']);
+});
+
+test('an error after the steal reports the break, and the reservation that it replaced', async () => {
+  const { cluster, a, operator, schedule, fail } = await withOperator();
+  schedule(a, DAILY, untilAborted);
+  await cluster.advance('3s');
+  await (await operator.acquire('job', { steal: true, minHold: '1h' })).release();
+  const refusal = new LockdError('LOCKD_OVERLOADED', 'full', { retryable: true, outcome: 'not-applied' });
+  vi.spyOn(operator, 'once').mockRejectedValueOnce(refusal);
+  await expect(fail()).rejects.toThrow("a break of 2 s; this break replaces the lock's reservation");
 });
 
 test('an operator who is cut off between the two writes gets an error, and the tick stays failed', async () => {
