@@ -5,7 +5,7 @@ import type { OpenDriver } from '@lockd/raft/node';
 import type { EmbeddedMembers } from '../cluster/embedded-members.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
-import type { Arrival } from '../gateway/authentication.ts';
+import { type Arrival, toArrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
 import type { Scraper } from '../gateway/http/pages.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
@@ -105,7 +105,7 @@ export class NodeService {
   acceptClient(socket: FrameSocket, subprotocol: string, arrival?: Arrival | string): void {
     const codec = codecFor(subprotocol);
     if (codec !== undefined) {
-      this.#parts.gateway.accept(socket, codec, typeof arrival === 'string' ? { refusal: arrival } : arrival);
+      this.#parts.gateway.accept(socket, codec, toArrival(arrival));
       return;
     }
     socket.on('error', () => {});

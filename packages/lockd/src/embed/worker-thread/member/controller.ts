@@ -4,7 +4,7 @@ import { refused } from '../../../cluster/admin-operation.ts';
 import type { MembershipRequest } from '../../../cluster/embedded-members.ts';
 import { clientUrlProblem } from '../../../config/addresses.ts';
 import { isNodeName } from '../../../config/config.ts';
-import type { Arrival } from '../../../gateway/authentication.ts';
+import { type Arrival, toArrival } from '../../../gateway/authentication.ts';
 import type { Connection } from '../../../gateway/connection.ts';
 import { LATEST_LEVEL } from '../../../lock-table/commands/levels.ts';
 import { isCount } from '../../../lock-table/commands/shape.ts';
@@ -322,8 +322,8 @@ export class Controller {
   }
 
   /** Accepts an open connection to the client port. */
-  acceptClient(socket: FrameSocket, subprotocol: string, given: Arrival | string = {}): void {
-    const arrival = typeof given === 'string' ? { refusal: given } : given;
+  acceptClient(socket: FrameSocket, subprotocol: string, given?: Arrival | string): void {
+    const arrival = toArrival(given);
     const { service } = this.#member;
     const isControl = subprotocol === SUBPROTOCOL_CONTROL;
     const codec = codecFor(isControl ? SUBPROTOCOL_JSON : subprotocol);
