@@ -88,7 +88,7 @@ const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
 };
 
 /** Too narrow for a message, which may hold secrets, and for anything that would start another field. */
-const WORD = /^[\w.-]{1,40}$/;
+export const WORD: RegExp = /^[\w.-]{1,40}$/;
 const KEY = /^lockd:schedule (exists|gap|ran-now|forgotten)( .*)?$/s;
 const FIELD = / (pattern|host)=(.*)| (\w+)=(\S+)/gs;
 

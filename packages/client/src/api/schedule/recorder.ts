@@ -12,6 +12,7 @@ import {
   type TickRecord,
   tickKey,
 } from '../../protocol/index.ts';
+import { WORD } from '../../protocol/schedule-notes.ts';
 import { dateOf } from '../../time/clock.ts';
 import type { HeldLock } from '../held-lock.ts';
 import { checkName } from '../options/checks.ts';
@@ -281,18 +282,44 @@ export class Recorder {
   }
 }
 
+const BUILT_IN_ERROR = /^(?:Aggregate|Eval|Range|Reference|Syntax|Type|URI)?Error$/;
+const MAX_MINIFIED_LENGTH = 3;
+const MAX_CAUSES = 5;
+
 /** Returns the name and code of a run's error. Its message is never stored, because it may contain secrets. */
 function errorOf({ outcome, error }: RunResult): Pick<ExistsNote, 'error' | 'code'> {
   if (outcome === 'timed-out') return { error: MAX_HOLD_ERROR };
-  const read = (property: string): string | undefined => {
-    try {
-      const value: unknown = Reflect.get(Object(error), property);
-      return typeof value === 'string' || typeof value === 'number' ? String(value) : undefined;
-    } catch {
-      return undefined;
-    }
-  };
-  return { error: read('name'), code: read('code') };
+  return { error: nameOf(error), code: codeOf(error, MAX_CAUSES) };
+}
+
+/** A subclass that sets no `name` inherits a built-in one, so its class name is used, unless that is minified. */
+function nameOf(error: unknown): string | undefined {
+  const name = wordOf(error, 'name');
+  if (!BUILT_IN_ERROR.test(name ?? '') || Object.hasOwn(Object(error), 'name')) return name;
+  const className = wordOf(propertyOf(error, 'constructor'), 'name') ?? '';
+  return className.length > MAX_MINIFIED_LENGTH ? className : name;
+}
+
+/** Returns the first code in the chain of causes. A cause without a message is application data, and is not read. */
+function codeOf(error: unknown, causesLeft: number): string | undefined {
+  const code = wordOf(error, 'code');
+  if (code !== undefined || causesLeft === 0) return code;
+  const cause = propertyOf(error, 'cause');
+  return typeof propertyOf(cause, 'message') === 'string' ? codeOf(cause, causesLeft - 1) : undefined;
+}
+
+function wordOf(owner: unknown, property: string): string | undefined {
+  const value = propertyOf(owner, property);
+  return (typeof value === 'string' || typeof value === 'number') && WORD.test(`${value}`) ? `${value}` : undefined;
+}
+
+/** A job can throw any value, also one with a getter that throws. */
+function propertyOf(owner: unknown, property: string): unknown {
+  try {
+    return Reflect.get(Object(owner), property);
+  } catch {
+    return undefined;
+  }
 }
 
 export function iso(time: number): string {

@@ -203,6 +203,12 @@ describe('a run', () => {
 });
 
 describe('the notes', () => {
+  class PaymentError extends Error {}
+  const failure = (fields: object): Error => Object.assign(new Error('secret'), fields);
+  const refused = failure({ code: 'ECONNREFUSED' });
+  const circular = new Error('secret');
+  circular.cause = circular;
+
   test.each<[string, unknown, string]>([
     ['an error', Object.assign(new TypeError('secret'), { code: 'ECONNRESET' }), ' error=TypeError code=ECONNRESET'],
     ['an object', { code: 11_000, message: 'secret' }, ' code=11000'],
@@ -212,6 +218,16 @@ describe('the notes', () => {
       Object.defineProperty(new Error('secret'), 'code', { get: () => JSON.parse('') }),
       ' error=Error',
     ],
+    ['a subclass', new PaymentError('secret'), ' error=PaymentError'],
+    ['a subclass of RangeError', new (class Overdrawn extends RangeError {})(), ' error=Overdrawn'],
+    ['a subclass with a name', Object.assign(new PaymentError(), { name: 'Declined' }), ' error=Declined'],
+    ['a minified subclass', new (class Xe extends TypeError {})(), ' error=TypeError'],
+    ['a subclass whose name is no word', new (class Überzogen extends Error {})(), ' error=Error'],
+    ['a failed fetch', new TypeError('secret', { cause: refused }), ' error=TypeError code=ECONNREFUSED'],
+    ['a nested cause', failure({ code: '', cause: failure({ cause: refused }) }), ' error=Error code=ECONNREFUSED'],
+    ['an error with a code and a cause', failure({ code: 0, cause: refused }), ' error=Error code=0'],
+    ['a cause that is no error', failure({ cause: { code: 'secret' } }), ' error=Error'],
+    ['a circular cause', circular, ' error=Error'],
     ['a string', 'secret', ''],
     ['null', null, ''],
   ])('have at most the name and code of %s', async (_, thrown, fields) => {
