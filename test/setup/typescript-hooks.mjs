@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { transform } from 'esbuild';
+import { transformSync } from 'esbuild';
 
 /** A module hook that compiles TypeScript. Node 20 cannot strip types, and Node 22 does not know `using`. */
-export async function load(url, context, nextLoad) {
+export function load(url, context, nextLoad) {
   const file = new URL(url);
-  if (!file.pathname.endsWith('.ts')) return await nextLoad(url, context);
-  const { code } = await transform(readFileSync(file), {
+  if (!file.pathname.endsWith('.ts')) return nextLoad(url, context);
+  const { code } = transformSync(readFileSync(file), {
     loader: 'ts',
     target: 'es2023',
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
