@@ -68,6 +68,7 @@ class Scenario {
   #workers: Script[] = [];
   /** The expected expiries that were already overdue when the current process started. */
   #overdueAtStart: Claim[] = [];
+  readonly #excusesMs: number[] = [];
   #names = 0;
 
   constructor(seed: number, hasFaults: boolean) {
@@ -201,6 +202,7 @@ class Scenario {
     const lengthMs = 1000 + this.#upTo(chance.pick([10_000, 60_000, 600_000]));
     const sentMs = machine.nowMs;
     const lateMs = this.#lateMs;
+    const earlierExcuses = this.#excusesMs.length;
     const sinceCall = (ms: number): Bounds => [sentMs + ms, machine.nowMs + ms + lateMs];
     const ofSession = (): Bounds => [
       script.renewedMs + script.ttlMs * GRACE,
@@ -208,7 +210,9 @@ class Scenario {
     ];
     const claim = (what: string, bounds: () => Bounds, more: Partial<Claim> = {}): Claim => {
       const isOver = (table: LockTable): boolean => !table.isTaken(name);
-      const added = { what: `${what} of ${lengthMs} ms on ${name}`, isOver, bounds, excusedMs: 0, ...more };
+      // The machine may have been suspended since the deadline began.
+      const excusedMs = this.#excusesMs.slice(earlierExcuses).reduce((sum, ms) => sum + ms, 0);
+      const added = { what: `${what} of ${lengthMs} ms on ${name}`, isOver, bounds, excusedMs, ...more };
       this.#claims.add(added);
       return added;
     };
@@ -353,6 +357,7 @@ class Scenario {
 
   /** Allows all currently expected expiries to happen `ms` later. */
   #excuse(ms: number = Number.POSITIVE_INFINITY): void {
+    this.#excusesMs.push(ms);
     for (const claim of this.#claims) claim.excusedMs += ms;
   }
 
@@ -387,7 +392,7 @@ function redisOf(client: LockClient): Record<'set' | 'setnx', (...args: unknown[
   return redisForLocks(client, { onError: () => {} });
 }
 
-async function check(hasFaults: boolean): Promise<void> {
+async function check(hasFaults: boolean, rareSeed: number): Promise<void> {
   const seen = { ended: 0, firstCalls: 0 };
   const property = fc.asyncProperty(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
     const scenario = new Scenario(seed, hasFaults);
@@ -395,7 +400,7 @@ async function check(hasFaults: boolean): Promise<void> {
     seen.ended += scenario.seen.ended;
     seen.firstCalls += scenario.seen.firstCalls;
   });
-  await fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns, examples: [[rareSeed]] });
   expect(seen.ended).toBeGreaterThan(0);
   expect(seen.firstCalls).toBeGreaterThan(0);
 }
@@ -403,11 +408,13 @@ async function check(hasFaults: boolean): Promise<void> {
 test(
   'an embedded single node expires no deadline early or late under random downtime, kills, machine suspends and restarts',
   { timeout: 600_000 },
-  () => check(false),
+  // This seed suspends the machine during a release.
+  () => check(false, 271161952),
 );
 
 test(
   'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version',
   { timeout: 600_000 },
-  () => check(true),
+  // This seed cuts the power directly after a node has caught up on its downtime.
+  () => check(true, 174164267),
 );
