@@ -204,7 +204,7 @@ export class MarkerWriter {
     if (this.#cancelTimer !== undefined || this.#failure !== undefined) return;
     this.#cancelTimer = this.#clock.after(this.#lagMs, () => {
       this.#cancelTimer = undefined;
-      this.flush().catch(this.#onFailure);
+      this.#writeOnce().catch(this.#onFailure);
     });
   }
 
@@ -249,6 +249,14 @@ export class MarkerWriter {
   abandon(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+  }
+
+  /** Unlike `flush`, leaves an update that arrives during its write to that update's own timer. */
+  async #writeOnce(): Promise<void> {
+    if (this.#writing !== undefined) await this.#writing;
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#isDirty) this.#writing ??= this.#write();
+    await this.#writing;
   }
 
   async #write(): Promise<void> {
