@@ -26,6 +26,7 @@ import { ownerOf } from '../storage/directory-owner.ts';
 import { type DirectorySocket, listenInDirectory } from '../storage/directory-socket.ts';
 import { localMachine } from '../storage/local-machine.ts';
 import { NodeStartError } from '../storage/node-error.ts';
+import { openUptime, type Uptime } from '../storage/uptime.ts';
 import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
@@ -66,7 +67,7 @@ export class LockNode {
   readonly #clientListener: Listener;
   readonly #peerListener: Listener | undefined;
   readonly #addresses: { readonly client: string; readonly peer: string };
-  readonly #stopRenewing: () => void;
+  readonly #releaseFiles: () => void;
   #socket: DirectorySocket | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -75,7 +76,7 @@ export class LockNode {
     log: Logger,
     service: NodeService,
     listeners: { readonly client: Listener; readonly peer: Listener | undefined },
-    stopRenewing: () => void,
+    releaseFiles: () => void,
   ) {
     this.name = configuration.name;
     this.#configuration = configuration;
@@ -83,7 +84,7 @@ export class LockNode {
     this.#service = service;
     this.#clientListener = listeners.client;
     this.#peerListener = listeners.peer;
-    this.#stopRenewing = stopRenewing;
+    this.#releaseFiles = releaseFiles;
     this.#addresses = { client: this.#reachableUrl(), peer: this.#reachablePeer() };
   }
 
@@ -91,15 +92,21 @@ export class LockNode {
    * Starts a node. Rejects with a {@link NodeStartError} if it cannot run as configured, and then leaves nothing open.
    */
   static async start(configuration: NodeConfiguration, environment: NodeEnvironment = {}): Promise<LockNode> {
+    const uptime = environment.singleNode && openUptime(realClock);
     try {
       checkConfiguration(configuration);
-      return await LockNode.#open(configuration, environment);
+      return await LockNode.#open(configuration, environment, uptime);
     } catch (error) {
+      uptime?.close();
       throw startError(error, configuration);
     }
   }
 
-  static async #open(configuration: NodeConfiguration, environment: NodeEnvironment): Promise<LockNode> {
+  static async #open(
+    configuration: NodeConfiguration,
+    environment: NodeEnvironment,
+    uptime: Uptime | undefined,
+  ): Promise<LockNode> {
     const log = environment.log ?? silentLogger;
     const clock = environment.clock ?? realClock;
     const { singleNode } = environment;
@@ -134,7 +141,7 @@ export class LockNode {
       tableBudgetBytes: tableBudgetBytes(),
       isEmbedded: environment.isEmbedded,
       isSingleNode: singleNode !== undefined,
-      machine: singleNode && localMachine(configuration.dataDir, singleNode.clusterId),
+      machine: singleNode && uptime && localMachine(configuration.dataDir, singleNode.clusterId, uptime),
       upgradedSince: (start) => upgradedSince(configuration.dataDir, LATEST_LEVEL, start, clock.wallMs()),
       onFatal: (reason) => environment.onFatal?.(reason),
     });
@@ -168,6 +175,7 @@ export class LockNode {
       ];
       const node = new LockNode(configuration, log, service, listeners, () => {
         for (const stop of renewals) stop?.();
+        uptime?.close();
       });
       service.start(node.#addresses);
       if (singleNode !== undefined) await node.#listenInDirectory();
@@ -235,7 +243,7 @@ export class LockNode {
   }
 
   async #stop(reason: string): Promise<void> {
-    this.#stopRenewing();
+    this.#releaseFiles();
     try {
       if (this.isServing) await this.trimLog(TRIM_AT_STOP_MS);
       this.#socket?.close();

@@ -6,9 +6,17 @@ import { neighbouringPorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { EmbedOptions } from '../../../../src/index.ts';
 import { localMachine } from '../../../../src/storage/local-machine.ts';
+import { openUptime } from '../../../../src/storage/uptime.ts';
+import { realClock } from '../../../../src/support/clock.ts';
 import { startWorker } from '../../../support/embed-worker.ts';
 import { builtPackage } from '../../../support/embedded.ts';
 import { temporaryDirectory } from '../../helpers.ts';
+
+function machineOf(dataDir: string, clusterId: string) {
+  const opened = openUptime(realClock);
+  onTestFinished(() => opened.close());
+  return localMachine(dataDir, clusterId, opened);
+}
 
 test("with peers: 'this-machine', the first tryLock() after a killed script's session TTL has passed gets that script's lock", async () => {
   const dataDir = join(temporaryDirectory(), 'data');
@@ -21,7 +29,7 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
 
   // Wait until the killed script's session has certainly expired: 7/6 of its TTL, plus one second because the node
   // records itself as running one second ahead, plus the rounding of the system uptime.
-  const machine = localMachine(dataDir, '');
+  const machine = machineOf(dataDir, '');
   const expiredMs = machine.uptimeMs() + 4600 + 4 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);
   const locks = await embed(options);
@@ -31,7 +39,7 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
 
 test('the file that records until when a single node was running can be overwritten and removed, and the system uptime is reported', () => {
   const dataDir = temporaryDirectory();
-  const machine = localMachine(dataDir, 'cluster');
+  const machine = machineOf(dataDir, 'cluster');
   expect(machine.readRecord()).toBeUndefined();
   machine.writeRecord('a long line\n');
   machine.writeRecord('short\n');
@@ -48,9 +56,9 @@ test('the fingerprint of a data directory differs for a copy of it, and for anot
   const [dataDir, copy] = [temporaryDirectory(), temporaryDirectory()];
   mkdirSync(join(dataDir, 'raft'));
   writeFileSync(join(dataDir, 'raft', 'identity'), 'identity');
-  const home = localMachine(dataDir, 'cluster').home();
+  const home = machineOf(dataDir, 'cluster').home();
   cpSync(dataDir, copy, { recursive: true, preserveTimestamps: true });
-  expect(localMachine(dataDir, 'cluster').home()).toBe(home);
-  expect(localMachine(copy, 'cluster').home()).not.toBe(home);
-  expect(localMachine(dataDir, 'other').home()).not.toBe(home);
+  expect(machineOf(dataDir, 'cluster').home()).toBe(home);
+  expect(machineOf(copy, 'cluster').home()).not.toBe(home);
+  expect(machineOf(dataDir, 'other').home()).not.toBe(home);
 });
