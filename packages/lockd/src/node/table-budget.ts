@@ -3,7 +3,7 @@ import { resourceLimits } from 'node:worker_threads';
 
 const MIB = 1024 * 1024;
 /** Usual size of V8's young generation. The heap limit includes it, but it holds no long-lived state. */
-const YOUNG_BYTES = 48 * MIB;
+const YOUNG_MIB = 48;
 /** Heap reserved for code, connections, and the nonces of closed and expired sessions. */
 const BASE_BYTES = 32 * MIB;
 /**
@@ -22,6 +22,8 @@ export interface HeapLimits {
   readonly flags: string;
   /** Limit of the old generation of a worker thread. Undefined on the main thread. */
   readonly workerOldMib: number | undefined;
+  /** The same for the young generation. */
+  readonly workerYoungMib?: number | undefined;
 }
 
 function ownHeapLimits(): HeapLimits {
@@ -29,15 +31,17 @@ function ownHeapLimits(): HeapLimits {
     totalBytes: getHeapStatistics().heap_size_limit,
     flags: [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' '),
     workerOldMib: resourceLimits?.maxOldGenerationSizeMb,
+    workerYoungMib: resourceLimits?.maxYoungGenerationSizeMb,
   };
 }
 
 /** Returns how many bytes of the heap the lock table may use. */
-export function tableBudgetBytes({ totalBytes, flags, workerOldMib }: HeapLimits = ownHeapLimits()): number {
+export function tableBudgetBytes(limits: HeapLimits = ownHeapLimits()): number {
+  const { totalBytes, flags, workerOldMib, workerYoungMib = YOUNG_MIB } = limits;
   // V8 reports only the total heap limit, and the young generation can be much larger than usual. So prefer the
   // configured size of the old generation.
   const flagMib = Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1] ?? 0);
   const oldMib = flagMib || workerOldMib || Number.POSITIVE_INFINITY;
-  const oldBytes = Math.min(oldMib * MIB, totalBytes - YOUNG_BYTES);
+  const oldBytes = Math.min(oldMib * MIB, totalBytes - Math.min(workerYoungMib, YOUNG_MIB) * MIB);
   return Math.max(BUDGET_MIN_BYTES, Math.floor((oldBytes - BASE_BYTES) * HEAP_SHARE));
 }

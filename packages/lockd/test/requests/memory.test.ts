@@ -244,6 +244,11 @@ test.each([
   },
 );
 
+test.each([3, 48])('a young generation of %i MiB does not change the lock table’s memory budget', (workerYoungMib) => {
+  const limits = { totalBytes: (128 + workerYoungMib) * MIB, flags: '', workerOldMib: 4096, workerYoungMib };
+  expect(tableBudgetBytes(limits)).toBe(32 * MIB);
+});
+
 test('the lock table’s memory budget follows --max-old-space-size in NODE_OPTIONS', () => {
   vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=128');
   expect(tableBudgetBytes()).toBe(32 * MIB);

@@ -1,4 +1,4 @@
-import { type MessagePort, Worker } from 'node:worker_threads';
+import { type MessagePort, type ResourceLimits, Worker } from 'node:worker_threads';
 import { thrownText } from '@lockd/client/protocol';
 import { withoutPreloads } from '@lockd/raft/system';
 import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
@@ -21,6 +21,9 @@ export const STOP_MS = 10_000;
 
 /** Matches the heap size flags of Node.js, from which a node derives the size limit of its lock table. */
 const HEAP_FLAGS = /--max[-_]old[-_]space[-_]size="?\d+/g;
+const YOUNG_GENERATION_FLAG = /--max[-_]semi[-_]space[-_]size/;
+/** With its usual size, the young generation adds tens of MiB to a busy process. */
+const SINGLE_NODE_YOUNG_MIB = 3;
 
 export interface ServerThreadOptions {
   readonly log: Logger | undefined;
@@ -232,8 +235,9 @@ export class ServerThread<Type extends keyof Servers> {
 
 /** Starts the server's worker thread. Throws a {@link NodeStartError}. */
 function startWorker(workerData: ThreadData, env = withoutPreloads(process.env)): Worker {
+  const resourceLimits = resourceLimitsOf(workerData.server);
   // The worker gets no `execArgv`, because the application's preloads, loaders and conditions are not meant for lockd.
-  const options = { name: `lockd ${nameOf(workerData.server)}`, workerData, execArgv: [], env };
+  const options = { name: `lockd ${nameOf(workerData.server)}`, workerData, execArgv: [], env, resourceLimits };
   try {
     // Bundlers find the worker's file only in an expression of this form.
     return new Worker(new URL('./server-worker.js', import.meta.url), options);
@@ -248,6 +252,15 @@ function startWorker(workerData: ThreadData, env = withoutPreloads(process.env))
     const reason = code === 'ERR_INVALID_URL' ? missingWorker(workerData.server) : message;
     throw new NodeStartError('configuration', reason, error);
   }
+}
+
+function resourceLimitsOf(server: ServerDescription): ResourceLimits {
+  if (server.type !== 'node' || server.mode.singleNode === undefined) return {};
+  // The flag would override the limit, and the node would then misjudge how much of its heap the lock table can use.
+  const hasFlag = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].some((flags) =>
+    YOUNG_GENERATION_FLAG.test(flags),
+  );
+  return hasFlag ? {} : { maxYoungGenerationSizeMb: SINGLE_NODE_YOUNG_MIB };
 }
 
 function nameOf(server: ServerDescription): string {

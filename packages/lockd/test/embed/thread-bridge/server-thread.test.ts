@@ -14,6 +14,7 @@ import { including, processWarnings, replaceBuiltin, temporaryDirectory } from '
 
 class FakeWorker extends EventEmitter {
   isReferenced = true;
+  options: threads.WorkerOptions | undefined;
   readonly ref = () => (this.isReferenced = true);
   readonly unref = () => (this.isReferenced = false);
   readonly postMessage = vi.fn<(message: MessageToServer) => void>();
@@ -31,7 +32,8 @@ function fakeWorker(
   onStart = (worker: FakeWorker): unknown => worker.send({ type: 'returned', id: START_ID, value: undefined }),
 ) {
   const worker = new FakeWorker();
-  function Worker(): FakeWorker {
+  function Worker(_: URL, options: threads.WorkerOptions): FakeWorker {
+    worker.options = options;
     queueMicrotask(() => onStart(worker));
     return worker;
   }
@@ -140,4 +142,15 @@ test('a failed start keeps its cause, and frees the data directory for the next 
     worker.send({ type: 'refused', code: 'listen', message: 'no', cause: {}, causeCode: 'EADDRINUSE' }),
   );
   await expect(startNodeThread(node, {})).rejects.toMatchObject({ code: 'listen', cause: { code: 'EADDRINUSE' } });
+});
+
+test.each([
+  ["'this-machine'", { singleNode: { clusterId: 'id' } }, '', { maxYoungGenerationSizeMb: 3 }],
+  ['a member of a cluster', {}, '', {}],
+  ['a process with a flag for it', { singleNode: { clusterId: 'id' } }, '--max-semi-space-size=16', {}],
+])("only the thread of 'this-machine' gets a small young generation (%s)", async (_, mode, flags, limits) => {
+  vi.stubEnv('NODE_OPTIONS', flags);
+  const worker = fakeWorker();
+  await ServerThread.start({ type: 'node', configuration: { name: 'a' } as never, mode }, { log: undefined });
+  expect(worker.options?.resourceLimits).toEqual(limits);
 });
