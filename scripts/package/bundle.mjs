@@ -1,9 +1,9 @@
 // Makes the `dist` of a published package: ES modules, the same as CommonJS, and modules for browsers. Other packages
 // are bundled, so an installation needs no other package and runs no script.
-import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { dirname, join } from 'node:path';
-import { build } from 'esbuild';
+import { basename, dirname, join, relative } from 'node:path';
+import { build, transform } from 'esbuild';
 import { readJson, root } from '../lib/root.mjs';
 import { entriesOf } from './contents.mjs';
 import { buildWebPage, STATUS_PAGE } from './web-pages.mjs';
@@ -43,19 +43,17 @@ export async function bundle(description, folder) {
   const results = await Promise.all([
     build({
       ...asModules,
-      plugins: [embedOutsideWebpack, ...forNode.plugins],
+      plugins: [embedOutsideWebpack, fewChunks, importedBuiltins, ...forNode.plugins],
       entryPoints: { ...entries, ...description.programs },
     }),
     // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
-    // slow down short scripts. So would comments and indentation, which are a third of the text. Names stay as they are.
+    // slow down short scripts.
     ...Object.entries(description.threads ?? {}).map(([name, file]) =>
       build({
         ...asModules,
         entryPoints: { [name]: file },
         chunkNames: `${name}-[hash]`,
         plugins: [importedBuiltins, ...forNode.plugins],
-        minifyWhitespace: true,
-        lineLimit: 160,
       }),
     ),
     // The CommonJS bundle is a single file, so that each module exists only once. Each entry point runs when it is
@@ -78,6 +76,7 @@ export async function bundle(description, folder) {
       splitting: true,
     }),
   ]);
+  await stripWhitespace(join(dist, 'esm'));
   for (const name of Object.keys(entries)) {
     writeFileSync(join(dist, 'cjs', `${name}.cjs`), `module.exports = require('./all.cjs')['${name}'];\n`);
   }
@@ -89,6 +88,41 @@ export async function bundle(description, folder) {
   return files;
 }
 
+/**
+ * Comments and indentation are a third of the text, and slow down each start. Names stay for stack traces, and lines
+ * stay short, because Node.js prints the line of an uncaught error. A file with a comment for webpack stays as it is.
+ */
+async function stripWhitespace(folder) {
+  const strip = async (file) => {
+    const text = readFileSync(file, 'utf8');
+    if (text.includes('webpackIgnore')) return;
+    writeFileSync(file, (await transform(text, { minifyWhitespace: true, lineLimit: 160 })).code);
+  };
+  await Promise.all(readdirSync(folder).map((name) => strip(join(folder, name))));
+}
+
+/**
+ * esbuild makes a chunk for each set of entry points that share code, and each `import()` is an entry point. That would
+ * divide `lockd` into dozens of files. This plugin lets the other entry points import all of `lockd` or of the SDK, so
+ * that these stay whole, and each class still exists once.
+ */
+const fewChunks = {
+  name: 'few-chunks',
+  setup({ onLoad, onResolve }) {
+    const sources = join(root, 'packages/lockd/src');
+    const wholes = { 'client.ts': null, 'fencing.ts': null, 'redis.ts': 'client.ts' };
+    onResolve({ filter: /\.ts$/ }, ({ kind, path, resolveDir }) => {
+      if (kind !== 'entry-point' && kind !== 'dynamic-import') return undefined;
+      const file = relative(sources, join(resolveDir, path)).replaceAll('\\', '/');
+      return file.startsWith('..') || wholes[file] === null ? undefined : { path: file, namespace: 'whole' };
+    });
+    onLoad({ filter: /./, namespace: 'whole' }, ({ path }) => ({
+      resolveDir: sources,
+      contents: `import './${wholes[path] ?? 'index.ts'}'; export * from './${path}';`,
+    }));
+  },
+};
+
 function lazily(entries) {
   const getters = Object.entries(entries).map(
     ([name, file]) => `get ${JSON.stringify(name)}() { return require(${JSON.stringify(`./${file}`)}); }`,
@@ -99,11 +133,18 @@ function lazily(entries) {
 /** `ws` requires these modules at once, but needs them only for a connection, which a script may never open. */
 const FOR_SOCKETS = ['http', 'https', 'tls', 'zlib'];
 
+/** Each importer gets its own module of one line, because a shared one would become a file of its own. */
+const builtinFor = ({ path, importer }, namespace) => ({ path, suffix: `?${basename(importer)}`, namespace });
+
 /** An `import` of these modules would run their lazy getters, which load Web Crypto and Node's own HTTP client. */
 const importedBuiltins = {
   name: 'imported-builtins',
-  setup({ onResolve }) {
-    onResolve({ filter: /^node:(crypto|fs|http|net)$/ }, ({ path }) => ({ path, namespace: 'builtin' }));
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^node:(crypto|dns|fs|http|net)$/ }, (request) => builtinFor(request, 'imported-builtin'));
+    // At each start, esbuild's code would copy all own properties, but not the inherited ones.
+    onLoad({ filter: /./, namespace: 'imported-builtin' }, ({ path }) => ({
+      contents: `module.exports = Object.create(process.getBuiltinModule(${JSON.stringify(path)}));`,
+    }));
   },
 };
 
@@ -114,10 +155,10 @@ const importedBuiltins = {
 const builtins = {
   name: 'builtins',
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^[\w:/-]+$/ }, ({ path, kind }) => {
+    onResolve({ filter: /^[\w:/-]+$/ }, ({ path, kind, importer }) => {
       if (kind !== 'require-call') return undefined;
       if (FOR_SOCKETS.includes(path)) return { path, namespace: 'lazy-builtin' };
-      if (isBuiltin(path)) return { path, namespace: 'builtin' };
+      if (isBuiltin(path)) return builtinFor({ path, importer }, 'builtin');
       if (['bufferutil', 'utf-8-validate'].includes(path)) return { path, namespace: 'absent' };
       return undefined;
     });

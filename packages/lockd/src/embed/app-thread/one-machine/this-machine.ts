@@ -18,7 +18,7 @@ import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, keptAlive, within } from '../../../support/clock.ts';
 import { isListening } from '../../../support/listening.ts';
 import { warn } from '../../../support/log.ts';
-import type { NodeAnswer } from '../../../support/node-connection.ts';
+import { askNode, type NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
 import type { NodeThread } from '../../thread-bridge/node-thread.ts';
 import { containerMountOf } from '../container.ts';
@@ -325,8 +325,6 @@ export class ThisMachine implements Instance {
   }
 
   async #askNode(): Promise<NodeAnswer> {
-    // Imported on demand, because a script that runs alone never queries another process's node.
-    const { askNode } = await import('../../../support/node-connection.ts');
     const access = { credentials: this.#identity.token, tls: undefined, agent: directoryAgent(this.#settings.dataDir) };
     const answer = await askNode(this.#url, access, RESPONSE_MS, this.#clock);
     // The auth token proves the directory, except to a standalone node that requires none.
