@@ -14,13 +14,13 @@ import { LockNode } from '../../../src/node/lock-node.ts';
 import { NodeStartError } from '../../../src/storage/node-error.ts';
 import { replaceBuiltin, temporaryDirectory } from '../helpers.ts';
 
-/** Runs the worker's entry point in this thread. */
+/** Runs the worker's code in this thread. */
 async function runWorker(server: object) {
   const posted: MessageFromServer[] = [];
   const port = Object.assign(new EventEmitter(), { postMessage: (message: MessageFromServer) => posted.push(message) });
   replaceBuiltin(threads, 'parentPort', port);
   replaceBuiltin(threads, 'workerData', { server, isLogged: true });
-  await import(new URL(`../../../src/embed/thread-bridge/server-worker.ts?${randomUUID()}`, import.meta.url).href);
+  await import(new URL(`../../../src/embed/thread-bridge/serve-thread.ts?${randomUUID()}`, import.meta.url).href);
   return { posted, send: (message: MessageToServer) => port.emit('message', message) };
 }
 
