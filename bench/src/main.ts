@@ -342,7 +342,8 @@ withCommon(program.command('embedded-gaps'))
   });
 
 withCommon(program.command('cost'))
-  .description('CPU time of embed() at a start, after long use and when idle, beside lockd 0.4.0')
+  .description('CPU time and memory of embed() at a start, in use and when idle, beside lockd 0.5.0')
+  .option('--node <path>', "another Node.js, on which 'this-machine' is measured too")
   .option('--short', 'fewer calls and repeats, and a brief idle measurement')
   .option('--calls <n>', 'calls that age the directory (default: 350000, or 20000 with --short)', wholeNumber)
   .action(async (options: CommonOptions & CostOptions) => {

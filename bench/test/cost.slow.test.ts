@@ -28,5 +28,7 @@ test("short scripts trim the log of 'this-machine', with or without close(), and
 
   await runScript({ ...place, library, calls: 6000 });
   expect(await records()).toBeLessThan(10);
-  expect(await withReleasedLibrary((released) => runScript({ ...place, library: released }))).toBeGreaterThan(0);
+  expect(await withReleasedLibrary('0.4.0', (released) => runScript({ ...place, library: released }))).toBeGreaterThan(
+    0,
+  );
 }, 120_000);

@@ -10,16 +10,25 @@ import type { ScriptSettings } from './script-process.ts';
 const PROGRAM = join(import.meta.dirname, '../../dist/embedded/script-process.js');
 const TIMEOUT_MS = 600_000;
 const RECORD_LIMIT = 'options.maxBlockBytes ?? DEFAULT_MAX_BLOCK_BYTES';
+const RELEASES = { '0.4.0': '45778d6', '0.5.0': 'd890bd4' } as const;
+
+/** Node.js would read the extra certificates at each start, which can take longer than importing lockd. */
+export const PLAIN_ENVIRONMENT: NodeJS.ProcessEnv = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 
 /** Resolves to the CPU time from the start of the process to its first lock, in microseconds. */
 export async function runScript(settings: ScriptSettings): Promise<number> {
   const args = [PROGRAM, JSON.stringify(settings)];
-  return Number((await promisify(execFile)(process.execPath, args, { timeout: TIMEOUT_MS })).stdout);
+  return Number(
+    (await promisify(execFile)(process.execPath, args, { env: PLAIN_ENVIRONMENT, timeout: TIMEOUT_MS })).stdout,
+  );
 }
 
-/** Calls `use` with the URL of a temporary copy of the bundle of lockd 0.4.0. */
-export async function withReleasedLibrary<Value>(use: (library: string) => Promise<Value>): Promise<Value> {
-  const release = new Release('45778d6');
+/** Calls `use` with the URL of a temporary copy of a released bundle. */
+export async function withReleasedLibrary<Value>(
+  version: keyof typeof RELEASES,
+  use: (library: string) => Promise<Value>,
+): Promise<Value> {
+  const release = new Release(RELEASES[version]);
   try {
     return await use(`${release.urlOf('lockd/dist/esm')}/`);
   } finally {
@@ -32,7 +41,7 @@ export async function withReleasedLibrary<Value>(use: (library: string) => Promi
  * many callers use a copy of 0.4.0 that stores each entry in a record of its own.
  */
 export function age(settings: Required<Pick<ScriptSettings, 'dataDir' | 'port' | 'calls'>>): Promise<void> {
-  return withReleasedLibrary(async (library) => {
+  return withReleasedLibrary('0.4.0', async (library) => {
     const folder = fileURLToPath(library);
     for (const name of readdirSync(folder)) {
       const file = join(folder, name);

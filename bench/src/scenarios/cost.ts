@@ -1,4 +1,4 @@
-/** The CPU time that `embed()` costs at a start and when idle, beside the released 0.4.0. */
+/** What `embed()` costs at a start, in use and when idle, beside the last release. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { reservePorts } from '@lockd/testkit';
@@ -12,19 +12,38 @@ import { formatCount, formatMillis, formatNumber, formatRatio } from '../report/
 import { ABSENT, type Findings } from '../report/report.ts';
 import { etcdSystem } from '../systems/etcd-system.ts';
 import { type Context, isLeftOut } from './context.ts';
+import { measureOneMachine, type Pair } from './one-machine-cost.ts';
 import { withCleanups } from './paired.ts';
 
 export interface CostOptions {
   readonly short?: boolean;
   readonly calls?: number;
+  /** The path of another Node.js, on which `'this-machine'` is measured too. */
+  readonly node?: string;
 }
 
-const FULL = { calls: 350_000, repeats: 15, restMs: 30_000, idleMs: 60_000 };
-const SHORT = { calls: 20_000, repeats: 3, restMs: 2000, idleMs: 8000 };
+const BASELINE = '0.5.0';
+const FULL = {
+  calls: 350_000,
+  repeats: 15,
+  restMs: 30_000,
+  idleMs: 60_000,
+  passes: 6,
+  rounds: 6,
+  warmUpCalls: 1500,
+  heldLocks: 100_000,
+};
+const SHORT = {
+  calls: 20_000,
+  repeats: 3,
+  restMs: 2000,
+  idleMs: 8000,
+  passes: 1,
+  rounds: 4,
+  warmUpCalls: 500,
+  heldLocks: 10_000,
+};
 type Plan = typeof FULL;
-
-/** Something of 0.4.0, and the same of this checkout. */
-type Pair<Value> = readonly [released: Value, current: Value];
 
 /** Microseconds of CPU time up to the first lock. */
 interface Starts {
@@ -40,11 +59,16 @@ interface Idle {
   readonly voter: number;
 }
 
-export function runCost(context: Context, { short, calls }: CostOptions): Promise<Findings> {
+export function runCost(context: Context, { short, calls, node }: CostOptions): Promise<Findings> {
   const plan = { ...(short === true ? SHORT : FULL), ...(calls !== undefined && { calls }) };
-  return withReleasedLibrary(async (released) => {
+  return withReleasedLibrary(BASELINE, async (released) => {
     const current = await bundleLibrary();
-    const { starts, lockfile } = await measureStarts(context, [released, current], plan);
+    const libraries = [released, current] as const;
+    const inUse = [];
+    // The other Node.js comes first, so that a wrong path fails at once.
+    for (const each of new Set([node ?? process.execPath, process.execPath]))
+      inUse.unshift(await measureOneMachine(context, { node: each, baseline: BASELINE, libraries }, plan));
+    const { starts, lockfile } = await measureStarts(context, libraries, plan);
     for (const { fresh, aged } of starts)
       context.log(`start: ${formatMillis(fresh)} ms, aged ${formatMillis(aged)} ms`);
     context.log('idle processes …');
@@ -65,22 +89,36 @@ export function runCost(context: Context, { short, calls }: CostOptions): Promis
       ['idle non-member, % of a core', ...cells(idle, ({ nonMember }) => nonMember), ABSENT],
       ['idle voter, % of a core', ...cells(idle, ({ voter }) => voter), `etcd ${formatNumber(etcd)}`],
       [
-        "start to first lock, 'this-machine', ms",
+        'start to first lock in a new directory, ms',
         ...cells(starts, ({ fresh }) => fresh / 1000),
         `proper-lockfile ${formatMillis(lockfile)}`,
       ],
     ];
     notes.push(
-      `Starts are medians of ${plan.repeats}, on copies of a directory that 0.4.0 has aged. The first start on it is not among them: it took ${formatMillis(starts[0].firstAged)} ms with 0.4.0, and ${formatMillis(starts[1].firstAged)} ms with this checkout, which trims the log then.`,
+      `Starts are medians of ${plan.repeats}, on copies of a directory that 0.4.0 has aged. The first start on it is not among them: it took ${formatMillis(starts[0].firstAged)} ms with ${BASELINE}, and ${formatMillis(starts[1].firstAged)} ms with this checkout. Both trim the log then.`,
       `Idle processes are measured for ${plan.idleMs / 1000} s after ${plan.restMs / 1000} s of rest. A voter is the mean of a cluster of three.`,
     );
     return {
       title: 'The cost of embed()',
       systems: [],
-      tables: [{ title: 'CPU time', columns: ['', '0.4.0', 'this checkout', '× 0.4.0', 'others'], rows, notes }],
+      tables: [
+        ...inUse.map(({ table }) => table),
+        {
+          title: 'CPU time after long use, and when idle',
+          columns: ['', BASELINE, 'this checkout', `× ${BASELINE}`, 'others'],
+          rows,
+          notes,
+        },
+      ],
       charts: [],
-      notes: [],
-      data: { starts, lockfile, idle, etcd },
+      notes: ['Starts are measured without NODE_EXTRA_CA_CERTS, which adds the same time to the start of any program.'],
+      data: {
+        inUse: Object.fromEntries(inUse.map(({ table, pairs }) => [table.title, pairs])),
+        starts,
+        lockfile,
+        idle,
+        etcd,
+      },
     };
   });
 }
