@@ -98,7 +98,9 @@ export function momentAfter(earlier: Moment, reading: Reading): Moment {
   const byUptimeMs = isRebooted ? reading.uptimeMs : reading.uptimeMs - earlier.uptimeMs + earlier.carryMs;
   const creditMs = Math.max(0, Math.min(reading.wallMs - earlier.wallMs, byUptimeMs));
   const carryMs = Math.min(byUptimeMs - creditMs, reading.resolutionMs);
-  return { ...reading, timeMs: earlier.timeMs + creditMs, carryMs };
+  // This runs in every turn, and V8 is slow to add properties to a spread object.
+  const { bootId, wallMs, uptimeMs, resolutionMs } = reading;
+  return { bootId, wallMs, uptimeMs, resolutionMs, timeMs: earlier.timeMs + creditMs, carryMs };
 }
 
 /** Whether both clocks show that less than `lengthMs` has passed since `earlier`, and neither has gone back. */

@@ -14,9 +14,8 @@ export interface PortSocketEnd {
   readonly side: 0 | 1;
 }
 
-type PortMessage =
-  | { readonly type: 'frame'; readonly frame: Uint8Array }
-  | { readonly type: 'close'; readonly reason: string };
+/** A frame, or the reason for a close. An object around them would be serialized with each frame. */
+type PortMessage = ArrayBuffer | string;
 
 interface PortSocketEvents {
   open: [];
@@ -52,7 +51,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
     this.#end = end;
     end.port.on('message', (message: PortMessage) => this.#onMessage(message));
     // The port also emits `close` if this side has closed it, or if the other thread has died.
-    end.port.on('close', () => this.#onMessage({ type: 'close', reason: '' }));
+    end.port.on('close', () => this.#onMessage(''));
   }
 
   get readyState(): number {
@@ -71,11 +70,11 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
     if (this.#readyState !== SOCKET_OPEN) return;
     this.#sentBytes += frame.length;
     // Send a copy. Sending a view would copy the whole buffer behind it, and codecs cut many frames from one buffer.
-    this.#post({ type: 'frame', frame: new Uint8Array(frame) });
+    this.#post(new Uint8Array(frame).buffer);
   }
 
   close(_code?: number, reason = ''): void {
-    if (this.#readyState === SOCKET_OPEN) this.#post({ type: 'close', reason });
+    if (this.#readyState === SOCKET_OPEN) this.#post(reason);
     this.terminate();
   }
 
@@ -107,13 +106,13 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
   }
 
   #deliver(message: PortMessage): void {
-    if (message.type === 'frame') {
-      Atomics.add(this.#end.taken, this.#end.side, message.frame.length);
-      this.emit('message', message.frame, true);
+    if (typeof message !== 'string') {
+      Atomics.add(this.#end.taken, this.#end.side, message.byteLength);
+      this.emit('message', new Uint8Array(message), true);
     } else if (!this.#hasEnded) {
       this.#hasEnded = true;
       this.terminate();
-      this.emit('close', message.reason);
+      this.emit('close', message);
     }
   }
 }
