@@ -26,6 +26,7 @@ describe('CLI flags in the manual', () => {
     '--import',
     '--json',
     '--max-old-space-size',
+    '--max-semi-space-size',
     '--patch',
     '--permission',
     '--replicas',
