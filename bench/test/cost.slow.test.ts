@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { bundleLibrary } from '../src/embedded/application.ts';
 import { age, runScript, withReleasedLibrary } from '../src/embedded/script.ts';
 import { createScratch } from '../src/processes/scratch.ts';
+import { measureOneMachine } from '../src/scenarios/one-machine-cost.ts';
 
 test("short scripts trim the log of 'this-machine', with or without close(), and 0.4.0 still opens it", async () => {
   const scratch = createScratch(undefined, false);
@@ -31,4 +32,19 @@ test("short scripts trim the log of 'this-machine', with or without close(), and
   expect(await withReleasedLibrary('0.4.0', (released) => runScript({ ...place, library: released }))).toBeGreaterThan(
     0,
   );
+}, 120_000);
+
+test("the cost of 'this-machine' is measured for 0.5.0 and for this checkout", async () => {
+  const scratch = createScratch(undefined, false);
+  onTestFinished(() => scratch.remove());
+  const current = await bundleLibrary();
+  const { pairs } = await withReleasedLibrary('0.5.0', (released) =>
+    measureOneMachine(
+      { scratch, log: () => {} },
+      { node: process.execPath, baseline: '0.5.0', libraries: [released, current] },
+      { passes: 1, rounds: 1, warmUpCalls: 1, heldLocks: 100 },
+    ),
+  );
+  expect(Object.keys(pairs)).toHaveLength(14);
+  expect(Math.min(...Object.values(pairs).flat(2))).toBeGreaterThan(0);
 }, 120_000);

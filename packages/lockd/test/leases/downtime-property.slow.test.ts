@@ -12,6 +12,8 @@ import { type Host, SimulatedMachine } from './simulated-machine.ts';
 
 const numRuns = Number(process.env['FC_RUNS'] ?? 20);
 const SCRIPTS = 30;
+/** Many runs with faults never check a first call. This one does. */
+const SEED_WITH_FIRST_CALLS = 1;
 /** A lock that is never released, so that requests for it wait. */
 const TAKEN = 'taken';
 const KEEP_LATE_MS = 123_000;
@@ -400,7 +402,7 @@ async function check(hasFaults: boolean, rareSeed: number): Promise<void> {
     seen.ended += scenario.seen.ended;
     seen.firstCalls += scenario.seen.firstCalls;
   });
-  await fc.assert(property, { numRuns, examples: [[rareSeed]] });
+  await fc.assert(property, { numRuns, examples: [[rareSeed], [SEED_WITH_FIRST_CALLS]] });
   expect(seen.ended).toBeGreaterThan(0);
   expect(seen.firstCalls).toBeGreaterThan(0);
 }

@@ -55,15 +55,17 @@ describe.skipIf(!canRun)('the compile cache', () => {
     expect(entries()).toEqual([]);
   });
 
-  test.skipIf(!hasCache)("is filled when the first lock is held, and is not the application's", async () => {
+  test("is filled before the first lock, from Node.js 22, and is not the application's", async () => {
     const TMPDIR = temporaryDirectory();
     const options = { peers: 'this-machine', dataDir: temporaryDirectory(), port: await neighbouringPorts(1) };
     const program = `const locks = await (await import(${JSON.stringify(PACKAGE)})).embed(${JSON.stringify(options)});
       await locks.acquire('job');
-      const files = (await import('node:fs')).readdirSync(${JSON.stringify(join(TMPDIR, NAME))}, { recursive: true });
-      console.log(files.length > 5, (await import('node:module')).getCompileCacheDir());
+      const files = (await import('node:fs')).readdirSync(${JSON.stringify(TMPDIR)}, { recursive: true });
+      console.log(files.length > 5, (await import('node:module')).getCompileCacheDir?.());
       await locks.close({ force: true });`;
     const args = ['--no-warnings', '--input-type=module', '-e', program];
-    expect(execFileSync(otherNode ?? process.execPath, args, { env: { TMPDIR } }).toString()).toBe('true undefined\n');
+    expect(execFileSync(otherNode ?? process.execPath, args, { env: { TMPDIR } }).toString()).toBe(
+      `${hasCache} undefined\n`,
+    );
   });
 });
