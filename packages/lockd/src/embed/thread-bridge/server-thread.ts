@@ -21,7 +21,6 @@ export const STOP_MS = 10_000;
 
 /** Matches the heap size flags of Node.js, from which a node derives the size limit of its lock table. */
 const HEAP_FLAGS = /--max[-_]old[-_]space[-_]size="?\d+/g;
-const YOUNG_GENERATION_FLAG = /--max[-_]semi[-_]space[-_]size/;
 /** With its usual size, the young generation adds tens of MiB to a busy process. */
 const SINGLE_NODE_YOUNG_MIB = 3;
 
@@ -234,7 +233,7 @@ export class ServerThread<Type extends keyof Servers> {
 }
 
 /** Starts the server's worker thread. Throws a {@link NodeStartError}. */
-function startWorker(workerData: ThreadData, env = withoutPreloads(process.env)): Worker {
+function startWorker(workerData: ThreadData, env = workerEnvironment()): Worker {
   const resourceLimits = resourceLimitsOf(workerData.server);
   // The worker gets no `execArgv`, because the application's preloads, loaders and conditions are not meant for lockd.
   const options = { name: `lockd ${nameOf(workerData.server)}`, workerData, execArgv: [], env, resourceLimits };
@@ -254,13 +253,16 @@ function startWorker(workerData: ThreadData, env = withoutPreloads(process.env))
   }
 }
 
+/** A heap flag on the command line applies to the worker too. It must see the flag, to size its lock table. */
+function workerEnvironment(): NodeJS.ProcessEnv {
+  const env = withoutPreloads(process.env);
+  const heapFlags = process.execArgv.filter((flag) => flag.search(HEAP_FLAGS) === 0);
+  return heapFlags.length === 0 ? env : { ...env, NODE_OPTIONS: [env['NODE_OPTIONS'], ...heapFlags].join(' ').trim() };
+}
+
 function resourceLimitsOf(server: ServerDescription): ResourceLimits {
-  if (server.type !== 'node' || server.mode.singleNode === undefined) return {};
-  // The flag would override the limit, and the node would then misjudge how much of its heap the lock table can use.
-  const hasFlag = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].some((flags) =>
-    YOUNG_GENERATION_FLAG.test(flags),
-  );
-  return hasFlag ? {} : { maxYoungGenerationSizeMb: SINGLE_NODE_YOUNG_MIB };
+  const isSingleNode = server.type === 'node' && server.mode.singleNode !== undefined;
+  return isSingleNode ? { maxYoungGenerationSizeMb: SINGLE_NODE_YOUNG_MIB } : {};
 }
 
 function nameOf(server: ServerDescription): string {

@@ -145,12 +145,18 @@ test('a failed start keeps its cause, and frees the data directory for the next 
 });
 
 test.each([
-  ["'this-machine'", { singleNode: { clusterId: 'id' } }, '', { maxYoungGenerationSizeMb: 3 }],
-  ['a member of a cluster', {}, '', {}],
-  ['a process with a flag for it', { singleNode: { clusterId: 'id' } }, '--max-semi-space-size=16', {}],
-])("only the thread of 'this-machine' gets a small young generation (%s)", async (_, mode, flags, limits) => {
-  vi.stubEnv('NODE_OPTIONS', flags);
+  ["'this-machine'", { singleNode: { clusterId: 'id' } }, { maxYoungGenerationSizeMb: 3 }],
+  ['a member of a cluster', {}, {}],
+])("only the thread of 'this-machine' gets a small young generation (%s)", async (_, mode, limits) => {
   const worker = fakeWorker();
   await ServerThread.start({ type: 'node', configuration: { name: 'a' } as never, mode }, { log: undefined });
   expect(worker.options?.resourceLimits).toEqual(limits);
+});
+
+test('the thread sees a heap flag of the command line, after that of NODE_OPTIONS', async () => {
+  vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=4096');
+  replaceBuiltin(process, 'execArgv', ['--inspect', '--max_old_space_size=64', '-e', 'run("--max-old-space-size=1")']);
+  const worker = fakeWorker();
+  await start(worker);
+  expect(worker.options?.env).toMatchObject({ NODE_OPTIONS: '--max-old-space-size=4096 --max_old_space_size=64' });
 });
