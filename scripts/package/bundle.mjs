@@ -43,7 +43,8 @@ export async function bundle(description, folder) {
   const results = await Promise.all([
     build({
       ...asModules,
-      plugins: [embedOutsideWebpack, fewChunks, importedBuiltins, ...forNode.plugins],
+      // `fs` and `crypto` stay imports, so that the stubs in an application's tests do not reach lockd.
+      plugins: [embedOutsideWebpack, fewChunks, importedBuiltins(/^node:(http|net)$/), ...forNode.plugins],
       entryPoints: { ...entries, ...description.programs },
     }),
     // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
@@ -53,7 +54,7 @@ export async function bundle(description, folder) {
         ...asModules,
         entryPoints: { [name]: file },
         chunkNames: `${name}-[hash]`,
-        plugins: [importedBuiltins, ...forNode.plugins],
+        plugins: [importedBuiltins(/^node:(crypto|dns|fs|http|net)$/), ...forNode.plugins],
       }),
     ),
     // The CommonJS bundle is a single file, so that each module exists only once. Each entry point runs when it is
@@ -134,19 +135,15 @@ function lazily(entries) {
 const FOR_SOCKETS = ['http', 'https', 'tls', 'zlib'];
 
 /** Each importer gets its own module of one line, because a shared one would become a file of its own. */
-const builtinFor = ({ path, importer }, namespace) => ({ path, suffix: `?${basename(importer)}`, namespace });
+const builtinFor = ({ path, importer }) => ({ path, suffix: `?${basename(importer)}`, namespace: 'builtin' });
 
-/** An `import` of these modules would run their lazy getters, which load Web Crypto and Node's own HTTP client. */
-const importedBuiltins = {
+/** Avoids the `import` of some built-in modules. It would run their lazy getters, which load Node's own HTTP client and more. */
+const importedBuiltins = (filter) => ({
   name: 'imported-builtins',
-  setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^node:(crypto|dns|fs|http|net)$/ }, (request) => builtinFor(request, 'imported-builtin'));
-    // At each start, esbuild's code would copy all own properties, but not the inherited ones.
-    onLoad({ filter: /./, namespace: 'imported-builtin' }, ({ path }) => ({
-      contents: `module.exports = Object.create(process.getBuiltinModule(${JSON.stringify(path)}));`,
-    }));
+  setup({ onResolve }) {
+    onResolve({ filter }, builtinFor);
   },
-};
+});
 
 /**
  * An esbuild plugin that makes bundled CommonJS code load Node's built-in modules with `process.getBuiltinModule`,
@@ -158,7 +155,7 @@ const builtins = {
     onResolve({ filter: /^[\w:/-]+$/ }, ({ path, kind, importer }) => {
       if (kind !== 'require-call') return undefined;
       if (FOR_SOCKETS.includes(path)) return { path, namespace: 'lazy-builtin' };
-      if (isBuiltin(path)) return builtinFor({ path, importer }, 'builtin');
+      if (isBuiltin(path)) return builtinFor({ path, importer });
       if (['bufferutil', 'utf-8-validate'].includes(path)) return { path, namespace: 'absent' };
       return undefined;
     });

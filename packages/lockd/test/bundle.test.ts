@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { neighbouringPorts } from '@lockd/testkit';
 import { expect, test } from 'vitest';
+import { temporaryDirectory } from './embed/helpers.ts';
 import { PACKAGE } from './support/embedded.ts';
 
 const STATIC_IMPORTS = /(?:from|import)\s*"(\.\/[\w-]+\.js)"/g;
@@ -27,4 +30,15 @@ test('an uncaught error has function names in its stack trace', () => {
   const program = `await (await import(${JSON.stringify(PACKAGE)})).embed({ peers: 7 })`;
   const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
   expect(stderr).toContain('at parseOptions');
+});
+
+test("an application's stubs of fs and crypto do not reach lockd", async () => {
+  const options = { peers: 'this-machine', dataDir: temporaryDirectory(), port: await neighbouringPorts(1) };
+  const program = `import { embed } from ${JSON.stringify(PACKAGE)};
+    process.getBuiltinModule('fs').existsSync = () => false;
+    process.getBuiltinModule('crypto').randomBytes = (size) => Buffer.alloc(size);
+    await (await embed(${JSON.stringify(options)})).close();`;
+  const args = ['--no-warnings', '--input-type=module', '-e', program];
+  expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });
+  expect(readFileSync(join(options.dataDir, 'token'), 'utf8')).toMatch(/[1-9a-f]/);
 });
