@@ -24,8 +24,8 @@ export async function withCompileCache(load: () => Promise<unknown>): Promise<vo
 }
 
 function enable(): boolean {
-  const { NODE_COMPILE_CACHE: ownCache, NODE_DISABLE_COMPILE_CACHE: disabled } = process.env;
-  if (enableCompileCache === undefined || (ownCache ?? disabled) !== undefined) return false;
+  const { NODE_COMPILE_CACHE: ownCache = '', NODE_DISABLE_COMPILE_CACHE: disabled } = process.env;
+  if (enableCompileCache === undefined || ownCache !== '' || disabled !== undefined) return false;
   try {
     // Windows has no user IDs, so the directory's owner cannot be checked there.
     const uid = process.geteuid?.();
@@ -49,10 +49,8 @@ export function cacheDirectoryIn(temporary: string, uid: number): string | undef
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const found = lstatSync(directory);
   if (!found.isDirectory() || found.uid !== uid || (found.mode & OPEN_TO_OTHERS) !== 0) return undefined;
-  // Each version of Node.js has its own folder.
-  const folders = readdirSync(directory).map((name) => join(directory, name));
-  if (folders.flatMap((folder) => readdirSync(folder)).length > MAX_CACHED_FILES)
-    for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+  if (readdirSync(directory, { recursive: true }).length > MAX_CACHED_FILES)
+    for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true, force: true });
   return directory;
 }
 

@@ -49,9 +49,9 @@ describe.skipIf(!canRun)('the compile cache', () => {
     const entries = (): unknown[] => readdirSync(cacheDirectoryIn(parent, uid) as string);
     expect(entries()).toEqual([]);
     const folder = makeDirectory(join(parent, NAME, 'v24'), 0o700);
-    for (let count = 0; count < 300; count++) writeFileSync(join(folder, String(count)), '');
+    for (let count = 0; count < 299; count++) writeFileSync(join(folder, String(count)), '');
     expect(entries()).toEqual(['v24']);
-    writeFileSync(join(folder, 'last'), '');
+    writeFileSync(join(parent, NAME, '.DS_Store'), '');
     expect(entries()).toEqual([]);
   });
 
@@ -64,8 +64,8 @@ describe.skipIf(!canRun)('the compile cache', () => {
       console.log(files.length > 5, (await import('node:module')).getCompileCacheDir?.());
       await locks.close({ force: true });`;
     const args = ['--no-warnings', '--input-type=module', '-e', program];
-    expect(execFileSync(otherNode ?? process.execPath, args, { env: { TMPDIR } }).toString()).toBe(
-      `${hasCache} undefined\n`,
-    );
+    expect(
+      execFileSync(otherNode ?? process.execPath, args, { env: { TMPDIR, NODE_COMPILE_CACHE: '' } }).toString(),
+    ).toBe(`${hasCache} undefined\n`);
   });
 });
