@@ -45,6 +45,6 @@ test("the cost of 'this-machine' is measured for 0.5.0 and for this checkout", a
       { passes: 1, rounds: 1, warmUpCalls: 1, heldLocks: 100 },
     ),
   );
-  expect(Object.keys(pairs)).toHaveLength(14);
+  expect(Object.keys(pairs)).toHaveLength(15);
   expect(Math.min(...Object.values(pairs).flat(2))).toBeGreaterThan(0);
 }, 120_000);

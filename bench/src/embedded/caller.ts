@@ -13,10 +13,10 @@ export class Caller {
   readonly started: Promise<CallerUsage>;
   readonly #process: Subprocess;
 
-  constructor(node: string, settings: CallerSettings) {
+  constructor(node: string, settings: CallerSettings, env: NodeJS.ProcessEnv = {}) {
     this.#process = new Subprocess(node, [PROGRAM, JSON.stringify(settings)], {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      env: PLAIN_ENVIRONMENT,
+      env: { ...PLAIN_ENVIRONMENT, ...env },
     });
     this.started = this.#nextUsage();
   }

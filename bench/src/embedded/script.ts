@@ -12,8 +12,10 @@ const TIMEOUT_MS = 600_000;
 const RECORD_LIMIT = 'options.maxBlockBytes ?? DEFAULT_MAX_BLOCK_BYTES';
 const RELEASES = { '0.4.0': '45778d6', '0.5.0': 'd890bd4' } as const;
 
-/** Node.js would read the extra certificates at each start, which can take longer than importing lockd. */
-export const PLAIN_ENVIRONMENT: NodeJS.ProcessEnv = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
+/** Without the variables of Node.js. Reading NODE_EXTRA_CA_CERTS alone can take longer than importing lockd. */
+export const PLAIN_ENVIRONMENT: NodeJS.ProcessEnv = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !name.startsWith('NODE_')),
+);
 
 /** Resolves to the CPU time from the start of the process to its first lock, in microseconds. */
 export async function runScript(settings: ScriptSettings): Promise<number> {

@@ -111,7 +111,9 @@ export function runCost(context: Context, { short, calls, node }: CostOptions): 
         },
       ],
       charts: [],
-      notes: ['Starts are measured without NODE_EXTRA_CA_CERTS, which adds the same time to the start of any program.'],
+      notes: [
+        'Starts and calls run without the NODE_ environment variables. NODE_EXTRA_CA_CERTS, for example, adds a fixed time to the start of any program, which brings the ratios closer to 1.',
+      ],
       data: {
         inUse: Object.fromEntries(inUse.map(({ table, pairs }) => [table.title, pairs])),
         starts,
@@ -150,7 +152,7 @@ async function measureStarts(
   const lockfile: number[] = [];
   context.log('starts …');
   for (let round = 0; round <= repeats; round++) {
-    for (const { library, agedDir, fresh, aged } of sides) {
+    for (const { library, agedDir, fresh, aged } of round % 2 === 0 ? sides : sides.toReversed()) {
       fresh.push(await runScript({ library, port, dataDir: scratch.make('fresh') }));
       aged.push(await runScript({ library, port, dataDir: agedDir }));
     }

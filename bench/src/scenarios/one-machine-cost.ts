@@ -63,7 +63,7 @@ export async function measureOneMachine(
     for (const part of [measureStarts, measureCalls]) {
       const places = [await placeOf(libraries[0]), await placeOf(libraries[1])] as const;
       await withCleanups((cleanups) =>
-        part(rounds, [starter(node, places[0], cleanups), starter(node, places[1], cleanups)], plan),
+        part(rounds, [starter(context, node, places[0], cleanups), starter(context, node, places[1], cleanups)], plan),
       );
     }
   }
@@ -72,18 +72,18 @@ export async function measureOneMachine(
     columns: ['', baseline, 'this checkout', `× ${baseline}`, 'quartiles', 'pairs'],
     rows: Object.entries(rounds.pairs).map(([row, pairs]) => [row, ...pairedCells(pairs)]),
     notes: [
-      `Medians. The builds take turns, in ${plan.passes} passes with new processes. A ratio is the median of the ratios within each pair, and half of those lie between the quartiles. A directory's first start is not measured, nor are a host's first ${formatCount(plan.warmUpCalls)} calls.`,
+      `Medians. The builds take turns, in ${plan.passes} passes with new processes. A ratio is the median of the ratios within each pair, and half of those lie between the quartiles. A directory's first start is not measured, nor are a host's first ${formatCount(plan.warmUpCalls)} calls. The compile cache exists from Node.js 22, and is empty in a new container.`,
     ],
   };
   return { table, pairs: rounds.pairs };
 }
 
 /** Starts a process on one build's directory, and resolves after its first lock. */
-type Start = () => Promise<Caller>;
+type Start = (cache?: 'empty cache') => Promise<Caller>;
 
-function starter(node: string, place: CallerSettings, cleanups: Cleanups): Start {
-  return async () => {
-    const caller = new Caller(node, place);
+function starter({ scratch }: Context, node: string, place: CallerSettings, cleanups: Cleanups): Start {
+  return async (cache) => {
+    const caller = new Caller(node, place, cache && { TMPDIR: scratch.make('temporary') });
     cleanups.push(() => caller.kill());
     await caller.started;
     return caller;
@@ -93,6 +93,8 @@ function starter(node: string, place: CallerSettings, cleanups: Cleanups): Start
 async function measureStarts(rounds: Rounds, starts: Pair<Start>, plan: OneMachinePlan): Promise<void> {
   for (const start of starts) await (await start()).close();
   await rounds.measure(plan.rounds, starts, async (start) => {
+    const cold = await start('empty cache');
+    await cold.close();
     const host = await start();
     const guest = await start();
     await host.kill();
@@ -102,6 +104,7 @@ async function measureStarts(rounds: Rounds, starts: Pair<Start>, plan: OneMachi
     return {
       'CPU to the first lock, guest, ms': ofGuest.cpuMs,
       'CPU to the first lock, host, ms': ofHost.cpuMs,
+      'the same with an empty compile cache, ms': (await cold.started).cpuMs,
       'RSS at the first lock, guest, MiB': ofGuest.rssMib,
       'RSS at the first lock, host, MiB': ofHost.rssMib,
       'next lock after kill -9 of the host, ms': takeover.wallMs,
