@@ -29,7 +29,7 @@ const FULL = {
   restMs: 30_000,
   idleMs: 60_000,
   passes: 6,
-  rounds: 6,
+  rounds: 8,
   warmUpCalls: 1500,
   heldLocks: 100_000,
 };
