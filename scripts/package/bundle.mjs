@@ -54,7 +54,10 @@ export async function bundle(description, folder) {
         ...asModules,
         entryPoints: { [name]: file },
         chunkNames: `${name}-[hash]`,
-        plugins: [importedBuiltins(/^node:(crypto|dns|fs|http|net)$/), ...forNode.plugins],
+        plugins: [
+          importedBuiltins(/^node:(child_process|console|crypto|dns|fs|http|net|v8|zlib)$/),
+          ...forNode.plugins,
+        ],
       }),
     ),
     // The CommonJS bundle is a single file, so that each module exists only once. Each entry point runs when it is
@@ -137,11 +140,14 @@ const FOR_SOCKETS = ['http', 'https', 'tls', 'zlib'];
 /** Each importer gets its own module of one line, because a shared one would become a file of its own. */
 const builtinFor = ({ path, importer }) => ({ path, suffix: `?${basename(importer)}`, namespace: 'builtin' });
 
-/** Avoids the `import` of some built-in modules. It would run their lazy getters, which load Node's own HTTP client and more. */
+/**
+ * Loads imported built-in modules at their first use. An `import` would load them at once, and would run their lazy
+ * getters, which load Web Crypto and Node's own HTTP client.
+ */
 const importedBuiltins = (filter) => ({
   name: 'imported-builtins',
   setup({ onResolve }) {
-    onResolve({ filter }, builtinFor);
+    onResolve({ filter }, (request) => ({ ...builtinFor(request), namespace: 'lazy-builtin' }));
   },
 });
 
@@ -162,8 +168,12 @@ const builtins = {
     onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
       contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});`,
     }));
+    // The proxy is the prototype, because esbuild copies an imported object and keeps only its prototype.
     onLoad({ filter: /./, namespace: 'lazy-builtin' }, ({ path }) => ({
-      contents: `module.exports = new Proxy({}, { get: (_, name) => process.getBuiltinModule(${JSON.stringify(path)})[name] });`,
+      contents: `
+        let loaded;
+        const load = () => (loaded ??= process.getBuiltinModule(${JSON.stringify(path)}));
+        module.exports = Object.create(new Proxy({}, { get: (_, name) => (name === '__esModule' ? undefined : load()[name]) }));`,
     }));
     onLoad({ filter: /./, namespace: 'absent' }, ({ path }) => ({
       contents: `throw new Error(${JSON.stringify(`${path} is not bundled`)});`,
