@@ -21,6 +21,8 @@ const COUNTED = [
   'log_entries',
   'log_entry_bytes',
 ] as const;
+/** Frames from before the clock stopped may still be unanswered when the count begins. */
+const SETUP_FRAMES = 4;
 type Counts = Record<(typeof COUNTED)[number], number>;
 
 async function countsOf(node: LockNode): Promise<Counts> {
@@ -107,7 +109,7 @@ describe('frames and writes per operation, with the clock stopped', () => {
     expect(counts.leader.frames_sent).toBe(operations);
     // One append to each follower, or fewer if a slow follower gets two entries at once. The leader may also add one
     // entry that records elapsed time.
-    expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(2 * (operations + 1));
+    expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(2 * (operations + SETUP_FRAMES));
     expect(counts.leader.log_writes).toBeLessThanOrEqual(operations + 1);
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
     // The size includes the two bytes for the entry's kind and version.
@@ -115,7 +117,7 @@ describe('frames and writes per operation, with the clock stopped', () => {
     // The size includes the overhead of an append: offsets, previous index and term, and commit index.
     expect(counts.leader.peer_bytes_sent / counts.leader.peer_frames_sent).toBeLessThanOrEqual(80);
     for (const follower of counts.followers) {
-      expect(follower.peer_frames_sent).toBeLessThanOrEqual(operations + 1);
+      expect(follower.peer_frames_sent).toBeLessThanOrEqual(operations + SETUP_FRAMES);
       expect(follower.log_writes).toBeLessThanOrEqual(operations + 1);
       expect(follower.frames_sent).toBe(0);
     }
@@ -141,12 +143,11 @@ describe('frames and writes per operation, with the clock stopped', () => {
 
     // The leader may append one extra entry with a timestamp.
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
-    // Per operation, the leader sends the entry to both followers, and the commit index to the client's follower. A few
-    // frames may be left over from the setup.
-    expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
+    // Per operation, the leader sends the entry to both followers, and the commit index to the client's follower.
+    expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(3 * operations + SETUP_FRAMES);
     // Per operation, the client's follower forwards the command, and acknowledges the append and the commit.
-    expect(counts.followers[0]?.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
-    expect(counts.followers[1]?.peer_frames_sent).toBeLessThanOrEqual(operations + 4);
+    expect(counts.followers[0]?.peer_frames_sent).toBeLessThanOrEqual(3 * operations + SETUP_FRAMES);
+    expect(counts.followers[1]?.peer_frames_sent).toBeLessThanOrEqual(operations + SETUP_FRAMES);
   });
 
   test('256 concurrent operations on eight connections are batched into a few writes and frames', {
