@@ -1,7 +1,7 @@
 # A second server has separate locks, even with a volume of the same name. Use this file on one host only.
 #
 # Containers that call embed({ peers: 'this-machine' }) and mount the volume share their locks and schedules. Nothing is
-# replicated. docs/guides/docker-compose.md has the rules. Copy this file to compose.yaml, and put in your image.
+# replicated. docs/deploy/compose.md has the rules. Copy this file to compose.yaml, and put in your image.
 #
 # In the Dockerfile, before USER:  RUN install -d -o node -g node /state
 # Start and deploy:                docker compose up -d --scale web=3
@@ -16,7 +16,7 @@ x-app: &app
   # lockd writes only to the volume. Remove this line if your application writes elsewhere.
   read_only: true
   restart: unless-stopped
-  # The handler of docs/guides/graceful-shutdown.md takes up to 9 s. This leaves room for a longer `drain`.
+  # The handler of docs/guides/shutdown.md takes up to 9 s. This leaves room for a longer `drain`.
   stop_grace_period: 30s
   volumes: ["locks:/state"]
   environment:

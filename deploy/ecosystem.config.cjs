@@ -7,7 +7,7 @@
 // The application must:
 // - pass `minVoters: 3` to embed() if it runs on three or more machines;
 // - call process.send('ready') after `await locks.cluster.settled()`;
-// - run the handler of docs/guides/graceful-shutdown.md on SIGINT.
+// - run the handler of docs/guides/shutdown.md on SIGINT.
 module.exports = {
   apps: [
     {

@@ -1,5 +1,5 @@
 # The application of kubernetes-embedded.yaml with persistent volumes, so that keyed locks and `once` records outlive
-# its pods. docs/guides/kubernetes.md compares the two. Add your own Service for the application's HTTP port.
+# its pods. docs/deploy/kubernetes.md compares the two. Add your own Service for the application's HTTP port.
 #
 # First:      kubectl create secret generic shop-lockd --from-literal=secret="$(openssl rand -hex 32)"
 # Then, once: kubectl exec shop-0 -- node_modules/.bin/lockd init
@@ -52,7 +52,7 @@ spec:
         lockd-cluster: shop
     spec:
       automountServiceAccountToken: false
-      # Covers the preStop hook, and the handler of docs/guides/graceful-shutdown.md with room for a longer `drain`.
+      # Covers the preStop hook, and the handler of docs/guides/shutdown.md with room for a longer `drain`.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true

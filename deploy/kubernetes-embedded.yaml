@@ -4,7 +4,7 @@
 # First: kubectl create secret generic shop-lockd --from-literal=secret="$(openssl rand -hex 32)"
 #
 # The pods create their cluster, and replace it if it is lost. Keyed locks and `once` records can be lost with it.
-# To keep them, use kubernetes-embedded-volumes.yaml instead. docs/guides/kubernetes.md compares the two.
+# To keep them, use kubernetes-embedded-volumes.yaml instead. docs/deploy/kubernetes.md compares the two.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -75,7 +75,7 @@ spec:
     spec:
       serviceAccountName: shop
       automountServiceAccountToken: true
-      # Covers the preStop hook, and the handler of docs/guides/graceful-shutdown.md with room for a longer `drain`.
+      # Covers the preStop hook, and the handler of docs/guides/shutdown.md with room for a longer `drain`.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true

@@ -8,7 +8,9 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** Tests by file and name. */
 type Evidence = Readonly<Record<string, readonly string[]>>;
 
-/** The tests that would fail if a promise of docs/guarantees.md were false, by the promise's heading there. */
+/**
+ * The tests that would fail if a promise of docs/reference/guarantees.md were false, by the promise's heading there.
+ */
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
   '1. The lock table is linearizable': {
     'packages/lockd/test/lock-table/apply/modes.test.ts': [
@@ -171,9 +173,9 @@ function missingTests(evidence: Evidence): readonly string[] {
   });
 }
 
-describe('docs/guarantees.md', () => {
-  test('docs/guarantees.md has nine guarantees, and each has a list of tests', () => {
-    const page = readFileSync(join(ROOT, 'docs/guarantees.md'), 'utf8');
+describe('docs/reference/guarantees.md', () => {
+  test('docs/reference/guarantees.md has nine guarantees, and each has a list of tests', () => {
+    const page = readFileSync(join(ROOT, 'docs/reference/guarantees.md'), 'utf8');
     const promises = [...page.matchAll(/^## (\d\..*)$/gm)].map(([, promise]) => promise);
     expect(promises).toHaveLength(9);
     expect(Object.keys(EVIDENCE)).toEqual(promises);

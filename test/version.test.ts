@@ -20,7 +20,7 @@ test('a new version reaches the packages, the CLI, the SDK, the image tags and t
       expect.stringMatching(/^packages\/client\/src\//),
       ...['Dockerfile', 'compose.yaml', 'kubernetes.yaml'].map((name) => `deploy/${name}`),
       'README.md',
-      'docs/install.md',
+      'docs/start/install.md',
     ]),
   );
 });

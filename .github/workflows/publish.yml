@@ -55,7 +55,7 @@ jobs:
         run: |
           source="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
           gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag \
-            --notes "See the [changelog]($source/CHANGELOG.md), and [how to install]($source/docs/install.md) the archive."
+            --notes "See the [changelog]($source/CHANGELOG.md), and [how to install]($source/docs/start/install.md) the archive."
       - run: gh release upload "$GITHUB_REF_NAME" --clobber ./*
 
   # A separate job, so that no test or dependency runs with the right to publish.

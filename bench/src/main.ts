@@ -326,7 +326,9 @@ withCommon(program.command('stability'))
   });
 
 withCommon(program.command('limits'))
-  .description('each limit of docs/limits.md up to its maximum or the memory refusal: longest turn, heap, restart')
+  .description(
+    'each limit of docs/reference/limits.md up to its maximum or the memory refusal: longest turn, heap, restart',
+  )
   .option('--heap <mib>', 'heap of the node (--max-old-space-size)', wholeNumber, 1024)
   .option('--only <list>', 'limits whose name contains one of these texts', (text: string) => text.split(','))
   .action(async (options: CommonOptions & LimitsOptions) => {

@@ -6,8 +6,8 @@ import { plugNPlayChecks } from './plug-n-play.mjs';
 
 /**
  * Returns the package managers to test: the installed npm, and others from the registry. `install` adds lockd to a
- * project with the commands of docs/install.md. `takesFileUrls` is false for Yarn 4, which accepts a git repository
- * only by a network address. `checks` replaces the usual checks for a project without node_modules.
+ * project with the commands of docs/start/install.md. `takesFileUrls` is false for Yarn 4, which accepts a git
+ * repository only by a network address. `checks` replaces the usual checks for a project without node_modules.
  */
 export async function managers(folder) {
   const { packageManager } = readJson('tools', 'package.json');

@@ -1,4 +1,4 @@
-// Follows docs/tutorial.md in an empty directory, with the packed archive and on free ports.
+// Follows docs/start/tutorial.md in an empty directory, with the packed archive and on free ports.
 //
 // Each fenced block applies to the terminal that the text mentioned last ("terminal 2"):
 // - `js` is saved under the name in its first line.
@@ -50,7 +50,7 @@ test('every step of the tutorial succeeds and prints what the page shows', async
   work = mkdtempSync(join(tmpdir(), 'lockd-tutorial-'));
   project = join(work, 'lockd-tutorial');
   try {
-    const page = readFileSync(join(root, 'docs/tutorial.md'), 'utf8')
+    const page = readFileSync(join(root, 'docs/start/tutorial.md'), 'utf8')
       .replace('PATH/TO/lockd/dist', archives)
       .replaceAll(/\b730([0-3])\b/g, (_all, offset) => `${port + Number(offset)}`)
       // On a busy machine, a short session could expire without Ctrl-Z.

@@ -37,7 +37,7 @@ export async function apiPages() {
   return {
     'client.md': [
       '# lockd/client',
-      'The calls, options and types of the SDK, which is also published as `@lockd/client`. [SDK behavior](../sdk.md) explains how they fit together.',
+      'The calls, options and types of the SDK, which is also published as `@lockd/client`. [SDK behavior](../reference/sdk.md) explains how they fit together.',
       ...topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, index.contents(topic)]),
     ],
     ...Object.fromEntries(

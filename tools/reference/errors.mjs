@@ -1,4 +1,4 @@
-// The page of error codes, in the terms of the SDK. docs/protocol.md describes the same codes on the wire.
+// The page of error codes, in the terms of the SDK. docs/internals/protocol.md describes the same codes on the wire.
 import { anchorOf, code } from './markdown.mjs';
 import { built } from './server.mjs';
 
@@ -10,14 +10,14 @@ const DESCRIPTIONS = {
   ],
   LOCKD_WAIT_TIMEOUT: [
     'The lock was not granted within `wait`.',
-    'The message and `error.holder` identify a recent holder, and [`lockd why`](../troubleshooting.md#who-holds-this-lock) shows the current one. The error has a `cause` if the [cluster did not respond](../guides/outages.md#tell-an-outage-from-a-busy-lock). If its `outcome` is `unknown`, the lock may have been granted at that very moment, and the SDK then releases it.',
+    'The message and `error.holder` identify a recent holder, and [`lockd why`](../operate/troubleshooting.md#who-holds-this-lock) shows the current one. The error has a `cause` if the [cluster did not respond](../guides/connecting.md#tell-an-outage-from-a-busy-lock). If its `outcome` is `unknown`, the lock may have been granted at that very moment, and the SDK then releases it.',
   ],
   LOCKD_LOST: [
     'The lock ended without a release.',
-    'Stop the work that the lock protected: it can collide with the next holder unless the resource [checks fencing tokens](../fencing.md). The error is a [`LockLost`](client/errors.md#locklost), whose `reason` gives the cause. If the lock was taken by force, `forcedBy` names the client and its reason. If `acquire` rejects with this code, the grant ended before the client received it: try again.',
+    'Stop the work that the lock protected: it can collide with the next holder unless the resource [checks fencing tokens](../guides/fencing.md). The error is a [`LockLost`](client/errors.md#locklost), whose `reason` gives the cause. If the lock was taken by force, `forcedBy` names the client and its reason. If `acquire` rejects with this code, the grant ended before the client received it: try again.',
   ],
   LOCKD_STALE_TOKEN: [
-    'The [database fence](../fencing.md) has seen a larger fencing token for this lock.',
+    'The [database fence](../guides/fencing.md) has seen a larger fencing token for this lock.',
     'There has been a later holder, and nothing was written. Roll back, and acquire the lock again.',
   ],
   LOCKD_NOT_HELD: [
@@ -45,7 +45,7 @@ const DESCRIPTIONS = {
     'A permit cannot be re-entered as a lock, nor a lock as a permit.',
     'Give the lock and the semaphore different names.',
   ],
-  LOCKD_LIMIT: ['A [limit](../limits.md) was reached.', 'The message names the limit.'],
+  LOCKD_LIMIT: ['A [limit](../reference/limits.md) was reached.', 'The message names the limit.'],
   LOCKD_INVALID: ['An argument is invalid.', 'The message describes what is accepted.'],
   LOCKD_SESSION_EXPIRED: [
     'The session has ended, and all its locks are free.',
@@ -53,15 +53,15 @@ const DESCRIPTIONS = {
   ],
   LOCKD_NO_QUORUM: [
     'The cluster has no quorum or is electing a leader, or no node responded in time.',
-    'Try again. [Outages](../guides/outages.md) describes what an application can do meanwhile, and [Troubleshooting](../troubleshooting.md#nodes) how to find the cause.',
+    'Try again. [Outages](../guides/connecting.md) describes what an application can do meanwhile, and [Troubleshooting](../operate/troubleshooting.md#nodes) how to find the cause.',
   ],
   LOCKD_OVERLOADED: [
     'The node or the client applies backpressure.',
-    'Try again after a delay. Too many requests are in flight or waiting to be sent, the lock table is at its [memory limit](node.md#memory), or the credential has reached its [quota](access.md#quota). An overloaded node refuses acquires first, and never refuses renewals.',
+    'Try again after a delay. Too many requests are in flight or waiting to be sent, the lock table is at its [memory limit](../reference/cluster.md#memory), or the credential has reached its [quota](../reference/access.md#quota). An overloaded node refuses acquires first, and never refuses renewals.',
   ],
   LOCKD_UNAUTHORIZED: [
-    'The credential is missing, is not accepted, or lacks a [right](access.md#rights).',
-    'Check the `credentials`, `secret` or `tls` option of `connect`. A web page must come from an [allowed origin](../security.md#browsers). A call that times out because no node accepts the client any more also has this code.',
+    'The credential is missing, is not accepted, or lacks a [right](../reference/access.md#rights).',
+    'Check the `credentials`, `secret` or `tls` option of `connect`. A web page must come from an [allowed origin](../operate/security.md#browsers). A call that times out because no node accepts the client any more also has this code.',
   ],
   LOCKD_OUTCOME_UNKNOWN: [
     'It is unknown whether the call took effect.',
@@ -69,7 +69,7 @@ const DESCRIPTIONS = {
   ],
   LOCKD_UNSUPPORTED: [
     'The cluster level is too low for this call or option, so it had no effect.',
-    '[Upgrade](../upgrade.md) all nodes, then run `lockd finish-upgrade`.',
+    '[Upgrade](../operate/upgrade.md) all nodes, then run `lockd finish-upgrade`.',
   ],
   LOCKD_PROTOCOL: [
     'The node belongs to another cluster, uses another protocol version, or one side violated the protocol.',
@@ -84,7 +84,7 @@ export async function errorsPage() {
   if (missing.length > 0) throw new Error(`tools/reference/errors.mjs does not describe ${missing.join(', ')}`);
   return [
     '# Error codes',
-    'Each is a `code` of a [`LockdError`](client/errors.md#lockderror). [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](../cli.md#exit-codes).',
+    'Each is a `code` of a [`LockdError`](client/errors.md#lockderror). [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](../operate/cli.md#exit-codes).',
     ERROR_CODES.map((name) => `[${code(name)}](${anchorOf(name)})`).join(' · '),
     ...ERROR_CODES.flatMap((name) => [`## ${name}`, ...DESCRIPTIONS[name]]),
   ];

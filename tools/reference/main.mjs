@@ -1,4 +1,4 @@
-// `npm run reference`: writes docs/reference from the source. With --check, fails if a page is stale instead.
+// `npm run reference`: writes docs/api from the source. With --check, fails if a page is stale instead.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -16,17 +16,17 @@ const pages = {
   'metrics.md': await metricsPage(),
   'errors.md': await errorsPage(),
 };
-const folder = join(root, 'docs', 'reference');
+const folder = join(root, 'docs', 'api');
 for (const [name, blocks] of Object.entries(pages)) {
   const file = join(folder, name);
   const text = `${[NOTICE, ...blocks].filter(Boolean).join('\n\n')}\n`;
   if (existsSync(file) && readFileSync(file, 'utf8') === text) continue;
   if (check) {
-    process.stderr.write(`docs/reference/${name} is stale: run npm run reference\n`);
+    process.stderr.write(`docs/api/${name} is stale: run npm run reference\n`);
     process.exitCode = 1;
   } else {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
-    process.stdout.write(`wrote docs/reference/${name}\n`);
+    process.stdout.write(`wrote docs/api/${name}\n`);
   }
 }

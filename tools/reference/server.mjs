@@ -38,7 +38,7 @@ export async function cliPage() {
   const shared = flagsOf('status').filter((flag) => flagsOf('run').includes(flag));
   return [
     '# Commands and flags',
-    'A flag takes precedence over its environment variable, and that over its key in the file of `--config`. [CLI behavior and output](../cli.md) explains the commands and their [exit codes](../cli.md#exit-codes).',
+    'A flag takes precedence over its environment variable, and that over its key in the file of `--config`. [CLI behavior and output](../operate/cli.md) explains the commands and their [exit codes](../operate/cli.md#exit-codes).',
     table(
       ['Command', 'Purpose'],
       COMMANDS.map(({ name, summary }) => [
@@ -88,7 +88,7 @@ export async function metricsPage() {
   ];
   return [
     '# Metrics',
-    'The Prometheus metrics of a node, and of an embedded instance. [Run a cluster in production](../operate.md#metrics) explains how to scrape them, and has alert rules and a dashboard.',
+    'The Prometheus metrics of a node, and of an embedded instance. [Run a cluster in production](../deploy/standalone.md#metrics) explains how to scrape them, and has alert rules and a dashboard.',
     ...section('Histograms', 'histogram'),
     ...section('Gauges', 'gauge'),
     ...section('Counters', 'counter'),

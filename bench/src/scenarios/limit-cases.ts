@@ -1,7 +1,7 @@
 import { LIMITS } from '@lockd/client/protocol';
 import type { Operation, ProtocolClient, ProtocolSession } from '../load/protocol-client.ts';
 
-/** A benchmark case that fills a node with state, up to one of the limits in docs/limits.md. */
+/** A benchmark case that fills a node with state, up to one of the limits in docs/reference/limits.md. */
 export interface LimitCase {
   readonly name: string;
   /** The documented limit, such as the maximum number of sessions. */

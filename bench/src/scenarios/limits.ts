@@ -37,7 +37,8 @@ export interface LimitResult {
 const CLEARED_DEADLINE_MS = 300_000;
 
 /**
- * For each limit in docs/limits.md, fills a new node until it reaches the limit or refuses requests for lack of memory.
+ * For each limit in docs/reference/limits.md, fills a new node until it reaches the limit or refuses requests for lack
+ * of memory.
  */
 export async function runLimits(context: Context, { heap, only = [''] }: LimitsOptions): Promise<Findings> {
   const results: LimitResult[] = [];

@@ -1,7 +1,7 @@
 // Opens a database with each library, as an application does. `place` is the server's socket, or a SQLite file.
 //
-// `transaction(body)` calls `body` with the variables that the library's snippet in docs/fencing.md uses. `outside` has
-// the same variables, with the pool in place of the transaction.
+// `transaction(body)` calls `body` with the variables that the library's snippet in docs/guides/fencing.md uses.
+// `outside` has the same variables, with the pool in place of the transaction.
 import { createRequire } from 'node:module';
 
 const require = createRequire(import.meta.url);

@@ -23,8 +23,8 @@ const SNAPSHOT_MIN_BYTES = 65_536;
 const LOCKS = 400;
 /**
  * How long the test waits before it kills a node, so that the marker file has recorded the last synced write. That
- * normally takes 10 ms, and the loss of writes that are not yet recorded may go undetected (docs/guarantees.md). On a
- * busy machine, the node may stall for seconds.
+ * normally takes 10 ms, and the loss of writes that are not yet recorded may go undetected
+ * (docs/reference/guarantees.md). On a busy machine, the node may stall for seconds.
  */
 const MARKER_LAG_MS = 4000;
 

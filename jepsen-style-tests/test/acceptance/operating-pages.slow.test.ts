@@ -11,8 +11,8 @@ import { Random } from '../../src/random.ts';
 import { block, readPage } from '../support/pages.ts';
 
 // Runs the commands of the operating manual, in order, against one cluster. Only addresses and directories differ.
-const OPERATE = readPage('docs/operate.md');
-const DRILL = block(readPage('docs/backup.md'), 'sh', 'drill.backup');
+const OPERATE = readPage('docs/deploy/standalone.md');
+const DRILL = block(readPage('docs/operate/backup.md'), 'sh', 'drill.backup');
 const TOKEN = 'token-of-the-pages';
 
 const execute = promisify(execFile);
@@ -46,9 +46,9 @@ afterAll(async () => {
 const here = (command: string): string =>
   command.replaceAll(/[\d.]+:7[12]\d\d\b/g, (address) => addresses.get(address) ?? address);
 
-/** Runs a command, after checking that docs/operate.md contains it. */
+/** Runs a command, after checking that docs/deploy/standalone.md contains it. */
 async function run(command: string): Promise<string> {
-  if (!OPERATE.includes(`\`${command}\``)) throw new Error(`docs/operate.md does not say ${command}`);
+  if (!OPERATE.includes(`\`${command}\``)) throw new Error(`docs/deploy/standalone.md does not say ${command}`);
   return (await execute('sh', ['-c', here(command)], { cwd: directory, env })).stdout;
 }
 

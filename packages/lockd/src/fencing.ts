@@ -1,5 +1,5 @@
 /**
  * `lockd/fencing`: checks fencing tokens in a SQL database, to reject writes from former lock holders
- * (docs/fencing.md).
+ * (docs/guides/fencing.md).
  */
 export * from '@lockd/client/fencing';

@@ -28,8 +28,8 @@ export interface Cluster {
 
 /**
  * Checks the entries that embedded nodes apply, and the changes to their data directories. It allows the two kinds of
- * split brain that `docs/guarantees.md` lists as exceptions: an operator has replaced a cluster that could still serve,
- * or a node started from a copied directory cannot detect the original.
+ * split brain that `docs/reference/guarantees.md` lists as exceptions: an operator has replaced a cluster that could
+ * still serve, or a node started from a copied directory cannot detect the original.
  */
 export class Judge {
   readonly #parts: RunParts;

@@ -12,7 +12,8 @@ interface CrowdContext extends RawContext {
 }
 
 /**
- * How many requests the client sends at once. This exceeds the limit on pending requests per session (docs/limits.md).
+ * How many requests the client sends at once. This exceeds the limit on pending requests per session
+ * (docs/reference/limits.md).
  */
 const AT_ONCE = 4_200;
 const ATTEMPTS = 20;

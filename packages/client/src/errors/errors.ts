@@ -20,7 +20,7 @@ export interface LockdErrorOptions {
 }
 
 /**
- * The base class of SDK errors. Branch on `code` (docs/reference/errors.md), because messages may change.
+ * The base class of SDK errors. Branch on `code` (docs/api/errors.md), because messages may change.
  *
  * @example
  * ```ts

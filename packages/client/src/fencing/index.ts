@@ -1,5 +1,6 @@
 /**
- * `@lockd/client/fencing`: stops a holder that has lost its lock from writing to a SQL database. See docs/fencing.md.
+ * `@lockd/client/fencing`: stops a holder that has lost its lock from writing to a SQL database. See
+ * docs/guides/fencing.md.
  */
 export { FenceConflict, isRetryable, StaleToken } from './errors.ts';
 export {

@@ -1,6 +1,6 @@
 /** Types with which nodes report their health problems (conditions), and each credential's use of the cluster. */
 
-/** Every health condition that a node can report, with its effect on clients. See docs/reference/node.md. */
+/** Every health condition that a node can report, with its effect on clients. See docs/reference/cluster.md. */
 export const CONDITION_EFFECTS = {
   'not-serving': 'refuses-locks',
   'no-leader': 'refuses-locks',

@@ -1,4 +1,4 @@
-/** All error codes that a client can receive. docs/reference/errors.md describes each. */
+/** All error codes that a client can receive. docs/api/errors.md describes each. */
 export const ERROR_CODES = [
   'LOCKD_BUSY',
   'LOCKD_WAIT_TIMEOUT',

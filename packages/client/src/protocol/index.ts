@@ -1,4 +1,4 @@
-/** `@lockd/client/protocol`: the wire protocol, without any I/O. See docs/protocol.md. */
+/** `@lockd/client/protocol`: the wire protocol, without any I/O. See docs/internals/protocol.md. */
 
 export {
   clientUrlProblem,

@@ -1,4 +1,4 @@
-/** Limits of protocol version 1. docs/limits.md lists those that affect users. */
+/** Limits of protocol version 1. docs/reference/limits.md lists those that affect users. */
 export const LIMITS = {
   /** The maximum size of one WebSocket message, in either direction. */
   maxFrameBytes: 4_194_304,

@@ -1,5 +1,5 @@
 /**
- * The messages between client and server: protocol version 1 (docs/protocol.md).
+ * The messages between client and server: protocol version 1 (docs/internals/protocol.md).
  *
  * A WebSocket frame is an array of messages, and a message is an array that begins with its name. Frames are encoded as
  * JSON text (`lockd.v1.json`) or as MessagePack (`lockd.v1.msgpack`). Numbers are unsigned integers below 2^53,
@@ -97,7 +97,10 @@ export interface Welcome {
    * session.
    */
   readonly index: number;
-  /** The cluster's feature level, as this node has applied it (docs/upgrade.md). Absent in 0.1, which is at level 1. */
+  /**
+   * The cluster's feature level, as this node has applied it (docs/operate/upgrade.md). Absent in 0.1, which is at
+   * level 1.
+   */
   readonly level?: number;
   /** Whether this node is attaching the sessions that the client's `hello` listed. */
   readonly attaching: boolean;

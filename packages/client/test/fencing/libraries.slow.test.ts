@@ -21,7 +21,7 @@ interface Library {
 
 const execute = promisify(execFile);
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
-const PAGE = ['docs/fencing.md', 'docs/reference/fencing.md']
+const PAGE = ['docs/guides/fencing.md', 'docs/reference/fencing.md']
   .map((page) => readFileSync(pathOf(page), 'utf8'))
   .join('');
 const SNIPPETS = [...PAGE.matchAll(/```js\n([^]*?)```/g)].map(([, code]) => code as string);
@@ -181,7 +181,7 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
 
     if (dialect !== 'postgresql') return;
 
-    test('the pg example of docs/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
+    test('the pg example of docs/guides/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
       const warnings = recordWarnings();
       const pool = new pg.Pool({ host: database.place, user: 'postgres', max: 1 });
       onTestFinished(() => pool.end());

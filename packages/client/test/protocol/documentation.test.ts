@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { ERROR_CODES, jsonCodec, parseClientMessage, parseServerMessage } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 
-const page = readFileSync(new URL('../../../../docs/protocol.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../../docs/internals/protocol.md', import.meta.url), 'utf8');
 const messages = readFileSync(new URL('../../src/protocol/messages.ts', import.meta.url), 'utf8');
 
 test('every client message type of the wire protocol has a docstring', () => {
@@ -13,15 +13,15 @@ test('every client message type of the wire protocol has a docstring', () => {
   expect(members.slice(0, -1).filter((before) => !before.trimEnd().endsWith('*/'))).toEqual([]);
 });
 
-describe('docs/protocol.md', () => {
-  test('docs/protocol.md describes every error code that a node sends, and no other', () => {
+describe('docs/internals/protocol.md', () => {
+  test('docs/internals/protocol.md describes every error code that a node sends, and no other', () => {
     const section = page.slice(page.indexOf('## Error codes'));
     const described = [...section.matchAll(/^\| `(LOCKD_\w+)` \|/gm)].map(([, code]) => code);
     const sdkOnly = ['LOCKD_WAIT_TIMEOUT', 'LOCKD_LOST', 'LOCKD_STALE_TOKEN', 'LOCKD_OUTCOME_UNKNOWN', 'LOCKD_CLOSED'];
     expect(new Set([...described, ...sdkOnly])).toEqual(new Set(ERROR_CODES));
   });
 
-  test('docs/protocol.md mentions every message type, reason for ending a lock, and acquire option', () => {
+  test('docs/internals/protocol.md mentions every message type, reason for ending a lock, and acquire option', () => {
     const namesIn = (declaration: string, pattern: RegExp): string[] => {
       const [body = ''] = new RegExp(`^export ${declaration}\\b.*?\\n\\n`, 'ms').exec(messages) ?? [];
       return [...body.matchAll(pattern)].map(([, name]) => name as string);
@@ -38,7 +38,7 @@ describe('docs/protocol.md', () => {
     expect(expected.filter((text) => !page.includes(text))).toEqual([]);
   });
 
-  test('the client and the server can parse the example messages in docs/protocol.md', () => {
+  test('the client and the server can parse the example messages in docs/internals/protocol.md', () => {
     const lines = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(
       (match) =>
         [

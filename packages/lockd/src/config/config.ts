@@ -30,8 +30,8 @@ export interface TokenSettings {
   /** Files with additional auth tokens, one per line. The node reloads them once a minute. */
   readonly clientTokenFiles?: readonly string[] | undefined;
   /**
-   * File with named credentials and their rights by name prefix (docs/security.md). The node reloads it once a second.
-   * Auth tokens from `clientToken`, `clientTokens` and `clientTokenFiles` keep all rights. Default: none.
+   * File with named credentials and their rights by name prefix (docs/operate/security.md). The node reloads it once a
+   * second. Auth tokens from `clientToken`, `clientTokens` and `clientTokenFiles` keep all rights. Default: none.
    */
   readonly accessFile?: string | undefined;
 }

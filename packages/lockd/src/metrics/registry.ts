@@ -5,7 +5,7 @@
  * addition, without lookup or allocation. For labels, declare the name once for each combination of values, so the
  * number of series is fixed. Never put lock names or other client input into a label.
  *
- * The help text is the metric's entry in docs/reference. Write the name as a string literal, so that checks find it.
+ * The help text is the metric's entry in docs/api. Write the name as a string literal, so that checks find it.
  */
 import { invariant } from '@lockd/raft';
 

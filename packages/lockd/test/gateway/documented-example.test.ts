@@ -5,8 +5,10 @@ import { TestNodes } from '../support/nodes.ts';
 
 type Message = readonly [name: string, ...fields: unknown[]];
 
-const page = readFileSync(new URL('../../../../docs/protocol.md', import.meta.url), 'utf8');
-/** The frames of the example in docs/protocol.md, without the `welcome` message, which the page abbreviates. */
+const page = readFileSync(new URL('../../../../docs/internals/protocol.md', import.meta.url), 'utf8');
+/**
+ * The frames of the example in docs/internals/protocol.md, without the `welcome` message, which the page abbreviates.
+ */
 const frames = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(([, arrow, frame = '']) => ({
   isClient: arrow === '→',
   messages: JSON.parse(frame.replace(/\["welcome",.*\}\],?/, '')) as readonly Message[],
@@ -18,7 +20,7 @@ beforeAll(async () => {
 }, 30_000);
 afterAll(() => nodes.stop(), 30_000);
 
-test('a node answers the example conversation in docs/protocol.md as documented', async () => {
+test('a node answers the example conversation in docs/internals/protocol.md as documented', async () => {
   const url = (await nodes.leader()).clientUrl;
   const other = await RawClient.connect(url);
   const others = await other.open('somebody else');

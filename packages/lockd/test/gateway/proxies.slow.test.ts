@@ -1,4 +1,4 @@
-/** Runs the configurations of docs/proxies.md in the real proxies, in front of three real nodes. */
+/** Runs the configurations of docs/deploy/proxies.md in the real proxies, in front of three real nodes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { canSign, TestAuthority } from '../support/certificates.ts';
 import { TestNodes } from '../support/nodes.ts';
 
-const PAGE = readFileSync(new URL('../../../../docs/proxies.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../../docs/deploy/proxies.md', import.meta.url), 'utf8');
 const NAMES = ['n1', 'n2', 'n3'];
 
 interface Proxy {

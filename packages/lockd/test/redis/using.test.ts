@@ -1,4 +1,4 @@
-/** Tests when the signal of Redlock's `using` aborts in an outage, as stated in docs/guides/redis-libraries.md. */
+/** Tests when the signal of Redlock's `using` aborts in an outage, as stated in docs/reference/redis.md. */
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';

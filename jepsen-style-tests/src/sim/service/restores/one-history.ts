@@ -3,7 +3,7 @@ import type { World } from '@lockd/raft/testing';
 import type { Counters } from '../../world/counters.ts';
 import { Violation } from '../../world/violation.ts';
 
-/** The cases in `docs/guarantees.md` in which two clusters may grant one lock. */
+/** The cases in `docs/reference/guarantees.md` in which two clusters may grant one lock. */
 export type KnownLimit = 'the other cluster is unreachable' | 'the real cluster has not reached the empty node yet';
 
 /** Checks the grants of one lock name as one history, whichever cluster made them. */

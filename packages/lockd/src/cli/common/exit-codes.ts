@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 
-/** Exit codes (docs/cli.md). They follow sysexits.h where it has a code. */
+/** Exit codes (docs/operate/cli.md). They follow sysexits.h where it has a code. */
 export const EXIT = {
   ok: 0,
   /** `run`: the lock could not be acquired (-E changes this code). Other commands: the request failed. */
