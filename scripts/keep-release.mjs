@@ -1,5 +1,6 @@
 // `node scripts/keep-release.mjs COMMIT`: saves three archives of a released version, for compatibility tests: the
 // compiled packages, which use the dependencies of this repository, their declarations, and a data directory.
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +13,7 @@ import { run } from './lib/run.mjs';
  * Parts of a package that are left out of the archive. Tests use this repository's LevelDB binaries instead of
  * `prebuilds`.
  */
-const UNUSED = ['src', 'docs', 'bench', 'examples', 'dist/prebuilds', 'dist/cjs', 'dist/types', 'dist/types-cjs'];
+const UNUSED = ['src', 'docs', 'bench', 'examples', 'dist/prebuilds', 'dist/types', 'dist/types-cjs'];
 
 const [commit] = process.argv.slice(2);
 if (commit === undefined || !/^[0-9a-f]{7,40}$/.test(commit)) {
@@ -23,7 +24,8 @@ if (commit === undefined || !/^[0-9a-f]{7,40}$/.test(commit)) {
 const folder = mkdtempSync(join(tmpdir(), 'lockd-release-'));
 const checkout = join(folder, 'checkout');
 const kept = join(folder, 'kept');
-const archive = `${commit.slice(0, 7)}.tar.gz`;
+const { version } = JSON.parse(execFileSync('git', ['show', `${commit}:package.json`], { cwd: root }));
+const archive = `${version}.tar.gz`;
 const target = join(root, 'jepsen-style-tests', 'releases', archive);
 const data = join(root, 'packages/lockd/test/cluster/data', archive);
 const types = join(root, 'jepsen-style-tests', 'releases', 'types', archive);

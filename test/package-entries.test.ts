@@ -37,7 +37,7 @@ test('lockd/service exports the same values and types as in 0.5.0, and lockd/sim
         .replaceAll(/\/\*[^]*?\*\/|\/\/.*|from ['"].*/g, '')
         .match(/\w+|\*/g),
     );
-  const archive = pathOf('jepsen-style-tests/releases/types/d890bd4.tar.gz');
+  const archive = pathOf('jepsen-style-tests/releases/types/0.5.0.tar.gz');
   const released = namesIn(execFileSync('tar', ['-xzOf', archive, 'node_modules/lockd/dist/types/lockd/service.d.ts']));
   expect(released).toContain('TableSink');
   expect(namesIn(readFileSync(pathOf('packages/lockd/src/service.ts')))).toEqual(released);

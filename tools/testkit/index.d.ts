@@ -82,9 +82,12 @@ export function lockd(...args: string[]): ReturnType<typeof runCli>;
 /** Parses the complete lines that are JSON objects. */
 export function jsonLines(text: string): Record<string, unknown>[];
 
+/** Returns `first` and every later released version, oldest first. */
+export function releasesSince(first: string): string[];
+
 /** A released version, unpacked into a temporary folder. `scripts/keep-release.mjs` makes the archives. */
 export class Release {
-  constructor(commit: string);
+  constructor(version: string);
   /** The path of this release's `lockd` executable. */
   get bin(): string;
   /** Imports this release's SDK. */

@@ -3,6 +3,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   realpathSync,
   rmSync,
@@ -18,12 +19,21 @@ const KEPT = fileURLToPath(new URL('../../jepsen-style-tests/releases', import.m
 const LEVEL = join(PACKAGES, 'raft/node_modules/level');
 const PUBLISHED = { raft: '@lockd/raft', client: '@lockd/client', lockd: 'lockd' };
 
+const byVersion = (a, b) => a.localeCompare(b, 'en', { numeric: true });
+
+export function releasesSince(first) {
+  return readdirSync(KEPT)
+    .flatMap((file) => /^(.+)\.tar\.gz$/.exec(file)?.[1] ?? [])
+    .filter((version) => byVersion(version, first) >= 0)
+    .sort(byVersion);
+}
+
 export class Release {
   #folder;
 
-  constructor(commit) {
+  constructor(version) {
     this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-released-')));
-    execFileSync('tar', ['-xzf', join(KEPT, `${commit.slice(0, 7)}.tar.gz`), '-C', this.#folder]);
+    execFileSync('tar', ['-xzf', join(KEPT, `${version}.tar.gz`), '-C', this.#folder]);
     for (const [folder, name] of Object.entries(PUBLISHED)) this.#prepare(folder, name);
   }
 

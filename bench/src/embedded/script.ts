@@ -10,7 +10,6 @@ import type { ScriptSettings } from './script-process.ts';
 const PROGRAM = join(import.meta.dirname, '../../dist/embedded/script-process.js');
 const TIMEOUT_MS = 600_000;
 const RECORD_LIMIT = 'options.maxBlockBytes ?? DEFAULT_MAX_BLOCK_BYTES';
-const RELEASES = { '0.4.0': '45778d6', '0.5.0': 'd890bd4' } as const;
 
 /** Without the variables of Node.js. Reading NODE_EXTRA_CA_CERTS alone can take longer than importing lockd. */
 export const PLAIN_ENVIRONMENT: NodeJS.ProcessEnv = Object.fromEntries(
@@ -27,10 +26,10 @@ export async function runScript(settings: ScriptSettings): Promise<number> {
 
 /** Calls `use` with the URL of a temporary copy of a released bundle. */
 export async function withReleasedLibrary<Value>(
-  version: keyof typeof RELEASES,
+  version: string,
   use: (library: string) => Promise<Value>,
 ): Promise<Value> {
-  const release = new Release(RELEASES[version]);
+  const release = new Release(version);
   try {
     return await use(`${release.urlOf('lockd/dist/esm')}/`);
   } finally {

@@ -26,7 +26,7 @@ export async function runSchedules(context: Context, { daily, days, count }: Sch
   const library = await bundleLibrary();
   const settings = { library, daily, days, dataDir: context.scratch.make('months'), port: await reservePorts(2) };
   const samples = await run<DaySample[]>(context, 'months', settings, `--max-old-space-size=${HEAP_MIB}`);
-  const release = new Release('d890bd4');
+  const release = new Release('0.5.0');
   const released = await measureStart(context, `${release.urlOf('lockd/dist/esm')}/`, count).finally(() =>
     release.remove(),
   );

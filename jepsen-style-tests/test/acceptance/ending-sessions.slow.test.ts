@@ -6,7 +6,7 @@ import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
 test('a 0.2.0 client whose session an operator ends is notified of its lost lock before the next holder gets it, and opens a new session', async () => {
-  const release = new Release('2201029');
+  const release = new Release('0.2.0');
   onTestFinished(() => release.remove());
   await withRealCluster(async ({ endpoints }) => {
     const lockd = (...args: string[]): Promise<unknown> => lockdOrThrow(...args, '--endpoints', endpoints.join());

@@ -1,10 +1,10 @@
 import { connect } from '@lockd/client';
-import { LOCKD_BIN, Release } from '@lockd/testkit';
+import { LOCKD_BIN, Release, releasesSince } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withRealCluster } from '../support/real-cluster.ts';
 import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
 
-const release = new Release('39031fa');
+const release = new Release('0.1.0');
 afterAll(() => release.remove());
 
 /** 2026-01-01 in Unix microseconds. Fencing tokens that start at a cluster's bootstrap time are larger than this. */
@@ -23,18 +23,13 @@ test('a rolling upgrade from 0.1.0, a rollback and a second upgrade lose no lock
   await checkRollingUpgrade(release, 1);
 }, 240_000);
 
-test.for([
-  ['0.2.0', '2201029', 2],
-  ['0.3.0', '8708b40', 3],
-  ['0.4.0', '45778d6', 3],
-  ['0.5.0', 'd890bd4', 3],
-] as const)(
+test.for(releasesSince('0.2.0'))(
   'a rolling upgrade from %s, a rollback and a second upgrade lose no lock under load from old and new clients',
   { timeout: 240_000 },
-  async ([, commit, level]) => {
-    const earlier = new Release(commit);
+  async (version) => {
+    const earlier = new Release(version);
     onTestFinished(() => earlier.remove());
-    await checkRollingUpgrade(earlier, level);
+    await checkRollingUpgrade(earlier, version === '0.2.0' ? 2 : 3);
   },
 );
 

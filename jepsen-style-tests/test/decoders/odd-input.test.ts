@@ -47,7 +47,7 @@ async function decodersOf(load: (path: string) => Promise<unknown>, isReleased: 
   };
 }
 
-const first = new Release('39031fa');
+const first = new Release('0.1.0');
 afterAll(() => first.remove());
 const modules = fileURLToPath(new URL('../../node_modules/', import.meta.url));
 const today = await decodersOf((path) => import(/* @vite-ignore */ pathToFileURL(modules + path).href), false);

@@ -12,6 +12,7 @@ import { askAdmin } from '../support/ask-admin.ts';
 
 /**
  * Data directories that released versions left behind when they were killed. `scripts/keep-release.mjs` creates them.
+ * Those named `-dev` come from a build before that release.
  */
 const KEPT = fileURLToPath(new URL('data', import.meta.url));
 

@@ -173,7 +173,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
   test('with a 0.4.0 node, the SDK, the CLI and the tab name the version that they need, and stay connected', async ({
     onTestFinished,
   }) => {
-    const release = new Release('45778d6');
+    const release = new Release('0.4.0');
     const [address = '', peer = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     const flags = ['--listen-client', address, '--listen-peer', peer, '--initial-cluster', `n1=${peer}`, '-o', 'json'];
     const old = new LockdProcess(

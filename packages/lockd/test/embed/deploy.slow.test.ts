@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { LockdProcess, neighbouringPorts, Release, until, within } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, Release, releasesSince, until, within } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { VERSION } from '../../src/support/version.ts';
@@ -272,14 +272,10 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectSecondHeld();
   });
 
-  test.for([
-    ['0.3.0', '8708b40'],
-    ['0.4.0', '45778d6'],
-    ['0.5.0', 'd890bd4'],
-  ] as const)(
+  test.for(releasesSince('0.3.0'))(
     'an embedded cluster keeps a lock through an upgrade from %s and a rollback, both with new disks and with kept disks',
-    async ([earlier, commit]) => {
-      const release = new Release(commit);
+    async (earlier) => {
+      const release = new Release(earlier);
       onTestFinished(() => release.remove());
       const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
       let pods: Pod[] = await createCluster(released);
@@ -316,7 +312,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
   );
 
   test('a deploy from 0.5.0 to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', async () => {
-    const release = new Release('d890bd4');
+    const release = new Release('0.5.0');
     onTestFinished(() => release.remove());
     const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
     const pods: Pod[] = await createCluster(released);
@@ -395,7 +391,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
   });
 
   test('a restored only voter does not start beside a 0.4.0 learner with a newer log, and its advice recovers from that log', async () => {
-    const release = new Release('45778d6');
+    const release = new Release('0.4.0');
     onTestFinished(() => release.remove());
     const first = await start();
     await first.call('init');

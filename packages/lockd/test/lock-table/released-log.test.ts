@@ -1,4 +1,4 @@
-import { Release, sampleSize } from '@lockd/testkit';
+import { Release, releasesSince, sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
@@ -8,22 +8,16 @@ import { recordingSink } from './recording-sink.ts';
 import { script, story } from './scripts.ts';
 import { tableAt } from './table-fixture.ts';
 
-function releasedService(commit: string): Promise<typeof Service> {
-  const release = new Release(commit);
+function releasedService(version: string): Promise<typeof Service> {
+  const release = new Release(version);
   onTestFinished(() => release.remove());
   return release.load('lockd/dist/esm/service.js') as Promise<typeof Service>;
 }
 
-test.each([
-  [1, '2201029'],
-  [2, '2201029'],
-  [3, '8708b40'],
-  [3, '45778d6'],
-  [3, 'd890bd4'],
-])(
-  'a log of cluster feature level %i gives the same responses and the same lock table as in the release at commit %s',
-  async (level, commit) => {
-    const { LockTable } = await releasedService(commit);
+test.each([[1, '0.2.0'], [2, '0.2.0'], ...releasesSince('0.3.0').map((version): [number, string] => [3, version])])(
+  'a log of cluster feature level %i gives the same responses and the same lock table as in release %s',
+  async (level, version) => {
+    const { LockTable } = await releasedService(version);
     fc.assert(
       fc.property(fc.oneof(script(120), story), (steps) => {
         const books = new LeaderBooks(tableAt(level));
@@ -76,6 +70,6 @@ test('the lock table reaches the same state with an event listener that has only
 });
 
 test('lockd/service exports the same names as in release 0.3.0', async () => {
-  const [released, current] = await Promise.all([releasedService('8708b40'), import('../../src/service.ts')]);
+  const [released, current] = await Promise.all([releasedService('0.3.0'), import('../../src/service.ts')]);
   expect(Object.keys(current).sort()).toEqual(Object.keys(released).sort());
 });

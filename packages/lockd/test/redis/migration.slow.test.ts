@@ -35,7 +35,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
   let lockd: LockdProcesses;
   let server: RedisServer;
   beforeAll(async () => {
-    release = version === '0.3.0' ? new Release('8708b40') : undefined;
+    release = version === '0.3.0' ? new Release('0.3.0') : undefined;
     [lockd, server] = await Promise.all([LockdProcesses.start(release?.bin), startRedis()]);
   });
   afterAll(async () => {

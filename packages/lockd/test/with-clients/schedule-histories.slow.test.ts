@@ -14,7 +14,7 @@ vi.mock('@lockd/client', async (original) => {
   const sdk = await original<typeof current>();
   return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
 });
-const RELEASES = { '0.4.0': new Release('45778d6'), '0.5.0': new Release('d890bd4') };
+const RELEASES = { '0.4.0': new Release('0.4.0'), '0.5.0': new Release('0.5.0') };
 type Version = keyof typeof RELEASES | 'current';
 afterAll(() => {
   for (const release of Object.values(RELEASES)) release.remove();

@@ -14,11 +14,8 @@ vi.mock('@lockd/client', async (original) => {
   return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
 });
 
-describe.each([
-  ['0.4.0', '45778d6'],
-  ['0.5.0', 'd890bd4'],
-])('beside %s', { timeout: 120_000 }, (_, commit) => {
-  const release = new Release(commit);
+describe.each(['0.4.0', '0.5.0'])('beside %s', { timeout: 120_000 }, (version) => {
+  const release = new Release(version);
   afterAll(() => release.remove());
 
   test('a tick that its instances keep restarting is stuck, and after --fail-tick the due tick runs', async () => {

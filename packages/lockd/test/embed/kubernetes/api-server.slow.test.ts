@@ -267,7 +267,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     it.each([{}, { app: 'shop' }])(
       "a new pod joins the cluster of a lockd 0.3.0 pod, and clients switch to its replacement after all pods are lost (old pod's labels: %o)",
       async (labels) => {
-        const release = new Release('8708b40');
+        const release = new Release('0.3.0');
         onTestFinished(() => release.remove());
         const namespace = await Namespace.create();
         const pod = await namespace.startPod('old', labels);

@@ -58,7 +58,7 @@ const current = (name: string): string => readFileSync(pathOf(`deploy/${name}`),
 
 /** The manifest of release 0.3.0. */
 function released(name: string): string {
-  const archive = pathOf('jepsen-style-tests/releases/8708b40.tar.gz');
+  const archive = pathOf('jepsen-style-tests/releases/0.3.0.tar.gz');
   return execFileSync('tar', ['-xzOf', archive, `node_modules/lockd/deploy/${name}`], { encoding: 'utf8' });
 }
 

@@ -156,7 +156,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
   });
 
   test('a process can share its data directory with a lockd 0.3 process that runs the node, and take the node over from it', async () => {
-    const release = new Release('8708b40');
+    const release = new Release('0.3.0');
     onTestFinished(() => release.remove());
     const old = release.urlOf('lockd/dist/esm/index.js');
     const [other, host, leaver, stayer] = (await workersOfVoter(3, old)) as [EmbeddedClient, Worker, Worker, Worker];
