@@ -14,9 +14,9 @@ const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
  * and is identified by its lock.
  */
 export class CriticalSections {
-  /** Called when a callback that ran under a lock has returned, and its lock is released. */
-  onEnd: () => void = () => {};
   readonly jobs: Jobs;
+  /** Called when a callback that ran under a lock has returned, and its lock is released. */
+  readonly #onEnd: () => void;
   readonly #holding: HoldingContext;
   readonly #host: RequestHost;
   readonly #awaitsRelease: boolean;
@@ -27,11 +27,12 @@ export class CriticalSections {
    */
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
-  constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean) {
+  constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean, onEnd: () => void) {
     this.jobs = new Jobs(holding);
     this.#holding = holding;
     this.#host = host;
     this.#awaitsRelease = awaitsRelease;
+    this.#onEnd = onEnd;
   }
 
   get size(): number {
@@ -172,7 +173,7 @@ export class CriticalSections {
     if (this.#leading.size > 0) this.#leading.delete(lock);
     this.#closers?.locks.delete(lock);
     this.#notifyClosers();
-    this.onEnd();
+    this.#onEnd();
   }
 
   /** Marks the callback that runs under this lock as the leader of an election. */

@@ -153,7 +153,7 @@ export class HeldLock implements AsyncDisposable {
   /** Aborts with a `LockLost` when the lock is lost. A release does not abort it. */
   get signal(): AbortSignal {
     this.#hold.isSignalGiven = true;
-    this.#hold.host.onSignalRead(this.#hold);
+    this.#hold.host.hooks.onSignalRead(this.#hold);
     return this.#hold.signal;
   }
 

@@ -16,14 +16,13 @@ import {
   withGrace,
 } from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
-import { Acquiring, type ClientParts } from './acquiring.ts';
-import { CriticalSections } from './critical-sections.ts';
+import type { Acquiring, ClientParts } from './acquiring.ts';
+import type { CriticalSections } from './critical-sections.ts';
 import { Election } from './election.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
-import type { HoldingContext } from './holding.ts';
 import { KeyedLocks } from './keyed-locks.ts';
 import { Latch } from './latch.ts';
-import { Names } from './names.ts';
+import type { Names } from './names.ts';
 import {
   auditMetadataOf,
   boundsOf,
@@ -40,15 +39,9 @@ import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options/
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
-import {
-  type ForgetScheduleOptions,
-  type ScheduledJob,
-  type ScheduleOptions,
-  Schedules,
-  type Tick,
-} from './schedule/schedules.ts';
+import type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Schedules, Tick } from './schedule/schedules.ts';
 import { Semaphore } from './semaphore.ts';
-import { type CloseOptions, Shutdown } from './shutdown.ts';
+import type { CloseOptions } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
 import { WebLocks } from './web-locks.ts';
 
@@ -65,9 +58,11 @@ export type OnceResult<Value> =
  */
 const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
 
-export interface LockClientSettings {
-  readonly deadlockAfterMs: number;
-  readonly awaitsRelease: boolean;
+/** What `embed()` adds to its client. */
+export interface EmbedHooks {
+  onSchedule(job: ScheduledJob): void;
+  /** Closes the client with `closeClient`, and releases the embedded instance. */
+  close(options: CloseOptions | undefined, closeClient: (options?: CloseOptions) => Promise<void>): Promise<void>;
 }
 
 /**
@@ -89,33 +84,29 @@ export class LockClient implements AsyncDisposable {
   readonly #parts: ClientParts;
   readonly #acquiring: Acquiring;
   readonly #schedules: Schedules;
+  readonly #embed: EmbedHooks | undefined;
 
   static {
     lossesFirst(LockClient, (client) => client.#core.timers);
   }
 
   /** @internal */
-  constructor(core: ClientCore, holding: HoldingContext, settings: LockClientSettings) {
-    const names = new Names(core.prefix);
-    const sections = new CriticalSections(holding, core, settings.awaitsRelease);
-    const shutdown = new Shutdown(core, sections);
-    const acquiring = new Acquiring({ core, names, holding, sections, shutdown }, settings.deadlockAfterMs);
-    this.#parts = { core, names, holding, sections, shutdown, acquiring };
+  constructor(parts: ClientParts, schedules: Schedules, embed: EmbedHooks | undefined) {
+    const { core, names, sections, acquiring } = parts;
+    this.#parts = parts;
     this.#core = core;
     this.#names = names;
     this.#sections = sections;
     this.#acquiring = acquiring;
-    core.onSignalRead = (hold) => sections.jobs.use(hold);
-    core.calls.checkCaller = () => {
-      shutdown.refuseFromOutside();
-      return sections.isInside;
-    };
+    this.#schedules = schedules;
+    this.#embed = embed;
     const inspect = (name: string, options?: CallOptions): Promise<NameInfo> => this.inspect(name, options);
-    this.#schedules = new Schedules({ ...this.#parts, inspect });
     this.locks = new WebLocks({ ...this.#parts, inspect, list: (prefix, options) => this.list(prefix, options) });
     this.keyed = new KeyedLocks(core, names);
     Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, names) });
     Object.defineProperty(this, MAY_MOVE, { value: () => core.mayMove });
+    // Programs may detach these two methods of an embedded client, as in `process.once('SIGTERM', locks.close)`.
+    if (embed !== undefined) Object.assign(this, { schedule: this.schedule.bind(this), close: this.close.bind(this) });
   }
 
   /** The ID of the current session, as `inspect` shows it. It changes after a session is lost, and is 0 while none is open. */
@@ -397,7 +388,9 @@ export class LockClient implements AsyncDisposable {
     body: (tick: Tick) => unknown,
   ): ScheduledJob;
   schedule(name: string, pattern: string, ...rest: readonly unknown[]): ScheduledJob {
-    return this.#schedules.add(name, pattern, rest);
+    const job = this.#schedules.add(name, pattern, rest);
+    this.#embed?.onSchedule(job);
+    return job;
   }
 
   /**
@@ -633,7 +626,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   unref(): this {
-    this.#core.unref(() => this.#sections.size > 0);
+    this.#core.unref();
     return this;
   }
 
@@ -657,11 +650,15 @@ export class LockClient implements AsyncDisposable {
   close(options: CloseOptions | undefined): Promise<void>;
   close(): Promise<void>;
   async close(options?: CloseOptions): Promise<void> {
+    await (this.#embed?.close(options, (own) => this.#close(own)) ?? this.#close(options));
+  }
+
+  #close(options: CloseOptions | undefined): Promise<void> {
     checkOptions('close', options, this.#core.isStrict);
     const drain = options?.drain;
     const drainMs = drain === undefined ? 0 : checkDuration(drain, '`drain`', 0);
     this.#schedules.stop();
-    await this.#parts.shutdown.close(drainMs, options?.force === true);
+    return this.#parts.shutdown.close(drainMs, options?.force === true);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -100,7 +100,7 @@ export class RedisPort {
   admitAcquire(names: readonly string[], value: string): void {
     this.#wire(names);
     checkValue(value);
-    this.#core.calls.checkCaller();
+    this.#core.hooks.checkCaller();
     this.#core.calls.admit(CALLS['redis-acquire'], undefined);
   }
 

@@ -60,8 +60,6 @@ export class Shutdown {
   constructor(core: ClientCore, sections: CriticalSections) {
     this.#core = core;
     this.#sections = sections;
-    sections.onEnd = () => this.#check();
-    core.onProgress = () => this.#check();
   }
 
   /** Whether the client has begun to close. */
@@ -91,7 +89,7 @@ export class Shutdown {
       this.#isDrained = drainMs > 0;
       if (drainMs > 0) this.#endStageIn(drainMs, now, (later) => this.#stop(later));
       else this.#stop(now);
-      this.#check();
+      this.check();
     }
     // If a callback under a lock calls `close()`, it must not wait for itself, or for another callback that is also
     // waiting in `close()`.
@@ -161,7 +159,7 @@ export class Shutdown {
    * Called when a callback has returned or a lock has ended. Starts the next shutdown stage if the current one has
    * nothing left to wait for.
    */
-  #check(): void {
+  check(): void {
     if (this.#sections.size === 0) this.#disconnect?.();
     if (this.#stage !== 'draining' && this.#stage !== 'stopping') return;
     const now = this.#core.timers.now();

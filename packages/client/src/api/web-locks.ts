@@ -293,9 +293,7 @@ async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Aw
   const hold = HeldLock.holdOf(lock);
   const { signal } = hold;
   if (signal.aborted && !lock.held) throw abortError(signal.reason as LockLost);
-  const lost = new Promise<never>((_, reject) => {
-    hold.onLost = () => reject(abortError(signal.reason as LockLost));
-  });
+  const lost = new Promise<never>((_, reject) => hold.whenLost(() => reject(abortError(signal.reason as LockLost))));
   const done = async (): Promise<Awaited<Value>> => {
     const value = await action();
     const loss = await HeldLock.dispose(lock);

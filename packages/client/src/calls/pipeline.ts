@@ -41,6 +41,10 @@ const END_OF_WAIT_MS = 1000;
 
 /** The pipeline's interface to its client. */
 export interface PipelineHost extends RequestsHost {
+  readonly hooks: {
+    /** Returns whether the caller runs under a lock. Throws LOCKD_CLOSED if it does not and the client is closing. */
+    checkCaller(): boolean;
+  };
   readonly session: Session;
   readonly requestTimeoutMs: number;
   readonly maxPending: number;
@@ -81,12 +85,6 @@ export interface PipelineHost extends RequestsHost {
 export class CallPipeline {
   readonly backgroundReleases: PendingWrites<Call>;
   readonly requests: PendingRequests;
-  /**
-   * Returns whether the caller is a callback that runs under a lock. Throws LOCKD_CLOSED if it is not and the client is
-   * closing.
-   */
-  checkCaller: () => boolean = () => false;
-
   readonly #host: PipelineHost;
   readonly #pending = new Set<Call>();
   readonly #held = new Set<Call>();
@@ -169,7 +167,7 @@ export class CallPipeline {
   }
 
   #begin(type: CallType, policy: CallPolicy, request: Call['request'], spec: CallSpec, result: CallResult): Call {
-    const isInside = policy.drain === 'bodies' ? this.checkCaller() : spec.isInside === true;
+    const isInside = policy.drain === 'bodies' ? this.#host.hooks.checkCaller() : spec.isInside === true;
     if (policy.lane === 'watch' && this.endsWatch(isInside)) throw closedError('not-applied');
     this.admit(policy, spec.continueAfterAbort === undefined ? spec.signal : undefined);
     const { timers } = this.#host;

@@ -1,4 +1,4 @@
-import { CallPipeline } from '../calls/pipeline.ts';
+import { CallPipeline, type PipelineHost } from '../calls/pipeline.ts';
 import { CALLS } from '../calls/table.ts';
 import { ClusterIdCheck, type ClusterIdCheckOptions } from '../connection/cluster-id-check.ts';
 import { Connector, type ConnectorOptions } from '../connection/connector.ts';
@@ -61,6 +61,15 @@ export interface CoreParts {
   readonly keepContext: KeepContext;
 }
 
+/** The core's calls to the API layer. `createClient` implements them. */
+type CoreHooks = RequestHost['hooks'] &
+  PipelineHost['hooks'] & {
+    /** Called when locks may have been released, so that a pending `close()` can continue. */
+    onProgress(): void;
+    hasSchedules(): boolean;
+    hasRunningBodies(): boolean;
+  };
+
 /**
  * The core of a client. It sends all requests of an event loop iteration in one frame, and dispatches the responses.
  * `CallPipeline` manages calls, `Connector` connections, `SessionManager` sessions, and `TimerQueue` deadlines.
@@ -72,6 +81,7 @@ export class ClientCore implements RequestHost {
   readonly maxPending: number;
   readonly isOnRealTime: boolean;
   readonly isStrict: boolean;
+  readonly hooks: CoreHooks;
   readonly events: Emitter;
   readonly timers: TimerQueue;
   readonly startupPause: StartupPause;
@@ -98,11 +108,6 @@ export class ClientCore implements RequestHost {
   readonly #options: CoreOptions;
   readonly #transport: UnrefTransport;
   readonly #clock: Clock;
-  /** Called when locks may have been released, so that a pending `close()` can continue. */
-  onProgress: () => void = () => {};
-  /** Whether the client has schedules, which keep the process alive unless `unref()` was called. */
-  hasSchedules: () => boolean = () => false;
-  onSignalRead: RequestHost['onSignalRead'] = () => {};
   /**
    * Queued messages that are not session operations, such as `open` and `attach`. They are sent before the operations.
    */
@@ -116,11 +121,10 @@ export class ClientCore implements RequestHost {
   readonly #closeDelays = new Set<Promise<unknown>>();
   #isStopped = false;
   #cancelConnectWarning: (() => void) | undefined;
-  /** Whether callbacks are running under locks. They keep the process alive even after `client.unref()`. */
-  #hasRunningBodies: () => boolean = () => false;
   readonly #forgetPage: () => void = onPageHide((mayReturn) => this.#leavePage(mayReturn));
 
-  constructor(options: CoreOptions, parts: CoreParts) {
+  constructor(options: CoreOptions, parts: CoreParts, hooks: CoreHooks) {
+    this.hooks = hooks;
     this.#options = options;
     this.prefix = options.prefix;
     this.requestTimeoutMs = options.requestTimeoutMs;
@@ -234,8 +238,7 @@ export class ClientCore implements RequestHost {
    * Stops the connections from keeping the process alive. The client's timer still keeps it alive while any work is
    * pending.
    */
-  unref(hasRunningBodies: () => boolean): void {
-    this.#hasRunningBodies = hasRunningBodies;
+  unref(): void {
     this.#transport.unref();
     this.arm(this.timers.now());
   }
@@ -437,8 +440,8 @@ export class ClientCore implements RequestHost {
   }
 
   get isAwaited(): boolean {
-    if (!this.isUnreferenced && this.hasSchedules()) return true;
-    return this.session.isAwaited || this.calls.isAwaited || this.#hasRunningBodies();
+    if (this.isUnreferenced ? this.hooks.hasRunningBodies() : this.hooks.hasSchedules()) return true;
+    return this.session.isAwaited || this.calls.isAwaited;
   }
 
   get hasRequests(): boolean {
@@ -454,7 +457,7 @@ export class ClientCore implements RequestHost {
     this.connector.onTime(now);
     this.clusterIdCheck?.onTime(now);
     this.calls.resume();
-    this.onProgress();
+    this.hooks.onProgress();
     this.arm(now);
   }
 
@@ -567,7 +570,7 @@ export class ClientCore implements RequestHost {
     this.calls.resume();
     if (this.sessions.hasWork || this.calls.requests.hasWork) this.flushSoon();
     if (this.isClosing) this.sessions.checkAllReleased();
-    this.onProgress();
+    this.hooks.onProgress();
   }
 
   // Callbacks of `IncomingMessages`.

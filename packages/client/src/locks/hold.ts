@@ -60,12 +60,8 @@ export class Hold implements Deadline {
   isSignalGiven = false;
   /** Whether the SDK is running a callback under this lock, as in `withLock`. */
   hasBody = false;
-  /**
-   * Called when the lock is lost. Listening to the lock's signal would not do, because `close()` also aborts that
-   * signal while the lock is still held.
-   */
-  onLost: (() => void) | undefined;
 
+  #lossListener: (() => void) | undefined;
   #state: State = 'granted';
   /** The mode that this acquire requested. A shared re-entrant acquire may be part of an exclusive lock. */
   #isShared: boolean;
@@ -353,6 +349,11 @@ export class Hold implements Deadline {
     for (const hold of handles) hold.discard();
   }
 
+  /** Sets the one listener for a loss. The signal would not do, because `close()` aborts it while the lock is held. */
+  whenLost(listener: () => void): void {
+    this.#lossListener = listener;
+  }
+
   /** Marks the lock as lost, permanently. The signal aborts before this returns. */
   lose(reason: LossReason): void {
     if (this.#state !== 'held') return;
@@ -364,7 +365,7 @@ export class Hold implements Deadline {
       this.#publishEnd(reason);
       this.#causeOfLoss = this.#causeOf(reason);
       this.#abort(reason);
-      this.onLost?.();
+      this.#lossListener?.();
     }
     for (const sharer of this.#sharers ?? []) sharer.lose(reason);
     this.root.#sharers?.delete(this);

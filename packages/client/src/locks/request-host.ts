@@ -21,8 +21,8 @@ export interface RequestHost {
   readonly isOnRealTime: boolean;
   /** The client's `prefix` option, which is prepended to each lock name. */
   readonly prefix: string;
-  /** Called whenever the program reads the `signal` of a lock. */
-  onSignalRead(hold: Hold): void;
+  /** `onSignalRead` is called whenever the program reads the `signal` of a lock. */
+  readonly hooks: { onSignalRead(hold: Hold): void };
   /** Calls `onReleaseError`. If that throws, calls `onListenerError`. */
   reportReleaseError(error: unknown): void;
   /** Schedules all queued requests to be sent at the end of this event loop iteration. */

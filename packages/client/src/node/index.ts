@@ -1,5 +1,6 @@
 /** `@lockd/client/node`: what the SDK shares with the server and the CLI, and only Node.js can run. */
 
+export type { EmbedHooks } from '../api/lock-client.ts';
 export { OUTER_CALL, type OuterCall } from '../api/options/option-names.ts';
 export { EMBEDDING, type Embedding, MAY_MOVE } from '../connection/transport.ts';
 export { addressesOf } from './dns.ts';

@@ -81,7 +81,7 @@ export class SessionManager {
     this.#host = host;
     this.#options = options;
     this.#random = random;
-    this.#current = new Session(random.secret(), options.ttlMs);
+    this.#current = this.#newSession();
   }
 
   /** The session in which new requests are made. */
@@ -361,8 +361,7 @@ export class SessionManager {
     session.endedBy = endedBy;
     this.#lose('session-ended', now, true);
     this.#keep(session, isAttached);
-    session.onVacated = () => void this.#closeLost(session);
-    if (session.lingering.size === 0) session.onVacated();
+    if (session.lingering.size === 0) void this.#closeLost(session);
   }
 
   /**
@@ -415,7 +414,7 @@ export class SessionManager {
   /** Replaces a session that has not been opened yet with a new one that has a different secret. */
   #startOver(): void {
     const unsent = this.#current.end('session-ended', expiredError());
-    this.#current = new Session(this.#random.secret(), this.#options.ttlMs);
+    this.#current = this.#newSession();
     this.#carryOver(unsent);
   }
 
@@ -479,7 +478,7 @@ export class SessionManager {
       this.#keep(lost, wasAttached);
       void this.#closeLost(lost);
     }
-    this.#current = new Session(this.#random.secret(), this.#options.ttlMs);
+    this.#current = this.#newSession();
     this.#carryOver(unsent);
     if (lost.isAnnounced) this.#host.events.emit('lost', { session: lost.id, reason });
     if (this.#isLinked) this.#sendOpen(this.#current, now);
@@ -525,6 +524,10 @@ export class SessionManager {
     if (session.closing !== undefined || !this.#closing.includes(session)) return;
     await this.close(session);
     this.#forget(session);
+  }
+
+  #newSession(): Session {
+    return new Session(this.#random.secret(), this.#options.ttlMs, (vacated) => void this.#closeLost(vacated));
   }
 
   #forget(session: Session): void {

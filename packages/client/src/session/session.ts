@@ -77,7 +77,7 @@ export class Session {
   /** The operator who is ending the session, and why. */
   endedBy: ForcedBy | undefined;
   /** Called when the application releases the last lost lock of a session that an operator is ending. */
-  onVacated: (() => void) | undefined;
+  readonly #onVacated: ((session: Session) => void) | undefined;
   renewer: LeaseRenewer | undefined;
   /** The acquires that are waiting or hold a lock, by handle (the sequence number of the acquire). */
   readonly requests: ChurnMap<number, Acquire> = new ChurnMap<number, Acquire>();
@@ -103,7 +103,8 @@ export class Session {
   /** Releases, cancels and re-entrant acquires. They are sent before the operations in `#queue`. */
   readonly #urgent = new OperationQueue();
 
-  constructor(nonce: string, ttlMs: number) {
+  constructor(nonce: string, ttlMs: number, onVacated?: (session: Session) => void) {
+    this.#onVacated = onVacated;
     this.nonce = nonce;
     this.ttlMs = ttlMs;
   }
@@ -369,7 +370,7 @@ export class Session {
 
   /** Records that the application has released a lost lock of a session that an operator is ending. */
   vacate(hold: object): void {
-    if (this.lingering?.delete(hold) === true && this.lingering.size === 0) this.onVacated?.();
+    if (this.lingering?.delete(hold) === true && this.lingering.size === 0) this.#onVacated?.(this);
   }
 
   /** Records an expired lock with a `lockDelay`, which the server has not ended yet. */

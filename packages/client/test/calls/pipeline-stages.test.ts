@@ -37,6 +37,7 @@ function setUp(settings: Partial<Omit<PipelineHost, 'session'>> = {}) {
       submitUrgent: (operation: CallOperation) => operations.push(operation),
       withdraw: vi.fn<() => void>(),
     },
+    hooks: { checkCaller: () => false },
     nextId: () => ++lastId,
     flushSoon: () => clock.endOfTurn(flush),
     delayClose: (work: Promise<unknown>) => closeDelays.push(outcome(work)),

@@ -1,15 +1,15 @@
 import { AsyncResource } from 'node:async_hooks';
 import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CloseOptions, connect, type Duration, type LockClient } from '@lockd/client';
-import { MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
+import { type CloseOptions, type ConnectOptions, connect, type Duration, type LockClient } from '@lockd/client';
+import { type EmbedHooks, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger, warn } from '../support/log.ts';
 import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './app-thread/cluster-api.ts';
 import { unwritableRemedy } from './app-thread/directory.ts';
-import { warnOfDuplicateSchedules } from './app-thread/duplicate-schedules.ts';
+import { warnOfDuplicateSchedule } from './app-thread/duplicate-schedules.ts';
 import { refuseOrchestrator } from './app-thread/one-machine/local-checks.ts';
 import { directoryOfPort } from './app-thread/one-machine/port-record.ts';
 import { ThisMachine } from './app-thread/one-machine/this-machine.ts';
@@ -61,13 +61,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (settings.peers.type === 'kubernetes')
       (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
     reference = await referenceInstance(settings, () => startInstance(settings));
-    const { target } = reference.instance;
-    const bound = session.onDisconnect === 'release' ? new OpenConnections(target.transport) : undefined;
-    const { transport } = bound ?? target;
-    const own = { ...target, transport, [OUTER_CALL]: EMBED_CALL };
-    const client = await connect({ ...session, background: session.background ?? true, ...own });
-    warnOfDuplicateSchedules(client, session.prefix ?? '', reference.instance);
-    return withCluster(client, reference, settings.log, bound);
+    return await connectTo(reference, session, settings.log);
   } catch (error) {
     await reference?.release();
     if (isDeniedByPermissionModel(error)) throw permissionModelError(error);
@@ -119,39 +113,33 @@ async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<
 }
 
 /**
- * Adds `cluster` to the client, and makes its `close` release the embedded instance.
+ * Connects a client that has `cluster`, and whose `close` releases the embedded instance.
  *
  * `bound` is set with `onDisconnect: 'release'`, where locks end with the connection. Handing the vote over and
  * stopping the node both close that connection, so they wait until the client has closed it. The client keeps it open
  * for lock callbacks that are still running after `close`.
  */
-function withCluster(
-  client: LockClient,
+async function connectTo(
   reference: InstanceReference,
+  session: ConnectOptions,
   log: Logger | undefined,
-  bound: OpenConnections | undefined,
-): EmbeddedClient {
-  const closeClient = client.close.bind(client);
-  // If `close` is called inside a `withLock` callback, it resolves before that callback ends. This function calls
-  // `close` outside the callback's async context, where it does wait, so that the node runs until the lock is released.
-  const closeOutsideBodies = AsyncResource.bind((options: CloseOptions | undefined) => closeClient(options));
-  if (bound !== undefined) {
-    const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;
-    const isAtOwnInstance = (): boolean =>
-      bound.endpoints.some((endpoint) => reference.instance.isOwnEndpoint?.(endpoint) === true);
-    reference.delayLeaveWhile(() => isAtOwnInstance() && !mayMove());
-  }
+): Promise<EmbeddedClient> {
+  const { instance } = reference;
+  const bound = session.onDisconnect === 'release' ? new OpenConnections(instance.target.transport) : undefined;
+  // If `close` is called inside a `withLock` callback, it resolves before that callback ends. Outside the callback's
+  // async context it does wait, so that the node runs until the lock is released.
+  const outsideBodies = AsyncResource.bind((call: () => Promise<void>) => call());
   let isClosing = false;
-  async function close(given?: EmbeddedCloseOptions): Promise<void> {
+  const close: EmbedHooks['close'] = async (given, closeClient) => {
     const [options, handoverMs] = splitCloseOptions(given);
+    // This throws for invalid options. In that case the instance must not leave its cluster.
     const closing = closeClient(options);
-    // `close` rejects in this turn for invalid options. In that case the instance must not leave its cluster.
     await Promise.race([closing, endOfTurn()]);
     if (bound === undefined) reference.beginRelease(handoverMs);
     await closing;
     isClosing = true;
     let isClosed = false;
-    const released = closeOutsideBodies(options).then(async () => {
+    const released = outsideBodies(() => closeClient(options)).then(async () => {
       if (bound !== undefined) {
         await bound.closed();
         reference.beginRelease(handoverMs);
@@ -161,9 +149,21 @@ function withCluster(
     });
     await endOfTurn();
     if (isClosed) await released;
+  };
+  const hooks: EmbedHooks = {
+    close,
+    onSchedule: (job) => warnOfDuplicateSchedule(job, session.prefix ?? '', instance),
+  };
+  const { transport } = bound ?? instance.target;
+  const own = { ...instance.target, transport, [OUTER_CALL]: { ...EMBED_CALL, hooks } };
+  const client = await connect({ ...session, background: session.background ?? true, ...own });
+  if (bound !== undefined) {
+    const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;
+    const isAtOwnInstance = (): boolean => bound.endpoints.some((each) => instance.isOwnEndpoint?.(each) === true);
+    reference.delayLeaveWhile(() => isAtOwnInstance() && !mayMove());
   }
   const cluster = clusterOf(client, reference, { clock: realClock, log, isClosing: () => isClosing });
-  return Object.assign(client, { cluster, close });
+  return Object.assign(client, { cluster });
 }
 
 function endOfTurn(): Promise<void> {

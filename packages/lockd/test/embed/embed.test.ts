@@ -65,6 +65,19 @@ test('clients of one directory share an instance, which leaves and stops with th
   await expect(third.cluster.settled()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
 });
 
+test('`schedule` and `close` work without their client as `this`', async () => {
+  // oxlint-disable-next-line typescript/unbound-method
+  const { schedule, close } = await open();
+  const job = schedule('report', '@yearly', () => {});
+  await close();
+  expect([job.next, calls]).toEqual([undefined, ['start', 'leave 10000', 'stop']]);
+});
+
+test('the end of an `await using` block stops the instance', async () => {
+  await (await open())[Symbol.asyncDispose]();
+  expect(calls).toEqual(['start', 'leave 10000', 'stop']);
+});
+
 test('closing a client again does not make the instance of another client leave', async () => {
   const [first] = [await open(), await open()];
   await first.close();

@@ -1,4 +1,4 @@
-import { ClientCore } from '../../core/client-core.ts';
+import { ClientCore, type CoreOptions, type CoreParts } from '../../core/client-core.ts';
 import { offAbort, onAbort } from '../../errors/abort-relay.ts';
 import { settledAs } from '../../errors/deferred.ts';
 import { invalid, showCallers } from '../../errors/errors.ts';
@@ -6,12 +6,17 @@ import { warnOfListenerError, warnOfLoss } from '../../errors/warnings.ts';
 import { canonicalName, DEFAULT_SESSION_TTL_MS, type Duration, LIMITS, shortened } from '../../protocol/index.ts';
 import { realClock } from '../../time/clock.ts';
 import { realRandom } from '../../time/random.ts';
+import { Acquiring } from '../acquiring.ts';
+import { CriticalSections } from '../critical-sections.ts';
 import { HoldingContext } from '../holding.ts';
-import { LockClient } from '../lock-client.ts';
+import { type EmbedHooks, LockClient } from '../lock-client.ts';
+import { Names } from '../names.ts';
 import { checkDuration, checkMetadata, checkName, checkSignal } from '../options/checks.ts';
 import type { ConnectOptions } from '../options/connect-options.ts';
 import { checkOptions } from '../options/known-options.ts';
 import { OUTER_CALL, type OuterCall } from '../options/option-names.ts';
+import { Schedules } from '../schedule/schedules.ts';
+import { Shutdown } from '../shutdown.ts';
 import { ownIdentity } from './identity.ts';
 import { type TargetOptions, targetOf } from './target.ts';
 
@@ -55,7 +60,8 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
 export function connect(options: ConnectOptions): Promise<LockClient>;
 export async function connect(given?: TargetOptions | string | readonly string[] | null): Promise<LockClient> {
   const options: TargetOptions = typeof given === 'string' || isList(given) ? { endpoints: given } : (given ?? {});
-  checkOptions('connect', options, options.strict === true, Reflect.get(options, OUTER_CALL) as OuterCall | undefined);
+  const outer = Reflect.get(options, OUTER_CALL) as (OuterCall & { readonly hooks?: EmbedHooks }) | undefined;
+  checkOptions('connect', options, options.strict === true, outer);
   const { clusterId, transport, credentials, ...endpoints } = targetOf(options);
   const bound = (value: Duration | undefined, what: string, fallbackMs: number): number =>
     value === undefined ? fallbackMs : checkDuration(value, what, 1);
@@ -72,7 +78,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   // leak if this check threw later.
   const signal = checkSignal(options.signal);
   signal?.throwIfAborted();
-  const core = new ClientCore(
+  const { core, client } = createClient(
     {
       ...endpoints,
       clusterId,
@@ -112,8 +118,8 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       transport,
       keepContext: holding.keepContext,
     },
+    { holding, deadlockAfterMs, awaitsRelease: options.awaitRelease !== false, embed: outer?.hooks },
   );
-  const client = new LockClient(core, holding, { deadlockAfterMs, awaitsRelease: options.awaitRelease !== false });
   if (options.background === true) {
     holding.outsideOf(() => core.connectInBackground());
     return client;
@@ -130,6 +136,32 @@ export async function connect(given?: TargetOptions | string | readonly string[]
     offAbort(signal, target);
   }
   return client;
+}
+
+/** Builds the parts of a client, and joins them. No constructor calls a hook, so a hook may use a later part. */
+function createClient(
+  options: CoreOptions,
+  coreParts: CoreParts,
+  api: { holding: HoldingContext; deadlockAfterMs: number; awaitsRelease: boolean; embed: EmbedHooks | undefined },
+): { core: ClientCore; client: LockClient } {
+  const { holding } = api;
+  const core: ClientCore = new ClientCore(options, coreParts, {
+    onProgress: () => shutdown.check(),
+    onSignalRead: (hold) => sections.jobs.use(hold),
+    hasSchedules: () => schedules.size > 0,
+    hasRunningBodies: () => sections.size > 0,
+    checkCaller() {
+      shutdown.refuseFromOutside();
+      return sections.isInside;
+    },
+  });
+  const sections = new CriticalSections(holding, core, api.awaitsRelease, () => shutdown.check());
+  const shutdown: Shutdown = new Shutdown(core, sections);
+  const base = { core, names: new Names(core.prefix), holding, sections, shutdown };
+  const parts = { ...base, acquiring: new Acquiring(base, api.deadlockAfterMs) };
+  const schedules = new Schedules({ ...parts, inspect: (name, bounds) => client.inspect(name, bounds) });
+  const client: LockClient = new LockClient(parts, schedules, api.embed);
+  return { core, client };
 }
 
 function isList(given: unknown): given is readonly string[] {

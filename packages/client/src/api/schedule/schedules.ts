@@ -14,7 +14,10 @@ export class Schedules {
 
   constructor(parts: ScheduleParts) {
     this.#parts = parts;
-    parts.core.hasSchedules = () => this.#active.size > 0;
+  }
+
+  get size(): number {
+    return this.#active.size;
   }
 
   /** Validates the arguments of `schedule`, and starts it. */

@@ -1,4 +1,4 @@
-import type { LockClient, ScheduledJob } from '@lockd/client';
+import type { ScheduledJob } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import type { Instance } from './shared-instance.ts';
 
@@ -11,34 +11,29 @@ interface KnownSchedules {
 /** A registered symbol, because hot reloading may evaluate this module again. */
 const SCHEDULES: unique symbol = Symbol.for('lockd.schedules');
 
-/** Makes `client.schedule` warn if another client of the instance runs the same name, as after a hot reload. */
-export function warnOfDuplicateSchedules(
-  client: LockClient,
+/** Records a new schedule. Warns if another client of the instance runs the same name, as after a hot reload. */
+export function warnOfDuplicateSchedule(
+  job: ScheduledJob,
   prefix: string,
   instance: Instance & { [SCHEDULES]?: KnownSchedules },
 ): void {
   instance[SCHEDULES] ??= { byName: new Map(), pruneSize: 1 };
   const known = instance[SCHEDULES];
   const { byName } = known;
-  const schedule = client.schedule.bind(client);
-  client.schedule = (...args: unknown[]): ScheduledJob => {
-    const job = Reflect.apply(schedule, client, args) as ScheduledJob;
-    const name = prefix + job.name;
-    const earlier = byName.get(name);
-    // An earlier schedule of the same client has just been replaced, so it has no next tick.
-    const isDuplicate = earlier?.job.next !== undefined;
-    if (isDuplicate && !earlier.hasWarned)
-      process.emitWarning(
-        printable(
-          `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
-        ),
-        { type: 'LockdWarning', code: 'LOCKD_SCHEDULE_DUPLICATE' },
-      );
-    byName.set(name, { job, hasWarned: isDuplicate || earlier?.hasWarned === true });
-    if (byName.size > known.pruneSize) {
-      for (const [each, entry] of byName) if (entry.job.next === undefined) byName.delete(each);
-      known.pruneSize = 2 * byName.size;
-    }
-    return job;
-  };
+  const name = prefix + job.name;
+  const earlier = byName.get(name);
+  // An earlier schedule of the same client has just been replaced, so it has no next tick.
+  const isDuplicate = earlier?.job.next !== undefined;
+  if (isDuplicate && !earlier.hasWarned)
+    process.emitWarning(
+      printable(
+        `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
+      ),
+      { type: 'LockdWarning', code: 'LOCKD_SCHEDULE_DUPLICATE' },
+    );
+  byName.set(name, { job, hasWarned: isDuplicate || earlier?.hasWarned === true });
+  if (byName.size > known.pruneSize) {
+    for (const [each, entry] of byName) if (entry.job.next === undefined) byName.delete(each);
+    known.pruneSize = 2 * byName.size;
+  }
 }
