@@ -6,7 +6,7 @@ import { newPathProblem } from './new-path.ts';
 export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
 
-  constructor(message = '', options?: ErrorOptions) {
+  constructor(message = '', options?: { cause?: unknown }) {
     super(printable(message), options);
   }
 }
