@@ -57,6 +57,9 @@ export interface ConnectionHandler {
  */
 export const MAY_MOVE: symbol = Symbol.for('lockd.mayMove');
 
+/** Set to true in the options of `webSocketTransport` for lockd's own connections: see `node/direct.ts`. */
+export const DIRECT: symbol = Symbol.for('lockd.direct');
+
 /** The property under which a transport of `embed()` has its {@link Embedding}. */
 export const EMBEDDING: symbol = Symbol.for('lockd.embedding');
 

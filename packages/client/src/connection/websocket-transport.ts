@@ -2,7 +2,7 @@ import { readSecrets, secretTls, withSecureContext } from '#node-only';
 import { openSocket } from '#socket';
 import { invalid } from '../errors/errors.ts';
 import { headersProblem, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
-import type { Connection, ConnectionHandler, Transport } from './transport.ts';
+import { type Connection, type ConnectionHandler, DIRECT, type Transport } from './transport.ts';
 
 /** TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. */
 export interface TlsOptions {
@@ -62,7 +62,9 @@ export interface WebSocketTransportOptions {
 }
 
 /** The options that apply to each socket. */
-export type SocketOptions = Pick<WebSocketTransportOptions, 'tls' | 'headers' | 'agent'>;
+export type SocketOptions = Pick<WebSocketTransportOptions, 'tls' | 'headers' | 'agent'> & {
+  readonly isDirect?: boolean;
+};
 
 /** Creates the default transport. It uses `ws` in Node.js, and the platform's WebSocket in browsers and workers. */
 export function webSocketTransport(options: WebSocketTransportOptions = {}): Transport {
@@ -72,7 +74,7 @@ export function webSocketTransport(options: WebSocketTransportOptions = {}): Tra
   if (problem !== undefined) throw invalid(`\`headers\`: ${problem}`);
   if (agent !== undefined && typeof (agent as { readonly addRequest?: unknown } | null)?.addRequest !== 'function')
     throw invalid('`agent` must be an http.Agent, such as that of the package https-proxy-agent');
-  const socketOptions: SocketOptions = { tls: tlsOf(options), headers, agent };
+  const socketOptions: SocketOptions = { tls: tlsOf(options), headers, agent, isDirect: DIRECT in options };
   return {
     takesUrls: true,
     open(endpoint: string, handler: ConnectionHandler): Connection {

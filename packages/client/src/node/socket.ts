@@ -6,6 +6,7 @@ import type { Connection, ConnectionHandler } from '../connection/transport.ts';
 import type { SocketOptions, TlsOptions } from '../connection/websocket-transport.ts';
 import { addressFailure, LIMITS, oneAtATime, tidyPem, tlsProblem, upgradeProblem } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
+import { directWebSocket } from './direct.ts';
 
 interface Options extends ClientOptions {
   readonly closeTimeout?: number;
@@ -52,7 +53,7 @@ export function openSocket(
   endpoint: string,
   subprotocols: readonly string[],
   handler: ConnectionHandler,
-  { tls, headers, agent }: SocketOptions,
+  { tls, headers, agent, isDirect = false }: SocketOptions,
 ): Connection {
   const isSteady = steadyNext.delete(endpoint);
   /** The sockets that are connecting in parallel. When the first one opens, the others are closed. */
@@ -98,7 +99,8 @@ export function openSocket(
       ...(headers && { headers }),
       ...(agent && { agent: agent as Agent }),
     };
-    const socket = new WebSocket(endpoint, [...subprotocols], options);
+    const create = (): WebSocket => new WebSocket(endpoint, [...subprotocols], options);
+    const socket = isDirect ? directWebSocket(endpoint, create) : create();
     sockets.add(socket);
     let failure: string | undefined;
     socket.on('unexpected-response', (_request, response) => {

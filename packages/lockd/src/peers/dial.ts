@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import type { SecretTls } from '@lockd/client/node';
+import { directSocket, directWebSocket, type SecretTls } from '@lockd/client/node';
 import { oneAtATime, tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { hostPortProblem, splitHostPort } from '../config/addresses.ts';
@@ -20,7 +20,8 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
   // connect to port 80 of `db`.
   const problem = hostPortProblem(address);
   if (problem !== undefined) throw new SyntaxError(problem);
-  const socket = new WebSocket(`${pem === undefined ? 'ws' : 'wss'}://${address}/`, {
+  const url = `${pem === undefined ? 'ws' : 'wss'}://${address}/`;
+  const options = {
     ...pem,
     perMessageDeflate: false,
     maxPayload: PEER_LIMITS.maxFrameBytes,
@@ -29,8 +30,9 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
     lookup: queuedLookup,
     // Use a zero WebSocket mask. Masking protects proxies from scripts in web pages, and between nodes would only cost
     // a pass over every byte.
-    generateMask: (mask) => mask.fill(0),
-  });
+    generateMask: (mask: Buffer) => mask.fill(0),
+  };
+  const socket = directWebSocket(url, () => new WebSocket(url, options));
   socket.on('error', (error) => {
     const secretProblem = pem !== undefined && 'servername' in pem ? tlsProblem(error.message, '', pem) : undefined;
     if (secretProblem !== undefined) error.message = secretProblem;
@@ -47,7 +49,9 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
 export function speaksTls(address: string): Promise<boolean> {
   const { connect } = process.getBuiltinModule('node:tls');
   return new Promise((resolve) => {
-    const socket = connect({ ...splitHostPort(address), lookup: queuedLookup, rejectUnauthorized: false });
+    const socket = directSocket(() =>
+      connect({ ...splitHostPort(address), lookup: queuedLookup, rejectUnauthorized: false }),
+    );
     const end = (isTls: boolean): void => {
       resolve(isTls);
       socket.destroy();

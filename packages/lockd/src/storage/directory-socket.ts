@@ -8,6 +8,7 @@ import { chmodSync, closeSync, lstatSync, openSync, readdirSync, renameSync, unl
 import { Agent } from 'node:http';
 import { connect, createServer, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { join } from 'node:path';
+import { directSocket } from '@lockd/client/node';
 
 const NAME = 'socket';
 const TEMPORARY_NAME = /^socket\.[\da-f]{12}$/;
@@ -15,6 +16,14 @@ const TEMPORARY_NAME = /^socket\.[\da-f]{12}$/;
 const MAX_PATH_BYTES = 107;
 /** Root may host for the directory's owner. The directory's mode and the auth token keep other users out. */
 const WRITABLE_BY_ALL = 0o666;
+const DENIED =
+  "the socket's mode or a security policy denies access. With SELinux, give all containers that share the directory the same label";
+const DIAL_CAUSES: Readonly<Record<string, string>> = {
+  EACCES: DENIED,
+  EPERM: DENIED,
+  ENOENT: 'its lockd is older than 0.6, the socket was deleted, or the file system does not share sockets',
+  ECONNREFUSED: 'its lockd is older than 0.6, or the file system does not share sockets',
+};
 
 export interface DirectorySocket {
   /** Distinguishes this socket from a successor's. */
@@ -76,13 +85,25 @@ function idOf(path: string): string {
 
 /** Resolves to whether a process listens on the directory's socket, even a frozen one. */
 export async function isListeningInDirectory(dataDir: string): Promise<boolean> {
-  if (process.platform !== 'linux') return false;
+  return process.platform === 'linux' && (await dialErrorCode(dataDir)) === undefined;
+}
+
+/** Resolves to why the directory's socket cannot be reached, with the error code. Undefined if it can, or is not used. */
+export async function socketProblem(dataDir: string): Promise<string | undefined> {
+  const code = process.platform === 'linux' ? await dialErrorCode(dataDir) : undefined;
+  if (code === undefined) return undefined;
+  const cause = DIAL_CAUSES[code];
+  return `the socket in that directory does not reach it (${code})${cause === undefined ? '' : `: ${cause}`}`;
+}
+
+async function dialErrorCode(dataDir: string): Promise<string | undefined> {
   try {
     (await dial(dataDir)).destroy();
-    return true;
+    return undefined;
   } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
     // The accept queue of a frozen process fills up.
-    return (error as NodeJS.ErrnoException).code === 'EAGAIN';
+    return code === 'EAGAIN' ? undefined : (code ?? message);
   }
 }
 
@@ -90,11 +111,14 @@ export async function isListeningInDirectory(dataDir: string): Promise<boolean> 
 export function directoryAgent(dataDir: string): Agent | undefined {
   if (process.platform !== 'linux') return undefined;
   return Object.assign(new Agent(), {
-    createConnection({ host, port }: TcpNetConnectOpts, done: (error: null, stream: Socket) => void): void {
-      dial(dataDir).then(
-        (stream) => done(null, stream),
-        () => done(null, connect({ host, port })),
-      );
+    createConnection({ host, port }: TcpNetConnectOpts, done: (error: Error | null, stream?: Socket) => void): void {
+      dial(dataDir)
+        .catch(({ code }: NodeJS.ErrnoException) => {
+          // From another container, the port would refuse the connection and hide this cause.
+          if (code === 'EAGAIN') throw new Error('its accept queue is full (EAGAIN), so it is frozen or overloaded');
+          return directSocket(() => connect({ host, port }));
+        })
+        .then((stream) => done(null, stream), done);
     },
   });
 }
@@ -102,7 +126,7 @@ export function directoryAgent(dataDir: string): Agent | undefined {
 /** Needs no timeout, because Linux accepts or refuses such a connection at once. */
 function dial(dataDir: string): Promise<Socket> {
   return withShortPath(dataDir, NAME, async (path) => {
-    const stream = connect({ path });
+    const stream = directSocket(() => connect({ path }));
     await once(stream, 'connect');
     return stream;
   });

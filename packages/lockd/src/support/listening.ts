@@ -1,4 +1,5 @@
 import { connect } from 'node:net';
+import { directSocket } from '@lockd/client/node';
 import type { HostPort } from '../config/addresses.ts';
 
 const TIMEOUT_MS = 2000;
@@ -6,7 +7,7 @@ const TIMEOUT_MS = 2000;
 /** Resolves to whether a process listens at an address of this machine. */
 export function isListening(address: HostPort): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(address);
+    const socket = directSocket(() => connect(address));
     const end = (result: boolean): void => {
       socket.destroy();
       resolve(result);

@@ -1,4 +1,5 @@
 import type { Agent } from 'node:http';
+import { directWebSocket } from '@lockd/client/node';
 import {
   type AdminAnswer,
   addressFailure,
@@ -25,6 +26,8 @@ export interface Access {
   readonly headers?: HttpHeaders | undefined;
   /** Opens the connection, if that may take another route than TCP. */
   readonly agent?: Agent | undefined;
+  /** Whether to bypass the process's HTTP mocks and proxy agents. Default false. */
+  readonly isDirect?: boolean;
   /** PEM contents, from files or from a secret. Without `ca`, the default CAs of Node.js are trusted. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
@@ -114,9 +117,11 @@ export function reasonOf(error: unknown): string {
   return `${code === undefined ? '' : `${code}: `}${(error as Error).message}`;
 }
 
-function dialNode(url: string, { tls, agent, headers = {} }: Access): WebSocket {
+function dialNode(url: string, { tls, agent, headers = {}, isDirect = false }: Access): WebSocket {
   try {
-    const socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, agent, ...tls });
+    const create = (): WebSocket =>
+      new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, agent, ...tls });
+    const socket = isDirect ? directWebSocket(url, create) : create();
     return socket.on('unexpected-response', (_request, { statusCode = 0, headers: { location } }) =>
       socket.emit('error', new Error(upgradeProblem(statusCode, location))),
     );

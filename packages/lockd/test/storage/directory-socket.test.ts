@@ -1,13 +1,18 @@
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
-import { connect, createServer } from 'node:net';
+import { connect, createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { until } from '@lockd/testkit';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Listener, type ListenerOptions } from '../../src/gateway/listener.ts';
-import { directoryAgent, isListeningInDirectory, listenInDirectory } from '../../src/storage/directory-socket.ts';
+import {
+  directoryAgent,
+  isListeningInDirectory,
+  listenInDirectory,
+  socketProblem,
+} from '../../src/storage/directory-socket.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 
 async function host(dataDir: string, options: Partial<ListenerOptions> = {}) {
@@ -38,6 +43,21 @@ describe.runIf(process.platform === 'linux')('the socket in a data directory', (
     expect(statSync(join(dataDir, 'socket')).mode & 0o666).toBe(0o666);
     socket?.close();
     expect([await route(), readdirSync(dataDir)]).toEqual(['127.0.0.1', []]);
+  });
+
+  test('is reported with the error code if it cannot be reached', async () => {
+    const dataDir = temporaryDirectory();
+    expect(await socketProblem(dataDir)).toMatch(/\(ENOENT\): .*deleted/);
+    writeFileSync(join(dataDir, 'socket'), '');
+    expect(await socketProblem(dataDir)).toContain('(ECONNREFUSED)');
+    await host(dataDir);
+    expect(await socketProblem(dataDir)).toBeUndefined();
+    for (const [code, expected] of Object.entries({ EACCES: /\(EACCES\): .*SELinux/, EMFILE: /\(EMFILE\)$/ })) {
+      vi.spyOn(Socket.prototype, 'connect').mockImplementationOnce(function (this: Socket) {
+        return this.destroy(Object.assign(new Error('refused'), { code }));
+      });
+      expect(await socketProblem(dataDir)).toMatch(expected);
+    }
   });
 
   test('is not removed by an earlier host', async () => {

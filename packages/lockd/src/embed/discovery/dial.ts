@@ -1,4 +1,4 @@
-import type { SecretTls } from '@lockd/client/node';
+import { directWebSocket, type SecretTls } from '@lockd/client/node';
 import { tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { queuedLookup } from '../../peers/dial.ts';
@@ -10,7 +10,7 @@ const MAX_FRAME_BYTES = 1024 * 1024;
 /** Starts a control connection to the instance at a client URL. */
 export function dialControl(client: string, tls: SecretTls): WebSocket {
   const options = { ...tls, perMessageDeflate: false, maxPayload: MAX_FRAME_BYTES, lookup: queuedLookup };
-  return new WebSocket(client, SUBPROTOCOL_CONTROL, options).on('error', (error) => {
+  return directWebSocket(client, () => new WebSocket(client, SUBPROTOCOL_CONTROL, options)).on('error', (error) => {
     const problem = /subprotocol/.test(error.message)
       ? 'it is a standalone node, not an embedded instance'
       : tlsProblem(error.message, client, tls);

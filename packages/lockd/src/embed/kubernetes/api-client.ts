@@ -1,12 +1,12 @@
 import { randomInt, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
-import { isIPv6 } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { pipeline, type Readable } from 'node:stream';
-import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls';
+import { checkServerIdentity, connect, type PeerCertificate, type TLSSocket } from 'node:tls';
 import { createGunzip } from 'node:zlib';
+import { directRequest } from '@lockd/client/node';
 import { printable } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { formatHostPort } from '../../config/addresses.ts';
@@ -140,8 +140,9 @@ export class ApiClient implements PodApi {
     ]);
     const search = new URLSearchParams();
     for (const [name, value] of Object.entries(parameters)) if (value !== undefined) search.set(name, value);
-    const sent = request({
+    const sent = directRequest({
       ...server,
+      defaultPort: 443,
       path: `/api/v1/namespaces/${encodeURIComponent(pod.namespace)}/pods?${search.toString()}`,
       headers: {
         authorization: `Bearer ${token.trim()}`,
@@ -149,13 +150,7 @@ export class ApiClient implements PodApi {
         'accept-encoding': 'gzip',
         'user-agent': 'lockd',
       },
-      // The application's global agent and TLS settings must not send the token elsewhere.
-      agent: false,
-      rejectUnauthorized: true,
-      ca,
-      // `ca.crt` may hold an intermediate CA without its root, which kubectl accepts too.
-      allowPartialTrustChain: true,
-      checkServerIdentity: (_, certificate) => checkIdentity(server.host, certificate),
+      createConnection: () => connectTo(server, ca),
       signal,
     });
     let cancel = (): void => {};
@@ -213,6 +208,20 @@ function selectorsOf({ selector, name }: PodQuery): Parameters {
   // Filter out completed pods, because a namespace may keep thousands of them.
   const fieldSelector = name === undefined ? 'status.phase!=Succeeded,status.phase!=Failed' : `metadata.name=${name}`;
   return { labelSelector: selector, fieldSelector };
+}
+
+function connectTo({ host, port }: ServiceAccount['server'], ca: Buffer): TLSSocket {
+  return connect({
+    host,
+    port,
+    servername: isIP(host) === 0 ? host : '',
+    // The application's TLS settings must not send the token elsewhere.
+    rejectUnauthorized: true,
+    ca,
+    // `ca.crt` may hold an intermediate CA without its root, which kubectl accepts too.
+    allowPartialTrustChain: true,
+    checkServerIdentity: (_, certificate) => checkIdentity(host, certificate),
+  });
 }
 
 /** Some releases of Node.js treat an IPv6 address as a DNS name, and so reject a certificate that lists it. */

@@ -50,7 +50,8 @@ export function openPort(end: PortSocketEnd, handler: ConnectionHandler): Connec
   let reason = 'the connection was closed';
   socket.on('message', (frame) => handler.onFrame(frame));
   socket.on('close', (given) => handler.onClose(given === '' ? reason : given));
-  queueMicrotask(() => handler.onOpen(SUBPROTOCOL_MSGPACK));
+  // Fake timers replace `queueMicrotask`.
+  void Promise.resolve().then(() => handler.onOpen(SUBPROTOCOL_MSGPACK));
   return {
     send(frame) {
       socket.send(frame);

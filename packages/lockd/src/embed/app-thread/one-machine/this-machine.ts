@@ -7,11 +7,11 @@ import {
   type Transport,
   webSocketTransport,
 } from '@lockd/client';
-import { EMBEDDING } from '@lockd/client/node';
+import { DIRECT, EMBEDDING } from '@lockd/client/node';
 import { instanceWarnings } from '../../../explain/conditions.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
-import { directoryAgent, isListeningInDirectory } from '../../../storage/directory-socket.ts';
+import { directoryAgent, isListeningInDirectory, socketProblem } from '../../../storage/directory-socket.ts';
 import { awaitSilence, heartbeatFile } from '../../../storage/heartbeat.ts';
 import { lastHostName } from '../../../storage/local-machine.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
@@ -63,13 +63,15 @@ export class ThisMachine implements Instance {
   #leaderlessSinceMs: number | undefined;
   /** Since when another process has been listening without completing a handshake. */
   #unansweredSinceMs: number | undefined;
+  /** Why the last handshake failed, unless the client gave up on it. */
+  #dialFailure: string | undefined;
 
   private constructor(settings: InstanceSettings, identity: LocalIdentity, clock: Clock) {
     this.#settings = settings;
     this.#identity = identity;
     this.#clock = clock;
     this.#url = `ws://${HOST}:${settings.port}`;
-    this.#sockets = webSocketTransport({ agent: directoryAgent(settings.dataDir) });
+    this.#sockets = webSocketTransport({ agent: directoryAgent(settings.dataDir), [DIRECT]: true });
     const mount = containerMountOf(settings.dataDir);
     this.#warnings = replicaWarnings(settings, mount);
     this.#needsHeartbeat = mount?.type === 'unsafe-file-system';
@@ -249,20 +251,38 @@ export class ThisMachine implements Instance {
 
   #dialHost(handler: ConnectionHandler): Connection {
     this.#unansweredSinceMs ??= this.#clock.nowMs();
-    return this.#sockets.open(this.#url, {
+    let isDialing = true;
+    const endDial = (failure?: string): void => {
+      if (isDialing) this.#dialFailure = failure;
+      isDialing = false;
+    };
+    const connection = this.#sockets.open(this.#url, {
       onOpen: (subprotocol) => {
+        endDial();
         this.#unansweredSinceMs = undefined;
         handler.onOpen(subprotocol);
       },
       onFrame: (frame) => handler.onFrame(frame),
-      onClose: (reason) => handler.onClose(reason),
+      onClose(reason) {
+        endDial(reason);
+        handler.onClose(reason);
+      },
     });
+    return {
+      ...connection,
+      close() {
+        endDial();
+        connection.close();
+      },
+    };
   }
 
-  /** Names a frozen host for the client's errors, because its URL is the same in every container. */
+  /** Names an unreachable host for the client's errors, because its URL is the same in every container. */
   #diagnose(): string | undefined {
     const sinceMs = this.#unansweredSinceMs;
     if (sinceMs === undefined || this.#clock.nowMs() - sinceMs < RESPONSE_MS) return undefined;
+    if (this.#dialFailure !== undefined)
+      return `cannot connect to the process that listens on port ${this.#settings.port}${hostNote(this.#settings)}: ${this.#dialFailure}`;
     return `the node does not respond. ${frozenRemedy(this.#settings)}`;
   }
 
@@ -325,7 +345,8 @@ export class ThisMachine implements Instance {
   }
 
   async #askNode(): Promise<NodeAnswer> {
-    const access = { credentials: this.#identity.token, tls: undefined, agent: directoryAgent(this.#settings.dataDir) };
+    const agent = directoryAgent(this.#settings.dataDir);
+    const access = { credentials: this.#identity.token, tls: undefined, agent, isDirect: true };
     const answer = await askNode(this.#url, access, RESPONSE_MS, this.#clock);
     // The auth token proves the directory, except to a standalone node that requires none.
     if (!answer.isReachable || answer.status.name === NODE_NAME) return answer;
@@ -359,14 +380,12 @@ function frozenRemedy(settings: InstanceSettings): string {
 /** Explains a locked data directory. A frozen host still listens. */
 async function explainedLock({ code, cause }: NodeStartError, settings: InstanceSettings): Promise<Error> {
   const { dataDir, port } = settings;
-  const withoutSocket =
-    process.platform === 'linux'
-      ? ', and the socket in that directory does not reach it: its lockd is older than 0.6, the socket was deleted, or the file system does not share sockets'
-      : '';
+  const refusal = await socketProblem(dataDir);
+  const withoutSocket = refusal === undefined ? '' : `, and ${refusal}`;
   const problem = (await isListeningInDirectory(dataDir))
     ? 'does not respond: it is frozen or overloaded. Resume it, or stop it'
     : (await isListening({ host: HOST, port }))
-      ? `does not respond on port ${port}: it is frozen, or has another \`port\``
+      ? `does not respond on port ${port}: it is frozen, or has another \`port\`${withoutSocket}`
       : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container or has another \`port\`${withoutSocket}. Stop it, and this process takes over`;
   return new NodeStartError(code, `another process uses ${dataDir}${hostNote(settings)}, but ${problem}`, cause);
 }

@@ -207,7 +207,7 @@ export class Clustered implements Instance {
         const local = this.isOwnEndpoint(endpoint) ? this.#election.server?.connect(handler) : undefined;
         const url = this.#routeTo(endpoint);
         if (local !== undefined || url !== OWN_INSTANCE) return local ?? sockets.open(url, handler);
-        queueMicrotask(() => handler.onClose(problemOf(this.#state) ?? ''));
+        void Promise.resolve().then(() => handler.onClose(problemOf(this.#state) ?? ''));
         return { send() {}, close() {} };
       },
     };

@@ -1,6 +1,6 @@
 /** What `Clustered` needs from its process and machine. The simulator has the other implementation. */
 import { type Connection, type ConnectionHandler, type Transport, webSocketTransport } from '@lockd/client';
-import { secretTls, withSecureContext } from '@lockd/client/node';
+import { DIRECT, secretTls, withSecureContext } from '@lockd/client/node';
 import { type Clock, keptAlive, realClock } from '../../../support/clock.ts';
 import type { Dialer } from '../../discovery/control-connection.ts';
 import { dialControl } from '../../discovery/dial.ts';
@@ -55,7 +55,7 @@ export function realMachine(settings: InstanceSettings): Machine {
   return {
     clock: realClock,
     resolver: realResolver,
-    sockets: webSocketTransport({ secret: secrets }),
+    sockets: webSocketTransport({ secret: secrets, [DIRECT]: true }),
     pod,
     // Control sockets are unreferenced, so that only pending calls keep the process alive.
     dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()),
