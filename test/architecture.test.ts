@@ -52,6 +52,13 @@ describe('the architecture rules', () => {
       ({ rule, path }) => `${rule} ${path}`,
     );
 
+  test('scripts may import tools, but tools may not import scripts', () => {
+    expect(check({ 'scripts/a.mjs': `import '../tools/b.mjs';\n`, 'tools/b.mjs': '' })).toEqual([]);
+    expect(check({ 'scripts/a.mjs': '', 'tools/b.mjs': `import '../scripts/a.mjs';\n` })).toEqual([
+      'imports tools/b.mjs',
+    ]);
+  });
+
   test('the architecture check accepts a source tree that has only allowed imports', () => {
     expect(
       check({

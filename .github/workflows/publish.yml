@@ -27,6 +27,8 @@ jobs:
       - run: |
           url="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           npm run release -- --repository "git+$url.git" --bugs "$url/issues" --homepage "$url"
+      - name: Measure this release on the runner
+        run: npm run --silent bench -- --output json > dist/benchmark-on-runner.json
       - uses: actions/upload-artifact@v4
         with:
           name: archives
@@ -34,6 +36,7 @@ jobs:
             dist/*.tgz
             dist/lockd-*.cdx.json
             dist/SHA256SUMS
+            dist/benchmark-on-runner.json
           if-no-files-found: error
 
   # Independent of `publish`, so that the release can be obtained even if npm's registry refuses it.

@@ -130,6 +130,7 @@ const areas: readonly Area[] = [
     external: 'any',
     boundary: 'tools/testkit/',
   },
+  { path: 'tools/', workspace: [], external: 'any', boundary: 'tools/' },
   { path: 'test/', workspace: 'any', external: 'any', boundary: '' },
   // These scripts may import npm packages, because they run only after the dependencies are installed.
   { path: 'scripts/package/', workspace: [], external: 'any', boundary: '' },

@@ -3,8 +3,6 @@
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Application, Converter, makeRecursiveVisitor, ReflectionKind, TSConfigReader } from 'typedoc';
-import { root } from '../../scripts/lib/root.mjs';
-import { entriesOf } from '../../scripts/package/contents.mjs';
 import { anchorOf, code, fenced, table } from './markdown.mjs';
 import { TOPICS, topicOf } from './topics.mjs';
 
@@ -14,9 +12,10 @@ const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
 const GROUPS = ['Functions', 'Objects', 'Options', 'Errors', 'Types and constants'];
 const NOT_EXPORTED = '*Not exported by this module. It is listed because other declarations use it.*';
 
-export async function apiPages() {
+/** `entries` has the source file of each entry point of `lockd`, by name. */
+export async function apiPages(entries) {
   // The order matters: a type is documented under the first entry point that exports or uses it.
-  const { client: clientFile, service: serviceFile, ...files } = entriesOf({ sources: 'packages/lockd' });
+  const { client: clientFile, service: serviceFile, ...files } = entries;
   const modules = await convert({ client: clientFile, ...files, service: serviceFile });
   // For `lockd/service`, list only the exports and not the types that they use, which would pull in the whole server.
   const serviceExports = modules.pop().exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
@@ -71,8 +70,8 @@ async function convert(entries) {
     {
       plugin: [plugin],
       placeInternalsInOwningModule: true,
-      entryPoints: Object.values(entries).map((file) => join(root, file)),
-      tsconfig: join(root, 'tools/reference/tsconfig.json'),
+      entryPoints: Object.values(entries).map((file) => join(import.meta.dirname, '../..', file)),
+      tsconfig: join(import.meta.dirname, 'tsconfig.json'),
       alwaysCreateEntryPointModule: true,
       sortEntryPoints: false,
       sort: [],
@@ -271,6 +270,6 @@ class Page {
   }
 
   #pathTo(target) {
-    return relative(join(root, dirname(this.#name)), join(root, target));
+    return relative(dirname(this.#name), target);
   }
 }

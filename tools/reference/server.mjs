@@ -3,11 +3,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { root } from '../../scripts/lib/root.mjs';
 import { anchorOf, code, fenced, table } from './markdown.mjs';
 
-export const built = (folder, module) =>
-  import(pathToFileURL(join(root, 'packages', folder, 'dist', `${module}.js`)).href);
+const PACKAGES = join(import.meta.dirname, '../../packages');
+
+export const built = (folder, module) => import(pathToFileURL(join(PACKAGES, folder, 'dist', `${module}.js`)).href);
 const capitalized = (text) => text.replace(/^[a-z]/, (letter) => letter.toUpperCase());
 /** Converts a plain help text to Markdown, with flags and environment variables as code. */
 const prose = (text) => text.replaceAll(/(?<![\w`-])(--[a-z-]+|LOCKD_\w+)/g, '`$1`').replaceAll('<', '\\<');
@@ -67,7 +67,7 @@ export async function cliPage() {
 
 export async function metricsPage() {
   const metrics = await declaredMetrics();
-  const sources = join(root, 'packages/lockd/src');
+  const sources = join(PACKAGES, 'lockd/src');
   for (const file of readdirSync(sources, { recursive: true, encoding: 'utf8' }).filter((path) =>
     path.endsWith('.ts'),
   )) {

@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readJson, root } from '../../scripts/lib/root.mjs';
-import { exportsOf, publicPackages } from '../../scripts/package/contents.mjs';
-import { compileDeclarations, writeDeclarations } from '../../scripts/package/declarations.mjs';
-import { findBreaks } from './compare.mjs';
+import { findBreaks } from '../tools/released-types/compare.mjs';
+import { readJson, root } from './lib/root.mjs';
+import { exportsOf, publicPackages } from './package/contents.mjs';
+import { compileDeclarations, writeDeclarations } from './package/declarations.mjs';
 
 const KEPT = join(root, 'jepsen-style-tests/releases/types');
 
