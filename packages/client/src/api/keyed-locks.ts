@@ -3,6 +3,7 @@ import type { Fields } from '../calls/table.ts';
 import type { ClientCore } from '../core/client-core.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { describeBlocker } from '../locks/blockers.ts';
+import { WAIT_ADVICE } from '../locks/request-spec.ts';
 import { type Duration, type ErrorDetail, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
 import type { Names } from './names.ts';
 import { type CallOptions, checkCallOptions } from './options/call-options.ts';
@@ -255,14 +256,14 @@ function busyError(name: string, waitMs: number, refusal: LockdError, ownSession
   const { holder, because, retryAfterMs, outcome } = refusal;
   const what = `${JSON.stringify(name)} ${waitMs === 0 ? 'is taken' : `was not granted within ${waitMs} ms`}`;
   const blocker = describeBlocker(refusal as ErrorDetail, ownSession);
-  const message = blocker === undefined ? what : `${what}: ${blocker}`;
+  const message = `${what}${blocker === undefined ? '' : `: ${blocker}`}${waitMs === 0 ? '' : `. ${WAIT_ADVICE}`}`;
   const error = new LockdError(waitMs === 0 ? 'LOCKD_BUSY' : 'LOCKD_WAIT_TIMEOUT', message, {
     retryable: true,
     outcome,
   });
   // Assign the fields directly. Passing them to the constructor as `detail` would unescape the holder's metadata a
   // second time.
-  return Object.assign(error, { holder, because, retryAfterMs });
+  return Object.assign(error, { lockName: name, holder, because, retryAfterMs });
 }
 
 function checkKeyedLease(lease: Duration): number {

@@ -27,7 +27,9 @@ export interface LockdErrorOptions {
  * try {
  *   await client.withLock('report', { wait: '5s' }, buildReport);
  * } catch (error) {
- *   if (!(error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT')) throw error;
+ *   const isTimeout = error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT';
+ *   // Skip only a busy report. A lock inside `buildReport` has another name, and an outage has a `cause`.
+ *   if (!isTimeout || error.lockName !== 'report' || error.cause !== undefined) throw error;
  * }
  * ```
  */
@@ -37,6 +39,12 @@ export class LockdError extends Error {
   readonly retryable: boolean;
   /** Whether the operation took effect. `unknown` means that it may have. */
   readonly outcome: Outcome;
+  /**
+   * The lock, semaphore or latch that could not be acquired or kept, without the client's `prefix`. Of several names,
+   * it is the first. Compare it to distinguish a call's own error from that of a call inside its function. Undefined
+   * for invalid arguments, and for errors of the whole client or session. Since 0.7.
+   */
+  readonly lockName?: string | undefined;
   /** For LOCKD_BUSY and LOCKD_WAIT_TIMEOUT: the lock's holder, if known. */
   readonly holder: HolderInfo | undefined;
   /** For LOCKD_BUSY and LOCKD_WAIT_TIMEOUT: what blocks the request. */
@@ -114,7 +122,7 @@ export interface Interruption {
  */
 export class LockLost extends LockdError {
   readonly reason: LossReason;
-  readonly lockName: string;
+  override readonly lockName: string;
   readonly token: number;
   /**
    * Who took the lock by force or ended its session, and why. Undefined if the lock was lost in another way. Also
@@ -152,6 +160,11 @@ export class LockLost extends LockdError {
 }
 
 shareInstanceof(LockLost, 'LockLost');
+
+/** Sets the `lockName` of an error that rejects only one call. */
+export function ofLock(lockName: string, error: LockdError): LockdError {
+  return Object.assign(error, { lockName });
+}
 
 /** Creates an error without capturing a stack trace, which is expensive. */
 export function withoutStack<Failure extends Error>(make: () => Failure): Failure {

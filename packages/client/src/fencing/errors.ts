@@ -6,7 +6,7 @@ import { printable } from '../protocol/index.ts';
  * back, and do not retry with this fencing token. To continue, acquire the lock again.
  */
 export class StaleToken extends LockdError {
-  readonly lockName: string;
+  override readonly lockName: string;
   readonly token: number;
   /** The largest fencing token that the database has seen for this name. */
   readonly highest: number;

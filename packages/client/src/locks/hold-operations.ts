@@ -3,7 +3,7 @@
  * retried until they are acknowledged or the session ends, so that no lock leaks.
  */
 
-import { type LockdError, type Refusal, refusalError, releaseTimeoutError } from '../errors/errors.ts';
+import { type LockdError, ofLock, type Refusal, refusalError, releaseTimeoutError } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import { AwaitedOperation, isWorthRetrying, Operation } from '../session/operation.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
@@ -44,7 +44,7 @@ export class HoldOperation extends AwaitedOperation<void> {
     if (isWorthRetrying(refusal) && this.#hold.isHeld()) return 'retry';
     // The lock had already ended when the operation arrived, and the server no longer knows why.
     if (refusal.code === 'LOCKD_NOT_HELD') this.#hold.lose('unknown');
-    this.deferred.fail(this.#hold.loss('not-applied') ?? refusalError(refusal));
+    this.deferred.fail(this.#hold.loss('not-applied') ?? ofLock(this.#hold.spec.name, refusalError(refusal)));
     this.#change.onRefused?.();
     return undefined;
   }
@@ -147,7 +147,8 @@ export class TimedRelease extends Release implements Deadline {
   onDue(): void {
     const { host, spec } = this.hold;
     const what = `the release of ${JSON.stringify(spec.name)} was not acknowledged`;
-    this.deferred.fail(releaseTimeoutError(what, 'it continues in the background', host.releaseTimeoutMs));
+    const error = releaseTimeoutError(what, 'it continues in the background', host.releaseTimeoutMs);
+    this.deferred.fail(ofLock(spec.name, error));
   }
 
   protected override onSettled(): void {

@@ -1,7 +1,14 @@
 import { CALLS } from '../calls/table.ts';
 import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
 import { countAsHandled, Deferred } from '../errors/deferred.ts';
-import { type LockdError, type LossReason, type Refusal, refusalError, unauthorizedError } from '../errors/errors.ts';
+import {
+  type LockdError,
+  type LossReason,
+  ofLock,
+  type Refusal,
+  refusalError,
+  unauthorizedError,
+} from '../errors/errors.ts';
 import { shownHolder } from '../errors/shown.ts';
 import type { ClientMessage, EndReason, ForcedBy, GrantDetail, HolderInfo, Outcome } from '../protocol/index.ts';
 import { Acquire } from '../session/acquire.ts';
@@ -204,7 +211,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       // will expire it shortly.
       this.#discard();
       this.#finish();
-      this.deferred.fail(endedEarlyError(this.spec));
+      this.#fail(endedEarlyError(this.spec));
       return;
     }
     const leaseMs = (root === undefined ? detail?.leaseMs : undefined) ?? this.spec.leaseMs;
@@ -258,14 +265,14 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (this.#state !== 'confirming') return;
     this.#discard();
     this.#finish();
-    this.deferred.fail(refusal.code === 'LOCKD_NOT_HELD' ? endedEarlyError(this.spec) : refusalError(refusal));
+    this.#fail(refusal.code === 'LOCKD_NOT_HELD' ? endedEarlyError(this.spec) : refusalError(refusal));
   }
 
   #succeed(hold: Hold): void {
     this.#state = 'held';
     this.#rest();
     if (hold.begin()) this.deferred.resolve(this.#answers.held(hold));
-    else this.deferred.fail(endedEarlyError(this.spec));
+    else this.#fail(endedEarlyError(this.spec));
     // Drop the promise. It would keep the `HeldLock` from being garbage-collected, which is how forgotten locks are
     // detected.
     this.deferred = SETTLED;
@@ -294,13 +301,13 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (reason === 'wait-timeout') {
       this.#resolveBusy();
       const own = this.#ownLock;
-      if (own !== undefined && !this.#isCancelled) this.deferred.fail(selfDeadlockError(own));
+      if (own !== undefined && !this.#isCancelled) this.#fail(selfDeadlockError(own));
     }
     if (reason === 'wait-timeout' || reason === 'cancelled') this.#rejectWithTimeout('not-applied');
     const wasConfirming = this.#state === 'confirming';
     this.#finish();
     if (!this.#isCancelled)
-      this.deferred.fail(wasConfirming ? endedEarlyError(this.spec) : endError(reason, this.spec, this.#blocker));
+      this.#fail(wasConfirming ? endedEarlyError(this.spec) : endError(reason, this.spec, this.#blocker));
   }
 
   /** Resends the request under a new sequence number, because the server would repeat its response to the old one. */
@@ -350,7 +357,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       const { holder, because, retryAfterMs } = refusal.detail ?? {};
       this.deferred.resolve(this.#answers.busy({ holder: holder && shownHolder(holder), because, retryAfterMs }));
     } else {
-      this.deferred.fail(refusalError(rewordRefusal(refusal, this.spec, this.host.prefix, this.session.id)));
+      this.#fail(refusalError(rewordRefusal(refusal, this.spec, this.host.prefix, this.session.id)));
     }
     return undefined;
   }
@@ -400,6 +407,14 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#rest();
     this.deferred.fail(reason);
     this.#withdraw();
+  }
+
+  #giveUp(error: LockdError): void {
+    this.cancel(ofLock(this.spec.name, error));
+  }
+
+  #fail(error: LockdError): void {
+    this.deferred.fail(ofLock(this.spec.name, error));
   }
 
   #withdraw(): void {
@@ -494,7 +509,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       return;
     }
     if (own !== undefined) {
-      this.cancel(selfDeadlockError(own));
+      this.#giveUp(selfDeadlockError(own));
       return;
     }
     if (this.#state !== 'pending') this.#resolveBusy();
@@ -507,10 +522,10 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     }
     const outcome = this.seq === 0 ? 'not-applied' : 'unknown';
     const { authFailure, silence } = connector;
-    if (authFailure !== undefined) this.cancel(unauthorizedError(authFailure, outcome));
-    else if (this.#state === 'pending') this.cancel(unansweredError(this.spec, outcome, silence));
+    if (authFailure !== undefined) this.#giveUp(unauthorizedError(authFailure, outcome));
+    else if (this.#state === 'pending') this.#giveUp(unansweredError(this.spec, outcome, silence));
     else
-      this.cancel(waitTimeoutError(this.spec, outcome, undefined, connector.link === undefined ? silence : undefined));
+      this.#giveUp(waitTimeoutError(this.spec, outcome, undefined, connector.link === undefined ? silence : undefined));
   }
 
   #findBlocker(): void {
@@ -553,7 +568,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (!this.#isTimedOut) return;
     this.#isTimedOut = false;
     this.#rest();
-    this.deferred.fail(waitTimeoutError(this.spec, outcome, this.#blocker, silence));
+    this.#fail(waitTimeoutError(this.spec, outcome, this.#blocker, silence));
   }
 
   /** Resolves a `tryAcquire` as busy because its wait has timed out. Later responses do not change that result. */

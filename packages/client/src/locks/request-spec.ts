@@ -95,6 +95,8 @@ function waysOut(isShareable: boolean): string {
   return `if the enclosing call awaits this call, ${way}; otherwise pass \`background: true\` to wait for the lock`;
 }
 
+export const WAIT_ADVICE = 'To wait longer, raise `wait`';
+
 /**
  * The error for a wait that timed out. `blocker` is what last blocked the request, if known. `silence` is set if the
  * cluster did not respond, and explains why. It becomes the error's `cause`, which distinguishes an outage from a busy
@@ -107,7 +109,7 @@ export function waitTimeoutError(
   silence?: string,
 ): LockdError {
   const because = silence ?? blocker?.description;
-  const message = `${missing(spec)} within ${spec.waitMs} ms${because === undefined ? '' : `: ${because}`}`;
+  const message = `${missing(spec)} within ${spec.waitMs} ms${because === undefined ? '' : `: ${because}`}. ${WAIT_ADVICE}`;
   const cause = silence === undefined ? undefined : noResponseError(spec, outcome, silence);
   return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: blocker ?? null, cause });
 }

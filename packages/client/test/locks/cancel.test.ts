@@ -235,7 +235,7 @@ describe('the wait deadline', () => {
       expect.stringMatching(/held by session \d+ since /),
       expect.stringMatching(/^"b" was not granted within 2000 ms: held by this client itself \(job=nightly\)/),
       expect.stringMatching(/^"free" and 1 more were not free together within 2000 ms: "a" is taken: held by session/),
-      expect.stringMatching(/`minHold` keeps it reserved for another \d+ ms$/),
+      expect.stringMatching(/`minHold` keeps it reserved for another \d+ ms\. To wait longer, raise `wait`$/),
     ]);
     expect(waits[1]?.error).toMatchObject({ because: 'holder', holder: { handle: own.handle } });
     expect(trying.value).toMatchObject({ ok: false, because: 'holder', holder: { handle: 1 } });

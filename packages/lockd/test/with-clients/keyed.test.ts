@@ -146,7 +146,7 @@ test.each([
     const { token } = await other.keyed.acquire('app:doc', { lease: '1h', metadata: { user: 'editor' } });
     const prefixed = await cluster.connect({ prefix: 'app:' });
     expect(await failureOf(prefixed.keyed.acquire('doc', { lease: '5s', wait }))).toMatchObject({
-      message: `${what}: held by keyed lock ${token} (user=editor)`,
+      message: expect.stringContaining(`${what}: held by keyed lock ${token} (user=editor)`),
       retryable: true,
     });
   },

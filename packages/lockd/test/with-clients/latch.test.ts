@@ -32,7 +32,7 @@ test('the timeout error of a latch or an acquireAll states what it waited for', 
   const calls = [latch.wait({ wait: '1s' }), client.acquireAll(['a', 'b', 'c'], { wait: '1s' })];
   const [open, all] = await cluster.advanceUntil(Promise.allSettled(calls));
   expect([open, all]).toMatchObject([
-    { reason: { message: 'latch "import:9" did not open within 1000 ms' } },
+    { reason: { message: 'latch "import:9" did not open within 1000 ms. To wait longer, raise `wait`' } },
     {
       reason: {
         message: expect.stringMatching(

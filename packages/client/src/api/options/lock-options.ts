@@ -10,7 +10,7 @@ export interface AcquireLockOptions {
   /**
    * How long to wait for the lock, up to 7 days. 0 tries once, and `Infinity` waits indefinitely.
    *
-   * @defaultValue `'30s'`, or 0 for `tryAcquire` and `tryLock`
+   * @defaultValue `'30s'`, or 0 for `tryAcquire` and `tryLock`. If `steal` is a duration, that duration plus 30 s
    */
   readonly wait?: Duration | undefined;
   /**
@@ -92,7 +92,7 @@ export interface AcquireLockOptions {
   readonly background?: boolean | undefined;
   /**
    * `true` takes the lock from its holder, whose `signal` aborts. A duration gives the current holders notice: their
-   * `wanted` signal aborts, and they lose the lock after that duration. They keep the lock if this request's `wait`
+   * `wanted` signal aborts, and they lose the lock after that duration. They keep the lock if you set a `wait` that
    * times out first. Holders that get the lock later are not affected.
    *
    * @defaultValue false

@@ -1,5 +1,5 @@
 import { countAsHandled } from '../../errors/deferred.ts';
-import { LockdError } from '../../errors/errors.ts';
+import { LockdError, ofLock } from '../../errors/errors.ts';
 import {
   type ExistsNote,
   LIMITS,
@@ -69,9 +69,11 @@ export class Recorder {
     const gap = gapOf(this.situation);
     if (gap !== undefined) {
       this.#writeNote(noteKey(gap), Math.max(DAY_MS, this.#keepMs(gap.last)));
+      const ticks =
+        gap.first === gap.last ? `tick ${iso(gap.last)}` : `ticks from ${iso(gap.first)} to ${iso(gap.last)}`;
       warn(
         'LOCKD_SCHEDULE_GAP',
-        `did not run its ticks from ${iso(gap.first)} to ${iso(gap.last)}, because no instance was running or could get its lock. Only the latest tick is made up: check whether the job has work left from that period`,
+        `did not run its ${ticks}, because no instance was running or could get its lock. Only the latest tick is made up: check whether the job has work left from that period`,
       );
     }
     if (mayHaveLostTick(this.situation, core.connector.link?.welcome ?? {}))
@@ -93,11 +95,11 @@ export class Recorder {
       this.#noteExists({ next, failing: tick });
       const message = `no instance could start this tick within \`catchUp\`, so it does not run: to make it up, call runNow() or schedule the job with a longer \`catchUp\` before its next tick`;
       const error = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: false, outcome: 'not-applied' });
-      this.failure = { error, tick, what: 'was missed' };
+      this.failure = { error: ofLock(this.#lock.name, error), tick, what: 'was missed' };
     } else {
       const message = `${MAX_CRASHES} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
       const error = new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' });
-      this.failure = { error, tick, what: 'has failed' };
+      this.failure = { error: ofLock(this.#lock.name, error), tick, what: 'has failed' };
       await this.#record(tick, { type: 'crashed' }, { type: 'finished' });
       this.#noteExists({ ...endOf(tick, decision.attempt), failing: tick });
     }

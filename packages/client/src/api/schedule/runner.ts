@@ -1,6 +1,6 @@
 import type { ClientCore } from '../../core/client-core.ts';
 import { markExpected, rejection, settledAs } from '../../errors/deferred.ts';
-import { finalError, LockdError } from '../../errors/errors.ts';
+import { finalError, LockdError, ofLock } from '../../errors/errors.ts';
 import { warnOfError } from '../../errors/warnings.ts';
 import { type ErrorCode, HOLD_METADATA, LIMITS, type NameInfo, tickKey, unfinishedTick } from '../../protocol/index.ts';
 import { dateOf } from '../../time/clock.ts';
@@ -286,7 +286,7 @@ export function checkLevel(core: ClientCore, call = '`schedule`'): void {
 export function deadlockOf({ sections }: ScheduleParts, name: string, call: string): LockdError | undefined {
   if (!sections.enclosing().some((lock) => lock.names.includes(name))) return undefined;
   const message = `${call} of the schedule ${JSON.stringify(name)} would wait for its caller, which holds the schedule's lock: call it outside the scheduled function`;
-  return finalError('LOCKD_DEADLOCK', message);
+  return ofLock(name, finalError('LOCKD_DEADLOCK', message));
 }
 
 function isTransient(error: unknown): boolean {
