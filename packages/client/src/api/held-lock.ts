@@ -1,7 +1,7 @@
 import type { CallSpec } from '../calls/call.ts';
 import type { CallType } from '../calls/table.ts';
 import { isExpected, isReasonOf, rejection } from '../errors/deferred.ts';
-import { invalid, LockdError, type LockLost } from '../errors/errors.ts';
+import { invalid, LockdError, type LockLost, ofLock } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import { WatchedPromise } from '../errors/watched-promise.ts';
 import type { Hold } from '../locks/hold.ts';
@@ -318,7 +318,8 @@ export class HeldLock implements AsyncDisposable {
     return this.#whileHeld('downgrade', options, () => {
       if (this.holdCount > 1) {
         const message = `${JSON.stringify(this.name)} is shared by ${this.holdCount} acquires through \`reentrant\`: release all but one of them, then downgrade the lock`;
-        return rejection(new LockdError('LOCKD_CONFLICT', message, { retryable: true, outcome: 'not-applied' }));
+        const error = new LockdError('LOCKD_CONFLICT', message, { retryable: true, outcome: 'not-applied' });
+        return rejection(ofLock(this.name, error));
       }
       return this.#hold.downgrade();
     });
@@ -383,6 +384,7 @@ export class HeldLock implements AsyncDisposable {
         ...checkCallOptions(options, host.isStrict),
         ...spec,
         names: root.spec.wireNames,
+        lockName: this.name,
         lock: this.#hold,
       });
     } catch (error) {

@@ -191,6 +191,7 @@ export class KeyedLocks {
     const isFreed = (value: unknown): boolean => (value as { readonly released: boolean }).released;
     const value = await this.#core.calls.call('keyed-release', fields, {
       ...checkCallOptions(options, true),
+      lockName: name,
       continueAfterAbort: () => ({
         resolve: (late) => {
           if (isFreed(late)) freed.add(lock);
@@ -228,6 +229,7 @@ export class KeyedLocks {
     let sentAfterMs = 0;
     const value = await calls.call(type, fields, {
       ...spec,
+      lockName: name,
       onResponse: (_value, afterMs) => {
         sentAfterMs = afterMs;
         // The client may have begun to release this key in the background after it sent this request. That release may

@@ -309,8 +309,7 @@ export class LockClient implements AsyncDisposable {
     if (typeof options === 'function')
       throw invalid('once(name, { key }, body) runs a job once: to listen for an event, use on(event, listener)');
     if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
-    if (typeof options?.key !== 'string')
-      throw invalid("once(name, { key }, body) needs a `key`, like { key: '2026-01-31' }");
+    checkJobKey(call, options?.key);
     if (options.mode === 'shared')
       throw invalid(`${call}(name, { key }, body) is always exclusive: it takes no \`mode\``);
     const key = checkName(options.key, '`key`');
@@ -328,7 +327,7 @@ export class LockClient implements AsyncDisposable {
     const value = await this.#sections.within(lock, async () => {
       const result = await jobs.run(enclosing, lock, body);
       try {
-        await this.#core.calls.call('complete', [lock.handle, key, keepMs]);
+        await this.#core.calls.call('complete', [lock.handle, key, keepMs], { lockName: name });
       } catch (error) {
         // The job has run but was not recorded. If the lock is gone, throw a `LockLost`: a retryable error would make
         // the caller run the job twice.
@@ -355,8 +354,8 @@ export class LockClient implements AsyncDisposable {
    */
   async cronJob<Value>(name: string, options: CronJobOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
     checkOptions('cronJob', options, true);
-    if (typeof options?.key !== 'string' || typeof body !== 'function')
-      throw invalid("cronJob(name, { key }, body) needs a `key`, like { key: '2026-12-24' }, and a function to run");
+    checkJobKey('cronJob', options?.key);
+    if (typeof body !== 'function') throw invalid('cronJob(name, { key }, body) needs a function to run');
     warnOfKey(options.key, true);
     const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key), skipIfRunning, ...others } = options;
     return await this.#once('cronJob', name, { ...others, wait, keep }, body, skipIfRunning === true);
@@ -664,6 +663,15 @@ export class LockClient implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function checkJobKey(call: 'once' | 'cronJob', key: unknown): void {
+  if (typeof key === 'string') return;
+  if (key === undefined || key === null)
+    throw invalid(`${call}(name, { key }, body) needs a \`key\`, like { key: '2026-01-31' }`);
+  // `String` would give all objects one key, and a date a key that depends on the time zone.
+  const cure = typeof key === 'number' || typeof key === 'bigint' ? 'String(key)' : 'an ID, or date.toISOString()';
+  throw invalid(`the \`key\` of \`${call}\` must be a string, not ${typeof key}: pass ${cure}`);
 }
 
 function schedulePage(response: unknown): SchedulePage {

@@ -1,6 +1,6 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError, type LockLost } from '../errors/errors.ts';
-import type { NameInfo } from '../protocol/index.ts';
+import { canonicalName, LIMITS, type NameInfo, utf8ByteLength } from '../protocol/index.ts';
 import type { ClientParts } from './acquiring.ts';
 import { askUntilAnswered } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
@@ -215,7 +215,7 @@ export class WebLocks {
       return result?.ok === true ? result.lock : undefined;
     } catch (error) {
       if (signal?.aborted !== true && error instanceof LockdError && error.code === 'LOCKD_INVALID')
-        throw new TypeError(error.message, { cause: error });
+        throw new TypeError(lengthProblem(name, this.#parts.core.prefix) ?? error.message, { cause: error });
       throw error;
     } finally {
       this.#end(name, step);
@@ -271,6 +271,15 @@ function converted(given: unknown): Converted | undefined {
   const { signal } = options;
   if (signal === null) throw new TypeError('`signal` must be an AbortSignal, or be omitted');
   return { ifAvailable, mode, signal: signal as AbortSignal | undefined, steal: Boolean(options.steal) };
+}
+
+/** Describes a name that is too long, by the part of it that the application has chosen. */
+function lengthProblem(clusterName: string, clientPrefix: string): string | undefined {
+  const maxBytes = Math.max(0, LIMITS.maxNameBytes - utf8ByteLength(canonicalName(clientPrefix + PREFIX)));
+  const bytes = utf8ByteLength(canonicalName(clusterName)) - PREFIX.length;
+  if (bytes <= maxBytes) return undefined;
+  const condition = clientPrefix === '' ? '' : " with this client's `prefix`";
+  return `the name of a Web Lock must be at most ${maxBytes} bytes in UTF-8${condition}, but has ${bytes}: use a shorter one, or a hash of it`;
 }
 
 /** Returns why the standard rejects these arguments, or undefined. */

@@ -21,6 +21,8 @@ export interface CallSpec extends CallBounds {
    * names.
    */
   readonly names?: WireNames;
+  /** The `lockName` of the call's refusal or timeout. */
+  readonly lockName?: string;
   /**
    * For a keyed acquire, how long it waits for the lock, and so how long the node may take to respond. May be infinite.
    */

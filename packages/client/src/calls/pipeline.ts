@@ -6,6 +6,7 @@ import {
   expiredError,
   finalError,
   type LockdError,
+  ofLock,
   overloadedError,
   type Refusal,
   refusalError,
@@ -372,7 +373,7 @@ export class CallPipeline {
       if (call.operation === undefined) call.lastRefusal = refusal;
       return 'retry';
     }
-    this.#fail(call, refusalError(refusal));
+    this.#fail(call, ofLock(call.spec.lockName, refusalError(refusal)));
     return undefined;
   }
 
@@ -422,12 +423,11 @@ export class CallPipeline {
   #timeOut(call: Call, timeoutMs: number): void {
     const { lastRefusal } = call;
     const outcome = outcomeOf(call);
-    this.#fail(
-      call,
+    const error =
       lastRefusal === undefined
         ? this.#host.noResponse(Math.ceil(timeoutMs), outcome)
-        : refusalError({ ...lastRefusal, outcome }),
-    );
+        : refusalError({ ...lastRefusal, outcome });
+    this.#fail(call, ofLock(call.spec.lockName, error));
   }
 
   #fail(call: Call, error: unknown): void {

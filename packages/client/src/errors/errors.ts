@@ -162,7 +162,7 @@ export class LockLost extends LockdError {
 shareInstanceof(LockLost, 'LockLost');
 
 /** Sets the `lockName` of an error that rejects only one call. */
-export function ofLock(lockName: string, error: LockdError): LockdError {
+export function ofLock(lockName: string | undefined, error: LockdError): LockdError {
   return Object.assign(error, { lockName });
 }
 

@@ -6,6 +6,7 @@ import {
   type LockdError,
   LockLost,
   type LossReason,
+  ofLock,
   withoutStack,
 } from '../errors/errors.ts';
 import type { EndReason, ForcedBy, GrantDetail, Outcome } from '../protocol/index.ts';
@@ -278,7 +279,8 @@ export class Hold implements Deadline {
 
   /** The error for calls that need a lock which its holder has released. */
   releasedError(): LockdError {
-    return finalError('LOCKD_NOT_HELD', `lock ${JSON.stringify(this.spec.name)} has been released already`);
+    const { name } = this.spec;
+    return ofLock(name, finalError('LOCKD_NOT_HELD', `lock ${JSON.stringify(name)} has been released already`));
   }
 
   /**

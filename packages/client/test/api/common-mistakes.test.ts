@@ -97,3 +97,24 @@ test("withLock rejects with the callback's error even if that error's causes for
   await world.advance(10);
   expect(result.error).toBe(error);
 });
+
+test.each(['once', 'cronJob'] as const)('%s explains how to convert a `key` that is not a string', async (call) => {
+  const { client } = await connected();
+  const run = (key: unknown) => client[call]('a', { key: key as string }, () => {});
+  await expect(run(7)).rejects.toThrow(`the \`key\` of \`${call}\` must be a string, not number: pass String(key)`);
+  await expect(run(new Date(0))).rejects.toThrow('toISOString()');
+  await expect(run(undefined)).rejects.toThrow('needs a `key`');
+});
+
+test.each([
+  ['', 502],
+  ['shop/', 497],
+])('with the prefix "%s", the error for a long Web Lock name gives the limit of %i bytes', async (prefix, limit) => {
+  const { world, client } = await connected(prefix === '' ? {} : { prefix });
+  const [longest, tooLong] = [limit, limit + 1].map((bytes) =>
+    outcome(client.locks.request('x'.repeat(bytes), () => 1)),
+  );
+  await world.settle();
+  expect(longest?.value).toBe(1);
+  expect(String(tooLong?.error)).toMatch(new RegExp(`^TypeError: .* at most ${limit} bytes .* but has ${limit + 1}:`));
+});

@@ -39,6 +39,8 @@ test('an error that is used as an abort reason keeps the name of its own lock', 
 });
 
 test.each<[string, (client: LockClient) => Promise<unknown>]>([
+  ['LOCKD_NOT_HELD', (client) => client.keyed.extend('a', 'a key that nobody has used', '1m')],
+  ['LOCKD_NOT_HELD', async (client) => (await client.withLock('a', (lock) => lock)).assertHeld()],
   ['LOCKD_SELF_DEADLOCK', (client) => client.withLock('a', () => client.acquire('a'))],
   [
     'LOCKD_CONFLICT',
