@@ -20,7 +20,7 @@ async function runWorker(server: object) {
   const port = Object.assign(new EventEmitter(), { postMessage: (message: MessageFromServer) => posted.push(message) });
   replaceBuiltin(threads, 'parentPort', port);
   replaceBuiltin(threads, 'workerData', { server, isLogged: true });
-  await import(new URL(`../../../src/embed/thread-bridge/serve-thread.ts?${randomUUID()}`, import.meta.url).href);
+  await import(new URL(`../../../src/embed/thread-bridge/worker-main.ts?${randomUUID()}`, import.meta.url).href);
   return { posted, send: (message: MessageToServer) => port.emit('message', message) };
 }
 
