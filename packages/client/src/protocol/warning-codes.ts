@@ -1,0 +1,141 @@
+/**
+ * Every warning code, with its meaning and its cure in Markdown. docs/api/warnings.md is generated from this table. The
+ * packages import only its type, so that no program loads the texts.
+ */
+export const WARNINGS = {
+  // Calls
+  LOCKD_INVALID: {
+    meaning:
+      'A call has a mistake that does not make it fail: an unknown option or event, a suspicious `key`, a guard outside a transaction, a dropped lock object, or a listener that throws.',
+    cure: 'Change the call that the message names.',
+  },
+  LOCKD_LOST: {
+    meaning: 'A lock was lost, and no call could report it. Another holder may have run at the same time.',
+    cure: 'Use `withLock` and its `signal`, and fence the writes. `onReleaseError` replaces this warning.',
+  },
+  LOCKD_NO_QUORUM: {
+    meaning: 'A client that connects in the background has no session after `connectTimeout`. It keeps trying.',
+    cure: 'Run `lockd doctor` with the same endpoints.',
+  },
+  LOCKD_UNHANDLED_ERROR: {
+    meaning: 'A schedule without `onError` has failed, or an `onError` function has thrown.',
+    cure: 'Fix the error that the message shows, or handle it in `onError`.',
+  },
+
+  // Schedules
+  LOCKD_SCHEDULE_AMBIGUOUS: {
+    meaning:
+      'The pattern restricts both day and weekday, has `?` with a numeric weekday, or has a space before a step. It may run at other times than you expect.',
+    cure: 'Rewrite it as the message shows.',
+  },
+  LOCKD_SCHEDULE_DUPLICATE: {
+    meaning: 'Two `embed` clients of one process and data directory run the schedule, as after a hot reload.',
+    cure: 'Keep one client in `globalThis`, or close the earlier one.',
+  },
+  LOCKD_SCHEDULE_GAP: {
+    meaning: 'No instance ran the ticks of a period.',
+    cure: 'Check whether the job has work left from that period.',
+  },
+  LOCKD_SCHEDULE_LONG_RUN: {
+    meaning: 'A run without `maxHold` has outlasted the next tick.',
+    cure: 'Set `maxHold`, so that a run that hangs cannot stop the job on every instance.',
+  },
+  LOCKD_SCHEDULE_MISMATCH: {
+    meaning: 'Another instance has used a different pattern or time zone for over 30 minutes.',
+    cure: 'Give all instances the same pattern and `timeZone`.',
+  },
+  LOCKD_SCHEDULE_NEW_CLUSTER: {
+    meaning:
+      'A cluster in Kubernetes is younger than the latest tick. An earlier cluster may have left that tick unfinished. It is not run.',
+    cure: 'Check its result, and call `runNow()` if it is missing.',
+  },
+  LOCKD_SCHEDULE_REPLACED: {
+    meaning: 'A second call on one client has replaced the pattern or time zone of a schedule.',
+    cure: 'Give each pattern its own name, or call `stop()` first.',
+  },
+  LOCKD_SCHEDULE_UNRECORDED: {
+    meaning: 'The cluster has refused, or not confirmed, a record for `lockd schedules`.',
+    cure: 'Check `lockd status`. The next tick tries again.',
+  },
+
+  // `embed` and `createNode`
+  LOCKD_IGNORED_OPTION: {
+    meaning: '`embed` or `createNode` ignores an option or its value.',
+    cure: 'Correct or remove it.',
+  },
+  LOCKD_DATA_DIR_PATH: {
+    meaning: '`dataDir` is relative, or its name is probably a mistake.',
+    cure: 'Use an absolute path.',
+  },
+  LOCKD_SEVERAL_DATA_DIRS: {
+    meaning: 'Several data directories may belong to this instance, each with its own locks and records.',
+    cure: 'Stop the processes, and set `dataDir` to the directory that you need.',
+  },
+  LOCKD_NOT_READY: {
+    meaning: 'An embedded instance has not been ready for 10 seconds.',
+    cure: 'Follow the message. `cluster.status()` has the current reason.',
+  },
+
+  // One machine
+  LOCKD_SHARED_PORT: {
+    meaning: 'Two applications use the default port, so they share locks and `once` records.',
+    cure: 'Give each its own `port`.',
+  },
+  LOCKD_CLUSTER_ID: {
+    meaning: 'The file with the cluster ID was missing or wrong.',
+    cure: 'If it could not be restored from the log, make the data directory writable.',
+  },
+  LOCKD_PLATFORM: {
+    meaning: "`'this-machine'` runs on a platform whose replicas may not share locks.",
+    cure: 'Run one replica, or use the setup that the message names.',
+  },
+  LOCKD_NO_VOLUME: {
+    meaning: 'The data directory of a container is not on a named volume, so each container has its own locks.',
+    cure: 'Mount one named volume in all containers, and put the data directory on it.',
+  },
+  LOCKD_LOCAL_VOLUME: {
+    meaning: 'Only the containers that mount this volume on this machine share the locks.',
+    cure: 'Change `peers` before you add a second server.',
+  },
+  LOCKD_UNKNOWN_MOUNT: {
+    meaning: "The mount of a container's data directory was not found.",
+    cure: 'Check that all containers have it on one local volume.',
+  },
+  LOCKD_UNSAFE_FILE_SYSTEM: {
+    meaning: 'File locks on the data directory may not reach other containers.',
+    cure: 'Use a local file system, or run one container only.',
+  },
+  LOCKD_HEARTBEAT_FILE: {
+    meaning:
+      'The file that keeps a second container out of the data directory was replaced or deleted, or cannot be written.',
+    cure: 'Use a local file system, or run one container only.',
+  },
+
+  // Several machines
+  LOCKD_EXIT_WITHOUT_LEAVE: {
+    meaning:
+      'The last process of a voter has exited without handing its vote over. This warning goes directly to stderr.',
+    cure: 'On SIGTERM and SIGINT, call `cluster.leave()` first, and await `close()` last.',
+  },
+  LOCKD_NEW_CLUSTER: {
+    meaning:
+      'The pods have created or replaced their cluster automatically. Earlier `once` records and keyed locks may be gone.',
+    cure: 'Unless this is the first deploy, check for jobs that ran twice.',
+  },
+  LOCKD_RECOVERY_BLOCKED: {
+    meaning: 'Some pods prevent the automatic creation or replacement of the cluster.',
+    cure: 'Check the pods that the message names.',
+  },
+  LOCKD_POD_DELETED: {
+    meaning: 'The pod was deleted while its process still runs, so the instance stops.',
+    cure: 'Stop the process, and avoid `kubectl delete --force`.',
+  },
+
+  // Tests
+  LOCKD_TEST_CLOCK_STALLED: {
+    meaning: 'A test waits for the test cluster, whose virtual clock is not advancing.',
+    cure: 'Call `cluster.advanceUntil(promise)` or `cluster.advance(duration)`.',
+  },
+};
+
+export type WarningCode = keyof typeof WARNINGS;
