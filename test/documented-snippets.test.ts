@@ -27,6 +27,7 @@ declare module 'p-retry';
 declare module 'https-proxy-agent';
 declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
+declare const locks: import('lockd').EmbeddedClient;
 declare const lock: import('lockd/client').HeldLock;
 declare const isRetryable: typeof import('lockd/fencing').isRetryable;
 declare const admin: any, pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;

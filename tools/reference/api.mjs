@@ -36,7 +36,7 @@ export async function apiPages(entries) {
   return {
     'client.md': [
       '# lockd/client',
-      'The calls, options and types of the SDK, which is also published as `@lockd/client`. [SDK behavior](../reference/sdk.md) explains how they fit together.',
+      'The calls, options and types of the SDK, which is also published as `@lockd/client`. The [guides](../README.md#guides) show how they fit together.',
       ...topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, index.contents(topic)]),
     ],
     ...Object.fromEntries(

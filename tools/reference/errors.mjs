@@ -10,7 +10,7 @@ const DESCRIPTIONS = {
   ],
   LOCKD_WAIT_TIMEOUT: [
     'The lock was not granted within `wait`.',
-    'The message and `error.holder` identify a recent holder, and [`lockd why`](../operate/troubleshooting.md#who-holds-this-lock) shows the current one. The error has a `cause` if the [cluster did not respond](../guides/connecting.md#tell-an-outage-from-a-busy-lock). If its `outcome` is `unknown`, the lock may have been granted at that very moment, and the SDK then releases it.',
+    'The message and `error.holder` identify a recent holder, and [`lockd why`](../operate/inspecting.md#who-holds-this-lock) shows the current one. The error has a `cause` if the [cluster did not respond](../guides/connecting.md#tell-an-outage-from-a-busy-lock). If its `outcome` is `unknown`, the lock may have been granted at that very moment, and the SDK then releases it.',
   ],
   LOCKD_LOST: [
     'The lock ended without a release.',

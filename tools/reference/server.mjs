@@ -88,7 +88,7 @@ export async function metricsPage() {
   ];
   return [
     '# Metrics',
-    'The Prometheus metrics of a node, and of an embedded instance. [Run a cluster in production](../deploy/standalone.md#metrics) explains how to scrape them, and has alert rules and a dashboard.',
+    'The Prometheus metrics of a node, and of an embedded instance. [Monitoring](../operate/monitoring.md#prometheus-metrics) explains how to scrape them, and has alert rules and a dashboard.',
     ...section('Histograms', 'histogram'),
     ...section('Gauges', 'gauge'),
     ...section('Counters', 'counter'),

@@ -73,7 +73,7 @@ describe('the README and the guides, as written', () => {
     // Replace only the ports and the data directory in the guide's snippet. The file is written inside the package, so
     // that its imports resolve as they do for a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
-    const snippet = block(readPage('docs/deploy/create-node.md'), 'js', 'createNode')
+    const snippet = block(readPage('docs/deploy/standalone.md'), 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
       .replace('./data', directory);
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);

@@ -21,9 +21,7 @@ interface Library {
 
 const execute = promisify(execFile);
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
-const PAGE = ['docs/guides/fencing.md', 'docs/reference/fencing.md']
-  .map((page) => readFileSync(pathOf(page), 'utf8'))
-  .join('');
+const PAGE = readFileSync(pathOf('docs/guides/fencing.md'), 'utf8');
 const SNIPPETS = [...PAGE.matchAll(/```js\n([^]*?)```/g)].map(([, code]) => code as string);
 const TEMPLATE = SNIPPETS.find((code) => code.includes('const template'));
 const POOL_EXAMPLE = SNIPPETS.find((code) => code.includes('pool.connect()'));
@@ -44,7 +42,7 @@ const shortName = (library: string): string => library.replace(/ with .*/, '');
 
 function lineFor(library: string, database: string): string {
   const line = LINES.find((each) => each.libraries.includes(shortName(library)) && covers(each.databases, database));
-  if (line === undefined) throw new Error(`docs/reference/fencing.md has no line for ${library} on ${database}`);
+  if (line === undefined) throw new Error(`docs/guides/fencing.md has no line for ${library} on ${database}`);
   return line.code;
 }
 
@@ -58,7 +56,7 @@ function evaluate(code: string, variables: Variables): unknown {
 
 beforeAll(() => execute(process.execPath, [pathOf('examples/databases/libraries/install.js')]), 900_000);
 
-test('every combination of SQL library and database that docs/reference/fencing.md lists is tested', () => {
+test('every combination of SQL library and database that docs/guides/fencing.md lists is tested', () => {
   const documented = LINES.flatMap(({ libraries, databases }) =>
     DATABASES.filter(({ documentedAs }) => covers(databases, documentedAs)).flatMap(({ dialect }) =>
       libraries.map((library) => `${library} ${dialect}`),

@@ -78,7 +78,7 @@ test('the diagnostics channels report an aborted acquire as failed, and do not r
 });
 
 test('the documented OpenTelemetry example records waits, holds and losses', async () => {
-  const page = readFileSync(new URL('../../../../docs/guides/sdk-metrics.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../docs/operate/monitoring.md', import.meta.url), 'utf8');
   const [, example = ''] = /```js\n(import \{ subscribe \}.*?)```/s.exec(page) ?? [];
   const measured: unknown[] = [];
   const instrument = (name: string) => ({

@@ -1,4 +1,4 @@
-/** Runs the recipes of the jobs reference, as they are printed there. */
+/** Runs the recipes of the schedules guide, as they are printed there. */
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
 import { connect } from '@lockd/client';
@@ -8,7 +8,7 @@ import { TestNodes } from '../support/nodes.ts';
 import { runMain } from '../support/run-main.ts';
 import { setUp } from './schedule-fixture.ts';
 
-const PAGE = readFileSync(new URL('../../../../docs/reference/jobs.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../../docs/guides/schedules.md', import.meta.url), 'utf8');
 
 function codeOf(title: string, language: string): string {
   return PAGE.split(`### ${title}\n`)[1]?.split(`\`\`\`${language}\n`)[1]?.split('\n```')[0] ?? expect.fail(title);

@@ -2,7 +2,7 @@
  * The lowest cluster level. The level is the feature version that all members have agreed on. It is replicated, and
  * determines what the commands in the log mean. It rises only when every member supports the higher level, and never
  * falls. A new level never changes the meaning of commands written at lower levels, so replaying an old log always
- * produces exactly the same state. docs/reference/versions.md lists what each level adds.
+ * produces exactly the same state. docs/internals/compatibility.md lists what each level adds.
  *
  * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A node records the new level in
  * its data directory before it writes any data that lower levels cannot read.

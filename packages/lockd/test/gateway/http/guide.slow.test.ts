@@ -10,9 +10,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { HttpClient } from '../../support/http-client.ts';
 import { TestNodes } from '../../support/nodes.ts';
 
-const guide = ['guides', 'reference']
-  .map((folder) => readFileSync(new URL(`../../../../../docs/${folder}/http.md`, import.meta.url), 'utf8'))
-  .join('');
+const read = (page: string): string => readFileSync(new URL(`../../../../../docs/${page}`, import.meta.url), 'utf8');
+const guide = `${read('guides/http.md')}${read('deploy/proxies.md').split('## HTTP API')[1]}`;
 // Debian installs nginx in /usr/sbin.
 const env = { ...process.env, no_proxy: '*', PATH: `${process.env['PATH']}:/usr/sbin` };
 const isInstalled = (program: string, flag: string): boolean => spawnSync(program, [flag], { env }).status === 0;
