@@ -17,7 +17,6 @@ import {
   checkLease,
   checkWait,
   DEFAULT_WAIT_MS,
-  type Extra,
   stealAfterOf,
   wireOptions,
 } from './options/lock-options.ts';
@@ -100,7 +99,7 @@ export class Acquiring {
     answers: Answers<Answer>,
     name: string,
     options: AcquireLockOptions | undefined,
-    extra: Extra | undefined,
+    extra: AcquireOptions | undefined,
     hooks?: Hooks,
   ): Promise<Answer | undefined> {
     try {
@@ -116,7 +115,7 @@ export class Acquiring {
     name: string,
     wireNames: string | readonly string[],
     options: AcquireLockOptions | undefined,
-    extra: Extra | undefined,
+    extra: AcquireOptions | undefined,
     hooks?: Hooks,
   ): Promise<Answer | undefined> {
     // A closing client still accepts the re-entry of a held lock, because it continues work that has already begun.

@@ -2,7 +2,7 @@
 import type { Feature } from '../calls/table.ts';
 import { finalError, LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
-import { type AcquireOptions, type EndReason, LIMITS, type Outcome } from '../protocol/index.ts';
+import { ACQUIRE_OPTIONS, type AcquireOptions, type EndReason, LIMITS, type Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import { type Blocker, describeBlocker } from './blockers.ts';
 
@@ -61,11 +61,12 @@ export function newestFeature({ wireNames, options }: RequestSpec): Feature | un
   if (typeof wireNames !== 'string' && wireNames.length > LIMITS.maxNamesAtLevel1)
     return [2, `a lock on more than ${LIMITS.maxNamesAtLevel1} names`];
   if (options === null) return undefined;
-  if (options.skipIfRunning === true) return [3, '`skipIfRunning`'];
-  if (options.latch !== undefined) return [2, 'a latch'];
-  if (options.count !== undefined) return [2, 'several permits in one acquire'];
-  if (options.stealAfterMs !== undefined) return [2, '`steal` with a duration'];
-  return undefined;
+  let newest: Feature | undefined;
+  for (const name of Object.keys(options)) {
+    const option = ACQUIRE_OPTIONS[name as keyof AcquireOptions];
+    if ('feature' in option && option.level >= (newest?.[0] ?? 0)) newest = [option.level, option.feature];
+  }
+  return newest;
 }
 
 /**

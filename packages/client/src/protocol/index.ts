@@ -30,6 +30,7 @@ export { readJson } from './json-reader.ts';
 export { usableMs, withGrace } from './lease-grace.ts';
 export { DEFAULT_SESSION_TTL_MS, LIMITS } from './limits.ts';
 export {
+  ACQUIRE_OPTIONS,
   type AccessFileStatus,
   type AcquireOptions,
   type AdminAnswer,

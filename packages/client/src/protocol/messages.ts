@@ -155,39 +155,32 @@ export interface OpenOptions {
 }
 
 /**
- * Options of an acquire, beyond a plain exclusive lock. Those marked "Level 2" or "Level 3" need that cluster level,
- * because older nodes ignore options that they do not know.
+ * Every option of an acquire. Its parser, its level checks and its form in the log derive from this table.
+ *
+ * - `level` is the cluster level that the option needs, because older nodes ignore options that they do not know.
+ * - `feature` names it in the SDK's error below that level. An option without one is dropped there instead.
+ * - `at` is its position in the log's tuple, and `default` its value there if it is absent. Neither ever changes.
  */
-export interface AcquireOptions {
-  /** Default: `exclusive`. */
-  readonly mode?: 'exclusive' | 'shared';
+export const ACQUIRE_OPTIONS = {
+  /** `exclusive`, which is the default, or `shared`. */
+  mode: { type: 'mode', level: 1, at: 0, default: 0 },
   /**
    * Requests a permit of a semaphore with this limit. A permit is granted only within the smallest limit among the
    * holders and the new request, where a plain lock counts as a limit of 1. At cluster level 1, the first request for
    * the name fixes the limit.
    */
-  readonly permits?: number;
-  /**
-   * Requests this many permits at once, up to `permits` and at most 1,000. Fails with LOCKD_LIMIT if the limit is
-   * lowered below it. Needs cluster level 2.
-   */
-  readonly count?: number;
+  permits: { type: 'uint', level: 1, at: 1, default: 0 },
   /** The lock expires after this time, even if its session or lease is renewed. */
-  readonly maxHoldMs?: number;
+  maxHoldMs: { type: 'uint', level: 1, at: 2, default: 0 },
   /** Nobody else can acquire the lock until this long after the grant, even if it is released sooner. */
-  readonly minHoldMs?: number;
+  minHoldMs: { type: 'uint', level: 1, at: 3, default: 0 },
   /** If the lock is lost instead of released, nobody can acquire it for this long. */
-  readonly lockDelayMs?: number;
-  /**
-   * If true, the client sends `confirm` when it receives the grant. If the lock ends before that, `minHoldMs` and
-   * `lockDelayMs` do not apply. Needs cluster level 2.
-   */
-  readonly confirms?: boolean;
+  lockDelayMs: { type: 'uint', level: 1, at: 4, default: 0 },
   /**
    * Labels that are shown with the lock, escaped like lock names. The server shows a key `__proto__` as U+FDD0
    * `005f_proto__`.
    */
-  readonly metadata?: Readonly<Record<string, string>>;
+  metadata: { type: 'metadata', level: 1, at: 5, default: [] },
   /**
    * For a re-entrant acquire: handles of this session. If one of them holds the name, the request shares that lock. The
    * server does not enforce the `leaseMs` or `maxHoldMs` of a re-entrant acquire: the client releases it.
@@ -195,39 +188,64 @@ export interface AcquireOptions {
    * From cluster level 2, the longer `minHoldMs` and `lockDelayMs` of the acquires apply, and other shared requests are
    * granted once only shared re-entrant acquires are left.
    */
-  readonly reenter?: readonly number[];
+  reenter: { type: 'handles', level: 1, at: 6, default: [] },
   /**
    * The handles of the locks that the caller holds. A request that would wait for one of them fails with
    * LOCKD_SELF_DEADLOCK. The server also uses them to detect deadlocks between callers.
    */
-  readonly holding?: readonly number[];
+  holding: { type: 'handles', level: 1, at: 7, default: [] },
   /**
    * Moves the request to the front of the queue, and takes the lock from its holder. The holder of an `acquire-all`
    * loses all its names. From cluster level 2, its other names become free only after its session TTL, or when it sends
    * `release` (answered with LOCKD_NOT_HELD). A client therefore sends `release` when it receives `stolen`.
    */
-  readonly steal?: boolean;
-  /**
-   * With `steal`: the server sends `wanted` to the current holders, and takes the lock from them after this time. Later
-   * holders are not affected. Needs cluster level 2.
-   */
-  readonly stealAfterMs?: number;
+  steal: { type: 'bool', level: 1, at: 8, default: 0 },
   /**
    * The key of a `once` job. If that job is recorded as done under this name, the response is `ok` with `{"done":
    * true}` instead of a grant.
    */
-  readonly onceKey?: string;
+  onceKey: { type: 'text', level: 1, at: 9, default: '' },
   /**
    * With `onceKey`: if the holder is running another key when the request arrives, it is answered `ok` with
-   * `{"done": true, "skipped": true}` instead of waiting. Level 3.
+   * `{"done": true, "skipped": true}` instead of waiting.
    */
-  readonly skipIfRunning?: boolean;
+  skipIfRunning: { type: 'bool', level: 3, at: 13, default: 0, feature: '`skipIfRunning`' },
+  /**
+   * If true, the client sends `confirm` when it receives the grant. If the lock ends before that, `minHoldMs` and
+   * `lockDelayMs` do not apply.
+   */
+  confirms: { type: 'bool', level: 2, at: 10, default: 0 },
+  /**
+   * Requests this many permits at once, up to `permits` and at most 1,000. Fails with LOCKD_LIMIT if the limit is
+   * lowered below it.
+   */
+  count: { type: 'uint', level: 2, at: 11, default: 1, feature: 'several permits in one acquire' },
   /**
    * Waits until the latch of this name has counted this many keys, up to 1,000. The response is then `ok` with
-   * `{"done": true}`. The request holds nothing, and is independent of a lock of the same name. Needs cluster level 2.
+   * `{"done": true}`. The request holds nothing, and is independent of a lock of the same name.
    */
-  readonly latch?: number;
+  latch: { type: 'uint', level: 2, feature: 'a latch' },
+  /**
+   * With `steal`: the server sends `wanted` to the current holders, and takes the lock from them after this time. Later
+   * holders are not affected.
+   */
+  stealAfterMs: { type: 'uint', level: 2, at: 12, default: 0, feature: '`steal` with a duration' },
+} as const;
+
+/** What each `type` of `ACQUIRE_OPTIONS` is on the wire. */
+export interface OptionTypes {
+  readonly mode: 'exclusive' | 'shared';
+  readonly uint: number;
+  readonly bool: boolean;
+  readonly text: string;
+  readonly handles: readonly number[];
+  readonly metadata: Readonly<Record<string, string>>;
 }
+
+type OptionValues = { [Name in keyof typeof ACQUIRE_OPTIONS]: OptionTypes[(typeof ACQUIRE_OPTIONS)[Name]['type']] };
+
+/** Options of an acquire, beyond a plain exclusive lock. `ACQUIRE_OPTIONS` has the cluster level that each needs. */
+export interface AcquireOptions extends Partial<OptionValues> {}
 
 /** Metadata of a forced operation. The keys `by` and `reason` go into the audit log. */
 type AuditMetadata = Readonly<Record<string, string>> | null;

@@ -5,7 +5,14 @@
 import { type RawMessage } from './codec.ts';
 import { bool, choice, counter, fields, isAbsent, list, metadata, text, uint, uints } from './fields.ts';
 import { LIMITS } from './limits.ts';
-import type { AcquireOptions, ClientMessage, Hello, OpenOptions } from './messages.ts';
+import {
+  ACQUIRE_OPTIONS,
+  type AcquireOptions,
+  type ClientMessage,
+  type Hello,
+  type OpenOptions,
+  type OptionTypes,
+} from './messages.ts';
 import { shortened } from './printable.ts';
 import { ProtocolError } from './protocol-error.ts';
 import { TOP_ORDERS } from './reports.ts';
@@ -246,40 +253,25 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
   return raw as unknown as ClientMessage;
 }
 
+const PARSERS: { readonly [Type in keyof OptionTypes]: (value: unknown, what: string) => OptionTypes[Type] } = {
+  mode: (value, what) => choice(value, what, MODES),
+  uint,
+  bool,
+  text: (value, what) => text(value, what, LIMITS.maxFrameBytes),
+  handles: (value, what) => uints(value, what, MAX_HANDLES_PER_OPTION),
+  metadata,
+};
+const OPTIONS = Object.entries(ACQUIRE_OPTIONS).map(([key, { type }]) => ({ key, parse: PARSERS[type] }));
+
 /** Returns the known options of an acquire. Throws ProtocolError if one of them is wrong. */
 export function parseAcquireOptions(value: unknown): AcquireOptions {
   const given = fields(value, 'options');
-  const mode = given['mode'];
-  const permits = given['permits'];
-  const maxHoldMs = given['maxHoldMs'];
-  const minHoldMs = given['minHoldMs'];
-  const lockDelayMs = given['lockDelayMs'];
-  const reenter = given['reenter'];
-  const holding = given['holding'];
-  const steal = given['steal'];
-  const onceKey = given['onceKey'];
-  const skipIfRunning = given['skipIfRunning'];
-  const confirms = given['confirms'];
-  const count = given['count'];
-  const latch = given['latch'];
-  const stealAfterMs = given['stealAfterMs'];
-  return {
-    ...(isAbsent(mode) ? undefined : { mode: choice(mode, 'options.mode', MODES) }),
-    ...(isAbsent(permits) ? undefined : { permits: uint(permits, 'options.permits') }),
-    ...(isAbsent(maxHoldMs) ? undefined : { maxHoldMs: uint(maxHoldMs, 'options.maxHoldMs') }),
-    ...(isAbsent(minHoldMs) ? undefined : { minHoldMs: uint(minHoldMs, 'options.minHoldMs') }),
-    ...(isAbsent(lockDelayMs) ? undefined : { lockDelayMs: uint(lockDelayMs, 'options.lockDelayMs') }),
-    ...(isAbsent(given['metadata']) ? undefined : { metadata: metadata(given['metadata'], 'options.metadata') }),
-    ...(isAbsent(reenter) ? undefined : { reenter: uints(reenter, 'options.reenter', MAX_HANDLES_PER_OPTION) }),
-    ...(isAbsent(holding) ? undefined : { holding: uints(holding, 'options.holding', MAX_HANDLES_PER_OPTION) }),
-    ...(isAbsent(steal) ? undefined : { steal: bool(steal, 'options.steal') }),
-    ...(isAbsent(onceKey) ? undefined : { onceKey: text(onceKey, 'options.onceKey', LIMITS.maxFrameBytes) }),
-    ...(isAbsent(skipIfRunning) ? undefined : { skipIfRunning: bool(skipIfRunning, 'options.skipIfRunning') }),
-    ...(isAbsent(confirms) ? undefined : { confirms: bool(confirms, 'options.confirms') }),
-    ...(isAbsent(count) ? undefined : { count: uint(count, 'options.count') }),
-    ...(isAbsent(latch) ? undefined : { latch: uint(latch, 'options.latch') }),
-    ...(isAbsent(stealAfterMs) ? undefined : { stealAfterMs: uint(stealAfterMs, 'options.stealAfterMs') }),
-  };
+  const known: Record<string, unknown> = {};
+  // Searching the few given keys is faster than reading every absent option by a computed name.
+  const keys = Object.keys(given);
+  for (const { key, parse } of OPTIONS)
+    if (keys.includes(key) && !isAbsent(given[key])) known[key] = parse(given[key], `options.${key}`);
+  return known;
 }
 
 /** Returns the known options of an `open`. Throws ProtocolError if one of them is wrong. */

@@ -1,5 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { ERROR_CODES, jsonCodec, parseClientMessage, parseServerMessage } from '@lockd/client/protocol';
+import {
+  ACQUIRE_OPTIONS,
+  ERROR_CODES,
+  jsonCodec,
+  parseClientMessage,
+  parseServerMessage,
+} from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 
 const page = readFileSync(new URL('../../../../docs/internals/protocol.md', import.meta.url), 'utf8');
@@ -32,7 +38,7 @@ describe('docs/internals/protocol.md', () => {
         .flatMap((type) => namesIn(type, messageName))
         .map((name) => `\`["${name}"`),
       ...namesIn('type EndReason', /'([\w-]+)'/g).map((name) => `\`${name}\``),
-      ...namesIn('interface AcquireOptions', /^ {2}readonly (\w+)/gm).map((name) => `\`${name}\``),
+      ...Object.keys(ACQUIRE_OPTIONS).map((name) => `\`${name}\``),
     ];
     expect(expected.length).toBeGreaterThan(60);
     expect(expected.filter((text) => !page.includes(text))).toEqual([]);

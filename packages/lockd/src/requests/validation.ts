@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import {
+  ACQUIRE_OPTIONS,
   type AcquireOptions,
   type ErrorCode,
   escapeKey,
@@ -14,11 +15,13 @@ import {
 import {
   type Command,
   type CommandOf,
+  defaultOptions,
   MODE,
   OP,
   OPEN_FLAG,
   OPTION,
   type Options,
+  shortestOptions,
 } from '../lock-table/commands/definitions.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 import { LATCH_QUEUE_PREFIX } from '../lock-table/state/latches.ts';
@@ -241,52 +244,55 @@ export function optionsOf(value: unknown, seq: number, level: number): Options {
     throw new Invalid('a semaphore permit is neither shared nor exclusive: leave out mode');
   const steal = flag(options.steal, 'steal');
   if (steal && (limit > 0 || mode === 'shared')) throw new Invalid('only an exclusive request can steal');
-  const first = [
-    limit > 0 ? MODE.permit : mode === 'shared' ? MODE.shared : MODE.exclusive,
-    limit,
-    optionalDuration(options.maxHoldMs, 'maxHoldMs'),
-    optionalDuration(options.minHoldMs, 'minHoldMs'),
-    optionalDuration(options.lockDelayMs, 'lockDelayMs'),
-    metadataOf(options.metadata),
-    handles(options.reenter, 'reenter', seq),
-    handles(options.holding, 'holding', seq),
-    steal ? 1 : 0,
-    (options.onceKey ?? null) === null ? '' : onceKeyOf(options.onceKey),
-  ] as const;
-  const isConfirmed = level >= 2 && flag(options.confirms, 'confirms');
+  const draft = defaultOptions();
+  draft[OPTION.mode] = limit > 0 ? MODE.permit : MODE[mode];
+  draft[OPTION.permits] = limit;
+  draft[OPTION.maxHoldMs] = optionalDuration(options.maxHoldMs, 'maxHoldMs');
+  draft[OPTION.minHoldMs] = optionalDuration(options.minHoldMs, 'minHoldMs');
+  draft[OPTION.lockDelayMs] = optionalDuration(options.lockDelayMs, 'lockDelayMs');
+  draft[OPTION.metadata] = metadataOf(options.metadata);
+  draft[OPTION.reenter] = handles(options.reenter, 'reenter', seq);
+  draft[OPTION.holding] = handles(options.holding, 'holding', seq);
+  if (steal) draft[OPTION.steal] = 1;
+  if ((options.onceKey ?? null) !== null) draft[OPTION.onceKey] = onceKeyOf(options.onceKey);
+  if (level >= ACQUIRE_OPTIONS.confirms.level && flag(options.confirms, 'confirms')) draft[OPTION.confirms] = 1;
   const count = (options.count ?? null) === null ? 1 : atLeastOne(options.count, 'count');
   if (count > 1) {
     if (count > limit) throw new Invalid(`cannot acquire ${count} permits of a semaphore with a limit of ${limit}`);
     if (count > LIMITS.maxPermitsPerAcquire)
       throw new Invalid(`one acquire can take at most ${LIMITS.maxPermitsPerAcquire} permits`);
-    requireLevel(level, 'several permits in one acquire need');
+    requireLevel(level, 'count', 'several permits in one acquire need');
+    draft[OPTION.count] = count;
   }
   const latch = (options.latch ?? null) === null ? 0 : atLeastOne(options.latch, 'latch');
   if (latch > 0) {
     if (latch > LIMITS.maxLatchCount) throw new Invalid(`a latch counts at most ${LIMITS.maxLatchCount} keys`);
-    requireLevel(level, 'a latch needs');
-    return [MODE.latch, latch, 0, 0, 0, first[OPTION.metadata], [], [], 0, '', 0, 1, 0];
+    requireLevel(level, 'latch', 'a latch needs');
+    const wait = defaultOptions();
+    wait[OPTION.mode] = MODE.latch;
+    wait[OPTION.permits] = latch;
+    wait[OPTION.metadata] = draft[OPTION.metadata];
+    return shortestOptions(wait, ACQUIRE_OPTIONS.latch.level);
   }
   const stealAfterMs = optionalDuration(options.stealAfterMs, 'stealAfterMs');
   if (stealAfterMs > 0) {
     if (!steal) throw new Invalid('stealAfterMs requires steal');
-    requireLevel(level, 'stealAfterMs needs');
+    requireLevel(level, 'stealAfterMs');
+    draft[OPTION.stealAfterMs] = stealAfterMs;
   }
   if (flag(options.skipIfRunning, 'skipIfRunning')) {
-    if (first[OPTION.onceKey] === '') throw new Invalid('skipIfRunning requires onceKey');
-    if (level < 3)
-      throw new Invalid('skipIfRunning needs cluster level 3: see lockd finish-upgrade', 'LOCKD_UNSUPPORTED');
-    return [...first, isConfirmed ? 1 : 0, count, stealAfterMs, 1];
+    if (draft[OPTION.onceKey] === '') throw new Invalid('skipIfRunning requires onceKey');
+    requireLevel(level, 'skipIfRunning');
+    draft[OPTION.skipIfRunning] = 1;
   }
-  const isLater = isConfirmed || count > 1 || stealAfterMs > 0;
-  return isLater ? [...first, isConfirmed ? 1 : 0, count, stealAfterMs] : first;
+  return shortestOptions(draft);
 }
 
-/**
- * Throws below cluster level 2. For options that cannot be dropped, because that would change the request's meaning.
- */
-function requireLevel(level: number, what: string): void {
-  if (level < 2) throw new Invalid(`${what} cluster level 2: see lockd finish-upgrade`);
+/** Throws below the option's cluster level. The options of level 2 were released with the code LOCKD_INVALID. */
+function requireLevel(level: number, option: keyof AcquireOptions, what = `${option} needs`): void {
+  const needed = ACQUIRE_OPTIONS[option].level;
+  const code = needed === 2 ? 'LOCKD_INVALID' : 'LOCKD_UNSUPPORTED';
+  if (level < needed) throw new Invalid(`${what} cluster level ${needed}: see lockd finish-upgrade`, code);
 }
 
 function optionalDuration(value: unknown, what: string): number {

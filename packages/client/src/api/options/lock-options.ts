@@ -143,14 +143,8 @@ function checkHold(duration: Duration, what: string, minMs: number): number {
   return checkDuration(duration, what, minMs, LIMITS.maxDurationMs, '', advice);
 }
 
-/** Fields of an acquire request that only semaphores, jobs and latches set. */
-export type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
-
-/** Returns the options map of the wire message, or null if it is empty. */
-export function wireOptions(
-  options: AcquireLockOptions,
-  extra: (Extra & Pick<AcquireOptions, 'reenter' | 'holding'>) | undefined,
-): AcquireOptions | null {
+/** Returns the options map of the wire message, or null if it is empty. `extra` has those that the SDK sets. */
+export function wireOptions(options: AcquireLockOptions, extra: AcquireOptions | undefined): AcquireOptions | null {
   const { mode, metadata, maxHold, minHold, lockDelay, steal } = options;
   // Fast path for the usual case.
   if ((mode ?? metadata ?? maxHold ?? minHold ?? lockDelay ?? steal ?? extra) === undefined) return null;

@@ -1,7 +1,7 @@
 /** The encoding of commands: a byte with the cluster level that introduced the command, then its tuple (definitions.ts) as MessagePack. */
 import { type MsgpackRules, readMsgpack } from '@lockd/client/protocol';
 import { Packr } from 'msgpackr';
-import { COMMAND, type Command, LEVELS, OP, OPCODE, OPTION, type Options, SHAPES } from './definitions.ts';
+import { COMMAND, type Command, LEVELS, OP, OPCODE, OPTION_LEVELS, type Options, SHAPES } from './definitions.ts';
 import { decodeFlat, FLAT_BYTES_MAX, writeFlat } from './flat-tuple.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import { hasShape } from './shape.ts';
@@ -50,8 +50,8 @@ function levelOf(command: Command): number {
   if (op <= OP.acquireAll) {
     // `acquire` and `acquireAll` have their options at the same array index.
     const { options } = COMMAND.acquire;
-    const length = command.length > options ? (command[options] as Options).length : 0;
-    return length > OPTION.skipIfRunning ? 3 : length > OPTION.confirms ? 2 : FIRST_LEVEL;
+    if (command.length <= options) return FIRST_LEVEL;
+    return OPTION_LEVELS[(command[options] as Options).length - 1] ?? FIRST_LEVEL;
   }
   if (op === OP.open && command.length > COMMAND.open.identity) return 3;
   return LEVELS[op] ?? FIRST_LEVEL;

@@ -3,7 +3,7 @@
  *
  * Old logs contain these forms, so a command never changes its number or its meaning. To change what a command does, add a cluster level (levels.ts).
  */
-import { type Positions, positionsOf } from '@lockd/client/protocol';
+import { ACQUIRE_OPTIONS, type Positions, positionsOf } from '@lockd/client/protocol';
 
 /**
  * - `op` is the first element of the tuple. `level` is the cluster level that introduced the command.
@@ -127,35 +127,17 @@ const DEFINITIONS = {
 const OPERATION_FIELDS = ['session: count', 'epoch: count', 'seq: count', 'acked: count'] as const;
 
 /**
- * Options of an acquire that is more than a plain exclusive lock. An absent option is 0, an empty array or an empty string (no key of `once` is empty).
- * - `permits`: limit of the semaphore in permit mode, or the number of keys that a latch has to count.
- * - `metadata`: key, value, key, value.
+ * How the log stores each type of `ACQUIRE_OPTIONS`. A mode is a value of `MODE`, a boolean is 0 or 1, and metadata is
+ * key, value, key, value. `latch` has no position: it is stored as `MODE.latch`, with its count in `permits`.
  */
-const OPTION_FIELDS = [
-  'mode: count',
-  'permits: count',
-  'maxHoldMs: count',
-  'minHoldMs: count',
-  'lockDelayMs: count',
-  'metadata: strings',
-  'reenter: counts',
-  'holding: counts',
-  'steal: count',
-  'onceKey: string',
-] as const;
-
-/**
- * Options from cluster level 2 on.
- * - `confirms`: the owner confirms the grant once it knows of it.
- * - `count`: number of permits.
- * - `stealAfterMs`: with `steal`, the holders get this much notice.
- */
-const LATER_OPTION_FIELDS = ['confirms: count', 'count: count', 'stealAfterMs: count'] as const;
-
-/** Options from cluster level 3 on. With `skipIfRunning`, a request with a `onceKey` does not wait for a job with another key. */
-const LEVEL_3_OPTION_FIELDS = ['skipIfRunning: count'] as const;
-
-type AllOptionFields = [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS, ...typeof LEVEL_3_OPTION_FIELDS];
+const STORED_TYPES = {
+  mode: 'count',
+  uint: 'count',
+  bool: 'count',
+  text: 'string',
+  handles: 'counts',
+  metadata: 'strings',
+} as const;
 
 // Everything below derives from the declarations above.
 
@@ -195,10 +177,20 @@ type AllFields<Name extends CommandName> = Definitions[Name] extends {
   ? [...RequiredFields<Name>, ...Optional]
   : RequiredFields<Name>;
 
-export type Options =
-  | Values<typeof OPTION_FIELDS>
-  | Values<readonly [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]>
-  | Values<AllOptionFields>;
+type StoredOptions = Omit<typeof ACQUIRE_OPTIONS, 'latch'>;
+type StoredOption = StoredOptions[keyof StoredOptions];
+type StoredValue<Option extends StoredOption> = FieldTypes[(typeof STORED_TYPES)[Option['type']]];
+type OptionAfter<Head extends readonly unknown[]> = Extract<StoredOption, { at: Head['length'] }>;
+/** Appends one option after another to `Head`, and includes the tuple wherever a level ends. */
+type OptionTuples<Head extends readonly unknown[], Level, Next extends StoredOption = OptionAfter<Head>> = [
+  Next,
+] extends [never]
+  ? [...Head]
+  : (Next['level'] extends Level ? never : Head) | OptionTuples<readonly [...Head, StoredValue<Next>], Next['level']>;
+
+/** The options of an acquire that is more than a plain exclusive lock: all those up to some cluster level. */
+export type Options = OptionTuples<readonly [], 1>;
+type OptionsDraft = unknown[] & { [Option in StoredOption as Option['at']]: StoredValue<Option> };
 
 /** The tuple types of the log commands with these names. */
 export type CommandOf<Name extends CommandName> = {
@@ -238,11 +230,28 @@ export const COMMAND: { readonly [Name in CommandName]: Positions<['op', ...AllF
 /** The array indexes of the fields that every log command from a client session has in common. */
 export const SESSION_COMMAND: Positions<['op', ...typeof OPERATION_FIELDS]> = positionsOf(['op', ...OPERATION_FIELDS]);
 
-export const OPTION: Positions<AllOptionFields> = positionsOf([
-  ...OPTION_FIELDS,
-  ...LATER_OPTION_FIELDS,
-  ...LEVEL_3_OPTION_FIELDS,
-]);
+const STORED_OPTIONS = Object.entries(ACQUIRE_OPTIONS)
+  .flatMap(([name, option]) => ('at' in option ? { name, ...option } : []))
+  .sort((a, b) => a.at - b.at);
+const OPTION_DEFAULTS: readonly unknown[] = STORED_OPTIONS.map((option) => option.default);
+/** The cluster level of the option at each position. */
+export const OPTION_LEVELS: readonly number[] = STORED_OPTIONS.map(({ level }) => level);
+export const OPTION = Object.fromEntries(STORED_OPTIONS.map(({ name, at }) => [name, at])) as {
+  readonly [Name in keyof StoredOptions]: StoredOptions[Name]['at'];
+};
+
+/** Returns all options with their defaults. Set some by name, and pass the result to `shortestOptions`. */
+export function defaultOptions(): OptionsDraft {
+  return OPTION_DEFAULTS.slice() as OptionsDraft;
+}
+
+/** Cuts off the trailing levels above `minLevel` in which nothing is set, so that older nodes can read the tuple. */
+export function shortestOptions(draft: OptionsDraft, minLevel = 1): Options {
+  let last = draft.length - 1;
+  while (OPTION_LEVELS[last] !== minLevel && draft[last] === OPTION_DEFAULTS[last]) last--;
+  while (OPTION_LEVELS[draft.length - 1] !== OPTION_LEVELS[last]) draft.pop();
+  return draft as unknown as Options;
+}
 
 const LETTERS: Readonly<Record<keyof FieldTypes, string>> = {
   count: 'i',
@@ -260,7 +269,9 @@ export function shapeOf(required: readonly Field[], ...optional: readonly (reado
   return [required, ...optional.filter((group) => group.length > 0)].map(letters).join('?');
 }
 
-export const OPTIONS_SHAPE: string = shapeOf(OPTION_FIELDS, LATER_OPTION_FIELDS, LEVEL_3_OPTION_FIELDS);
+export const OPTIONS_SHAPE: string = STORED_OPTIONS.map(
+  ({ type, level, at }) => (at > 0 && level !== OPTION_LEVELS[at - 1] ? '?' : '') + LETTERS[STORED_TYPES[type]],
+).join('');
 
 function byOp<Value>(valueOf: (definition: Definition) => Value): readonly (Value | undefined)[] {
   const values: (Value | undefined)[] = [];
