@@ -1,7 +1,6 @@
 import { invalid } from '../errors/errors.ts';
-import { warnOnce } from '../errors/warnings.ts';
 import { WatchedPromise } from '../errors/watched-promise.ts';
-import { canonicalName, nameProblem, thrownText } from '../protocol/index.ts';
+import { canonicalName, nameProblem, thrownText, warnOnce } from '../protocol/index.ts';
 import { FenceConflict, isRetryable, nestedErrors, StaleToken } from './errors.ts';
 import { type Raise, type SqlDialect, STALE_ROW, STATEMENTS, type Statement } from './statements.ts';
 
@@ -134,7 +133,11 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
   }
 
   function warn({ name }: FencedLock, kind: string, problem: string): void {
-    warnOnce(`the guard of lock ${JSON.stringify(name)} ${problem}`, `fence ${dialect} ${table} ${kind}`);
+    warnOnce(
+      'LOCKD_INVALID',
+      `the guard of lock ${JSON.stringify(name)} ${problem}`,
+      `fence ${dialect} ${table} ${kind}`,
+    );
   }
 
   return {

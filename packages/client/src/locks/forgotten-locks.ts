@@ -1,4 +1,4 @@
-import { warnOnce } from '../errors/warnings.ts';
+import { warnOnce } from '../protocol/index.ts';
 import type { Hold } from './hold.ts';
 
 /** Maximum number of locks tracked at once, which bounds the cost under high throughput. */
@@ -46,4 +46,6 @@ export class ForgottenLocks {
   }
 }
 
-export const forgottenLocks: ForgottenLocks = new ForgottenLocks(warnOnce);
+export const forgottenLocks: ForgottenLocks = new ForgottenLocks((message) =>
+  warnOnce('LOCKD_INVALID', message, 'dropped lock object'),
+);

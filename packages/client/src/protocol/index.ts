@@ -145,3 +145,5 @@ export { parseSettings, settingIn, variableName, withoutComments, withoutQuotes 
 export { thrownText } from './thrown.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';
+export { warn, warnOnce } from './warn.ts';
+export type { WarningCode } from './warning-codes.ts';

@@ -4,7 +4,7 @@ import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
 import { countAsHandled, isExpected } from '../errors/deferred.ts';
 import { invalid, type LockdError } from '../errors/errors.ts';
 import { warnOfError } from '../errors/warnings.ts';
-import { printable } from '../protocol/index.ts';
+import { printable, warn } from '../protocol/index.ts';
 import { counted, scriptArguments, textsOf, unsupported } from './command-arguments.ts';
 import { type AdapterContext, COMMANDS, type Command, OTHER_COMMANDS } from './commands.ts';
 import { LockStore } from './lock-store.ts';
@@ -97,7 +97,7 @@ function warnings(port: RedisPort): (error: LockdError) => void {
   return ({ code, message }) => {
     if ((ages.get(code)?.() ?? WARN_EVERY_MS) < WARN_EVERY_MS) return;
     ages.set(code, port.stopwatch());
-    process.emitWarning(`a command of lockd/redis failed: ${message}`, { type: 'LockdWarning', code });
+    warn({ code }, `a command of lockd/redis failed: ${message}`);
   };
 }
 

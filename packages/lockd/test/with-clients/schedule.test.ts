@@ -148,7 +148,9 @@ describe('failures', () => {
     const { cluster, a, schedule } = await setUp();
     schedule(a, DAILY, () => Promise.reject(new Error('no database')), { onError });
     await cluster.advance('3s');
-    expect(warn.mock.calls).toEqual([[expect.stringMatching(message), { type: 'LockdWarning' }]]);
+    expect(warn.mock.calls).toEqual([
+      [expect.stringMatching(message), { type: 'LockdWarning', code: 'LOCKD_UNHANDLED_ERROR' }],
+    ]);
   });
 
   test('another client reruns a scheduled tick whose client crashed, even many hours later', async () => {

@@ -1,8 +1,7 @@
 /** Parses the `endpoints` of `connect`, and resolves those that come from DNS or from a function. */
 import { addressesOf } from '#node-only';
 import { invalid } from '../../errors/errors.ts';
-import { warnOnce } from '../../errors/warnings.ts';
-import { expandEndpoints, isDnsEndpoint, readEndpoints, withoutSecrets } from '../../protocol/index.ts';
+import { expandEndpoints, isDnsEndpoint, readEndpoints, warnOnce, withoutSecrets } from '../../protocol/index.ts';
 
 type EndpointList = string | readonly string[];
 /** Returns the current addresses of some nodes. The client calls it again whenever it needs another node. */
@@ -74,7 +73,7 @@ function parseList(given: unknown, { scheme, hasSecret, isStrict }: EndpointRule
   const { urls, problem, isUsable } = readEndpoints(typeof given === 'string' ? given : list, scheme);
   if (problem !== undefined) {
     if (!isUsable || isStrict) throw invalid(`\`endpoints\`: ${problem}`);
-    warnOnce(`\`endpoints\`: ${problem}. It is ignored`);
+    warnOnce('LOCKD_INVALID', `\`endpoints\`: ${problem}. It is ignored`);
   }
   const plain = hasSecret ? urls.find((url) => url.startsWith('ws://')) : undefined;
   if (plain !== undefined)

@@ -1,5 +1,5 @@
-import { warnOnce } from '../../errors/warnings.ts';
 import type { Duration } from '../../protocol/index.ts';
+import { warnOnce } from '../../protocol/index.ts';
 import type { AcquireLockOptions } from './lock-options.ts';
 
 /** Options of `cronJob`. */
@@ -56,10 +56,12 @@ export function warnOfKey(key: string, isCronJob: boolean): void {
   const [missing] = MISSING.exec(key) ?? [];
   if (missing !== undefined)
     warnOnce(
+      'LOCKD_INVALID',
       `\`key\` contains "${missing}", so a value is probably missing. Once a job with this key has completed, later jobs with it are skipped`,
     );
   if (isCronJob && NOW.test(key))
     warnOnce(
+      'LOCKD_INVALID',
       '`key` of `cronJob` contains milliseconds, which differ between machines, so every machine runs the job: use the scheduled time',
     );
 }

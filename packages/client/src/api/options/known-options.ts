@@ -1,6 +1,6 @@
 /** Lists the valid option names of each API call, so that unknown options can be reported. */
 
-import { warnOnce } from '../../errors/warnings.ts';
+import { warnOnce } from '../../protocol/index.ts';
 import type { CloseOptions } from '../shutdown.ts';
 import type { WatchOptions } from '../watch.ts';
 import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';
@@ -107,6 +107,7 @@ export function checkOptions(call: Call, given: unknown, isStrict: boolean, made
 export function warnOfLongWait(given: AcquireLockOptions): void {
   if (given.timeout === undefined || given.wait !== undefined) return;
   warnOnce(
+    'LOCKD_INVALID',
     '`timeout` limits the wait for a response from the cluster, not the wait for a busy lock: set `wait` as well',
   );
 }

@@ -1,7 +1,7 @@
 import { type Duration, type LockClient, LockdError } from '@lockd/client';
-import { DURATION_UNITS, durationMs, LIMITS } from '@lockd/client/protocol';
+import { DURATION_UNITS, durationMs, LIMITS, warn } from '@lockd/client/protocol';
 import { type Clock, pause } from '../../support/clock.ts';
-import { type Logger, warn } from '../../support/log.ts';
+import { type Logger } from '../../support/log.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceReference, InstanceStatus, SettledState } from './shared-instance.ts';
 
@@ -110,7 +110,8 @@ export function clusterOf(
     const isServed =
       node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
     if (state === 'ready') recovered();
-    else if (!isClosing()) warn(`this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`);
+    else if (!isClosing())
+      warn('LOCKD_NOT_READY', `this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`);
   };
   const troubled = (): void => {
     cancelWarning ??= clock.after(WARN_AFTER_MS, () => void warnUnlessReady());

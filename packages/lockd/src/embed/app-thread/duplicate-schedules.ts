@@ -1,5 +1,5 @@
 import type { ScheduledJob } from '@lockd/client';
-import { printable } from '@lockd/client/protocol';
+import { warn } from '@lockd/client/protocol';
 import type { Instance } from './shared-instance.ts';
 
 /** The schedules of an instance's clients, by prefixed name. */
@@ -25,11 +25,9 @@ export function warnOfDuplicateSchedule(
   // An earlier schedule of the same client has just been replaced, so it has no next tick.
   const isDuplicate = earlier?.job.next !== undefined;
   if (isDuplicate && !earlier.hasWarned)
-    process.emitWarning(
-      printable(
-        `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
-      ),
-      { type: 'LockdWarning', code: 'LOCKD_SCHEDULE_DUPLICATE' },
+    warn(
+      'LOCKD_SCHEDULE_DUPLICATE',
+      `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
     );
   byName.set(name, { job, hasWarned: isDuplicate || earlier?.hasWarned === true });
   if (byName.size > known.pruneSize) {

@@ -2,11 +2,11 @@
  * Detects two mistakes with `peers: 'this-machine'`: replicas that do not share their locks, and two
  * applications that share one set of locks.
  */
+
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { printableJson } from '@lockd/client/protocol';
+import { printableJson, type WarningCode, warn } from '@lockd/client/protocol';
 import { ConfigurationError } from '../../../config/config.ts';
-import { warn } from '../../../support/log.ts';
 import { THIS_MACHINE_PORT } from '../../discovery/peers.ts';
 import type { Mount } from '../container.ts';
 import { recordOnce } from '../directory.ts';
@@ -66,8 +66,7 @@ const NO_VOLUME = {
 type Directory = Pick<InstanceSettings, 'dataDir' | 'isDataDirGiven'>;
 
 export interface ReplicaWarning {
-  /** For `node --disable-warning`. */
-  readonly code: string;
+  readonly code: WarningCode;
   readonly message: string;
   /** Whether the mount is known to be unsafe for replicas. `cluster.status()` repeats such a warning. */
   readonly isUnsafe: boolean;
@@ -148,6 +147,7 @@ export function warnOfOtherApplication({ dataDir, port }: InstanceSettings): voi
   const first = recordOnce(dataDir, 'application', name);
   if (first !== name)
     warn(
+      'LOCKD_SHARED_PORT',
       `${printableJson(name)} shares its locks and \`once\` records with ${printableJson(first)}, because both use the default port ${port}. Give each application its own \`port\`. If the package was renamed, delete ${join(dataDir, 'application')}`,
     );
 }

@@ -1,11 +1,12 @@
 /** Lets an instance keep its data when its `host`, which is part of the name of its default directory, has changed. */
+
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { warn } from '@lockd/client/protocol';
 import { syncDirectory } from '@lockd/raft/system';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, pause } from '../../../support/clock.ts';
-import { warn } from '../../../support/log.ts';
 import { directoryName } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
 
@@ -63,6 +64,7 @@ async function adopt(settings: Settings, unlockedMs: number): Promise<void> {
   const [only, ...others] = unused;
   if (others.length > 0) {
     warn(
+      'LOCKD_SEVERAL_DATA_DIRS',
       `this instance starts with the empty directory ${dataDir}, because several directories may belong to its earlier \`host\`: ${unused.join(', ')}. To keep its data, stop the instance, and set \`dataDir\` to the correct one`,
     );
   } else if (only !== undefined && (await whileLocked(lockOf(only), () => rename(only, dataDir)))) {

@@ -1,10 +1,13 @@
 /**
  * Warns when the last process of a voter exits without handing its vote over. A deploy can lose the cluster that way.
  */
+
 import { writeSync } from 'node:fs';
+import { type WarningCode } from '@lockd/client/protocol';
 import { atExit } from '../../../support/at-exit.ts';
 
 const STDERR = 2;
+const CODE: WarningCode = 'LOCKD_EXIT_WITHOUT_LEAVE';
 const MESSAGE =
   'this process exits before locks.cluster.leave() or locks.close() has finished, and it is the last process of a lockd voter. The vote was not handed over, so a deploy that replaces the disks loses the cluster. In a handler for SIGTERM and SIGINT, call leave() first, and await close() last. In Next.js, also set NEXT_MANUAL_SIG_HANDLE=true';
 
@@ -23,5 +26,6 @@ export function warnAtExit(isVoteAbandoned: () => boolean): () => void {
 function onExit(): void {
   if (Reflect.get(process, 'noProcessWarnings') === true || process.env['NODE_NO_WARNINGS'] === '1') return;
   // Write synchronously: `process.emitWarning` needs the event loop, which has stopped, and so may `process.stderr`.
-  if ([...checks].some((check) => check())) writeSync(STDERR, `(node:${process.pid}) LockdWarning: ${MESSAGE}\n`);
+  if ([...checks].some((check) => check()))
+    writeSync(STDERR, `(node:${process.pid}) [${CODE}] LockdWarning: ${MESSAGE}\n`);
 }
