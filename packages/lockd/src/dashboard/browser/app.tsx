@@ -25,7 +25,7 @@ const PREFIXES_SHOWN = 3;
 
 export function App(): JSX.Element {
   const [login, setLogin] = useState<{ readonly problem: RequestError | undefined }>();
-  connection.onRefused = (problem) => setLogin({ problem });
+  connection.whenRefused((problem) => setLogin({ problem }));
   if (login !== undefined) return <Login problem={login.problem} onSignedIn={() => setLogin(undefined)} />;
   const signOut = (): void => {
     connection.signOut();

@@ -24,10 +24,13 @@ const SERVER = IS_FROM_COMMAND ? 'the lockd dashboard command' : 'the node';
 /** A failed request. The message is safe to display. `code` is set if the node replied with an error. */
 export class RequestError extends Error {
   readonly code: ErrorCode | undefined;
+  /** Set if the handshake was refused because of its auth token. */
+  readonly token: 'missing' | 'wrong' | undefined;
 
-  constructor(message: string, code?: ErrorCode) {
+  constructor(message: string, code?: ErrorCode, token?: RequestError['token']) {
     super(message);
     this.code = code;
+    this.token = token;
   }
 }
 
@@ -39,10 +42,10 @@ interface Pending {
 
 /** The page's only connection, to the node or command that served it. It is opened again by the next request after a failure. */
 export class Connection {
-  /** Called when the node has refused the connection's auth token, or its lack of one. */
-  onRefused: (error: RequestError) => void = () => {};
+  #refusalListener: ((error: RequestError) => void) | undefined;
   #credentials = stored(() => sessionStorage.getItem(STORAGE_KEY)) ?? null;
   #socket: WebSocket | undefined;
+  #isWelcomed = false;
   /** Messages that wait for the socket to open. */
   #unsent: ClientMessage[] = [];
   readonly #pending = new Map<number, Pending>();
@@ -52,6 +55,11 @@ export class Connection {
    * counts every failed attempt.
    */
   #refusal: RequestError | undefined;
+
+  /** Sets the one listener for the node's refusal of the connection's auth token, or of its lack of one. */
+  whenRefused(listener: (error: RequestError) => void): void {
+    this.#refusalListener = listener;
+  }
 
   get hasCredentials(): boolean {
     return this.#credentials !== null;
@@ -90,6 +98,7 @@ export class Connection {
   }
 
   #open(): WebSocket {
+    this.#isWelcomed = false;
     const socket = new WebSocket(OWN_URL, SUBPROTOCOL_JSON);
     const hello = { version: PROTOCOL_VERSION, client: 'lockd-page', credentials: this.#credentials };
     socket.onopen = () => {
@@ -104,9 +113,13 @@ export class Connection {
   }
 
   #receive(reply: ServerMessage): void {
+    if (reply[TYPE] === 'welcome') this.#isWelcomed = true;
     if (reply[TYPE] === 'result') this.#take(reply[REPLY.result.id])?.resolve(reply[REPLY.result.value]);
     if (reply[TYPE] !== 'error') return;
-    const error = new RequestError(printable(reply[REPLY.error.message]), reply[REPLY.error.code]);
+    const code = reply[REPLY.error.code];
+    const token =
+      code !== 'LOCKD_UNAUTHORIZED' || this.#isWelcomed ? undefined : this.#credentials ? 'wrong' : 'missing';
+    const error = new RequestError(printable(reply[REPLY.error.message]), code, token);
     const id = reply[REPLY.error.number];
     if (id !== 0) {
       this.#take(id)?.reject(error);
@@ -114,7 +127,7 @@ export class Connection {
     }
     if (error.code === 'LOCKD_UNAUTHORIZED') {
       this.#refusal = error;
-      this.onRefused(error);
+      this.#refusalListener?.(error);
     }
     this.#close(error);
   }

@@ -3,8 +3,6 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { connection, IS_FROM_COMMAND, type RequestError } from './connection.ts';
 import { Logo } from './parts.tsx';
 
-/** The node's reply to a connection without an auth token. The login form does not show it as an error. */
-const NEEDS_TOKEN = 'Enter an auth token.';
 const NOT_ACCEPTED = 'This node does not accept that token.';
 const TEXTS = IS_FROM_COMMAND
   ? {
@@ -53,7 +51,7 @@ export function Login({ problem, onSignedIn }: LoginProps): JSX.Element {
         <p>{TEXTS.help}</p>
         <label for="credentials">{TEXTS.label}</label>
         <input id="credentials" ref={input} type="password" autocomplete="off" required />
-        {failure && failure.message !== NEEDS_TOKEN && <p role="alert">{problemText(failure)}</p>}
+        {failure && failure.token !== 'missing' && <p role="alert">{problemText(failure)}</p>}
         <button type="submit" disabled={isBusy}>
           Sign in
         </button>
@@ -66,6 +64,6 @@ export function Login({ problem, onSignedIn }: LoginProps): JSX.Element {
  * Returns the error text of the login form. The node's message for a wrong auth token is replaced, because it names SDK
  * options.
  */
-function problemText({ message }: RequestError): string {
-  return message.includes('LOCKD_CREDENTIALS') ? NOT_ACCEPTED : `Cannot sign in: ${message}.`;
+function problemText({ message, token }: RequestError): string {
+  return token === 'wrong' && !IS_FROM_COMMAND ? NOT_ACCEPTED : `Cannot sign in: ${message}.`;
 }
