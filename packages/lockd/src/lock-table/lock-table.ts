@@ -356,9 +356,9 @@ export class LockTable {
     return { stored: completions.size, reserved: footprint.reservedRecords, limit: limits.maxCompletions };
   }
 
-  /** Whether the job with this key is recorded as done. */
+  /** @deprecated Use {@link isCompleted}. */
   hasCompletion(name: string, onceKey: string): boolean {
-    return this.#state.completions.has(completionKey(name, onceKey));
+    return this.isCompleted(name, onceKey);
   }
 
   /** Whether the latch has counted a key. */

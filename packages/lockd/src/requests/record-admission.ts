@@ -184,7 +184,7 @@ export class RecordAdmission {
   /** Whether the command is the acquire of a job that is recorded as done. Such an acquire adds no state. */
   isDone(command: Command): boolean {
     const key = jobKeyOf(command);
-    return key !== '' && this.#dependencies.table.hasCompletion(command[COMMAND.acquire.name] as string, key);
+    return key !== '' && this.#dependencies.table.isCompleted(command[COMMAND.acquire.name] as string, key);
   }
 
   /** Returns why a request must be refused, or undefined. Logs the reason at most once a minute. */

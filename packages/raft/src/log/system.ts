@@ -1,7 +1,7 @@
 /** Helpers for the process and the file system. Importing this module loads neither Raft nor LevelDB. */
 import { fdatasync, fsync } from 'node:fs';
 import { type FileHandle, open, rename } from 'node:fs/promises';
-import { sleep } from '../node/clock.ts';
+import { pause } from '../node/clock.ts';
 
 export { claimDirectory } from './directory-claim.ts';
 export { StorageError } from './storage-error.ts';
@@ -83,7 +83,7 @@ export async function replaceFile(from: string, to: string): Promise<void> {
     } catch (error) {
       if (!['EPERM', 'EACCES', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
-    await sleep(delayMs);
+    await pause(delayMs);
   }
   return rename(from, to);
 }

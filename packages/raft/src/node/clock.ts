@@ -24,7 +24,10 @@ export const realClock: Clock = {
   },
 };
 
-/** Resolves after `delayMs`, and keeps the process alive meanwhile. Only for retries of real system calls. */
-export function sleep(delayMs: number): Promise<void> {
+/** Resolves after `delayMs`, and keeps the process alive meanwhile. Simulated code must not call it. */
+export function pause(delayMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, delayMs));
 }
+
+/** @deprecated Use {@link pause}. */
+export const sleep = (delayMs: number): Promise<void> => pause(delayMs);
