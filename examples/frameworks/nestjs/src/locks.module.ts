@@ -7,6 +7,7 @@ async function openLocks(): Promise<EmbeddedClient> {
   const locks = await embed({
     peers: process.env.LOCKD_PEERS,
     secret: process.env.LOCKD_SECRET,
+    minVoters: 3,
     port: process.env.LOCKS_PORT,
     dataDir: process.env.LOCKD_DATA_DIR,
     releaseTimeout: '2s',
