@@ -88,6 +88,8 @@ test('the performance figures in the README appear in the saved benchmark result
   expect(figures.length).toBeGreaterThan(10);
   const saved = found(textOf('bench/results/comparison.md'), /\| +([\d,]+)(?= \|)/g);
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
+  const [gap] = found(textOf('bench/results/embedded-gaps.md'), /among four: leader +\| +([\d,]+)/g);
+  expect(table).toContain(`[${gap} ms](bench/results/embedded-gaps.md)`);
 });
 
 test('docs/README.md links to every page under docs/', () => {

@@ -3,7 +3,7 @@ import { reservePorts, runCli, until } from '@lockd/testkit';
 import { Application, bundleLibrary, DEADLINE_MS, type Gap } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
-import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
+import { readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
 import { pause } from '../processes/children.ts';
 import { formatCount, formatMebibytes, formatNumber } from '../report/format.ts';
@@ -18,12 +18,9 @@ export interface EmbeddedGapsOptions {
   readonly only?: readonly string[];
 }
 
-/**
- * The parameters of a full run. `restMs` is long because an idle node uses extra CPU for its first minutes, until V8
- * has compiled its code.
- */
-const FULL = { deploys: 20, restMs: 120_000, idleMs: 20_000 };
-const SHORT = { deploys: 1, restMs: 2000, idleMs: 3000 };
+/** The parameters of a full run. `restMs` is long because V8 compiles an idle node's code for its first minutes. */
+const FULL = { deploys: 20, restMs: 120_000 };
+const SHORT = { deploys: 1, restMs: 2000 };
 const IDLE = 'idle cost';
 
 interface Measured extends Gap {
@@ -43,7 +40,6 @@ type Row = Pick<Event, 'name' | 'targetMs'> & Measured;
 interface IdleCost {
   readonly name: string;
   readonly rssBytes: number;
-  readonly cpuPercent: number;
 }
 
 /**
@@ -207,9 +203,9 @@ async function hostOf(port: number, dataDir: string): Promise<number> {
 }
 
 /**
- * Measures the idle CPU and memory use of eight embedded instances (seven are cluster members) and one plain client.
+ * Measures the idle memory use of eight embedded instances (seven are cluster members) and one plain client.
  */
-async function idleCosts(application: Application, { restMs, idleMs }: typeof FULL): Promise<IdleCost[]> {
+async function idleCosts(application: Application, { restMs }: typeof FULL): Promise<IdleCost[]> {
   const fleet = new Fleet(application, false);
   try {
     await fleet.create(7);
@@ -225,16 +221,10 @@ async function idleCosts(application: Application, { restMs, idleMs }: typeof FU
       'a follower': await pidsOf('follower'),
       'the leader of seven': await pidsOf('leader'),
     });
-    return await Promise.all(
-      groups.map(async ([name, pids]) => {
-        const before = pids.map(readProcessUsage);
-        await pause(idleMs);
-        const after = pids.map(readProcessUsage);
-        const cpuSeconds = median(after.map((usage, at) => cpuBetween(before[at], usage) ?? Number.NaN));
-        const rssBytes = median(after.map((usage) => usage?.rssBytes ?? Number.NaN));
-        return { name, rssBytes, cpuPercent: (100 * 1000 * cpuSeconds) / idleMs };
-      }),
-    );
+    return groups.map(([name, pids]) => ({
+      name,
+      rssBytes: median(pids.map((pid) => readProcessUsage(pid)?.rssBytes ?? Number.NaN)),
+    }));
   } finally {
     await fleet.close();
   }
@@ -262,17 +252,12 @@ function gapTable(rows: readonly Row[]): Table {
   };
 }
 
-function idleTable(costs: readonly IdleCost[], { restMs, idleMs }: typeof FULL): Table {
+function idleTable(costs: readonly IdleCost[], { restMs }: typeof FULL): Table {
   const sdkBytes = costs[0]?.rssBytes ?? 0;
   return {
-    title: 'Cost of an idle process',
-    columns: ['process', 'resident MiB', 'MiB more than the SDK', '% of a core'],
-    rows: costs.map(({ name, rssBytes, cpuPercent }) => [
-      name,
-      formatMebibytes(rssBytes),
-      formatMebibytes(rssBytes - sdkBytes),
-      formatNumber(cpuPercent, 2),
-    ]),
-    notes: [`Whole processes with one session each, measured for ${idleMs / 1000} s after ${restMs / 1000} s of rest.`],
+    title: 'Memory of an idle process',
+    columns: ['process', 'resident MiB', 'MiB more than the SDK'],
+    rows: costs.map(({ name, rssBytes }) => [name, formatMebibytes(rssBytes), formatMebibytes(rssBytes - sdkBytes)]),
+    notes: [`Whole processes with one session each, measured after ${restMs / 1000} s of rest.`],
   };
 }
