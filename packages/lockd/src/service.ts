@@ -21,7 +21,7 @@ export { COMMAND, type Command, MODE, OP, OPCODE, OPTION, SESSION_COMMAND } from
 export { FIRST_LEVEL, LATEST_LEVEL } from './lock-table/commands/levels.ts';
 export { LockTable } from './lock-table/lock-table.ts';
 export type { TableSink } from './lock-table/state/sink.ts';
-export type { ServiceConfiguration, ServiceEnvironment } from './node/node-parts.ts';
+export type { ServiceConfiguration, ServiceEnvironment } from './node/environment.ts';
 export { NodeService, type ServiceAddresses } from './node/node-service.ts';
 export { GATEWAY_LIMITS } from './requests/limits.ts';
 export { type FrameSocket, SOCKET_OPEN } from './support/frame-socket.ts';

@@ -93,7 +93,7 @@ export class Application {
     const peers: ClusterPeers = listed
       ? { type: 'list', addresses: listed.map((each) => ({ host: each, port: PORT })) }
       : { type: 'dns', name: 'shop' };
-    const unset = { secrets: [], advertise: undefined, failureDomain: undefined, log: undefined };
+    const unset = { secrets: [], advertise: undefined, log: undefined };
     const settings = {
       ...unset,
       peers,
@@ -101,7 +101,7 @@ export class Application {
       isDataDirGiven: true,
       host: listed ? undefined : host,
       port: PORT,
-      minVoters,
+      node: { failureDomain: undefined, minVoters },
     };
     this.#instance = await Clustered.start(settings, peers, this.#machine());
     const { transport } = this.#instance.target;

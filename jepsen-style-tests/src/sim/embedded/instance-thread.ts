@@ -24,7 +24,7 @@ export interface InstanceThread {
 /** Does in a simulated thread what `startInstanceServer` does. */
 export async function startServer(
   { process, directoryId }: InstanceThread,
-  { address, fixedPeers, minVoters }: InstanceConfiguration,
+  { address, fixedPeers, node }: InstanceConfiguration,
   { host, volume, domain, open = (environment) => Controller.open(environment) }: PodSetup,
   parts: {
     readonly context: Surroundings;
@@ -69,8 +69,8 @@ export async function startServer(
       dialPeer: (peer) => internet.dial(peerParty, '', peer),
       newClusterId: () => `cluster-${chance.below(1_000_000_000)}`,
       pid: 1,
+      ...node,
       failureDomain: domain,
-      minVoters,
       firstIndexMin: 1,
       // Vary how much log is kept, so that new members catch up from both old and recent snapshots.
       tuning: { keepLogBytes: chance.pick([0, 1000, 100_000]) },

@@ -29,7 +29,7 @@ export interface Cluster {
   readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'blocker' | 'raise'>;
   readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
   /** Whether the members are embedded instances. */
-  readonly hasSeats?: boolean;
+  readonly isInstance?: boolean;
 }
 
 /**

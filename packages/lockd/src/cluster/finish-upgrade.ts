@@ -26,7 +26,7 @@ export class FinishUpgrade implements Operation {
 
   #done(level: number): AdminAnswer {
     const warning = 'the application can no longer be rolled back to a release with an earlier version of lockd';
-    return { ok: true, level, ...(this.#cluster.hasSeats === true ? { warning } : undefined) };
+    return { ok: true, level, ...(this.#cluster.isInstance === true ? { warning } : undefined) };
   }
 
   timeoutAnswer(): AdminAnswer {

@@ -67,7 +67,7 @@ export interface GatewayDependencies {
   readonly metrics: MetricsRegistry;
   readonly electionTimeoutMs: number;
   /** Whether commands may be delayed briefly, to be proposed in one batch with others. Default true. */
-  readonly mayGather?: boolean | undefined;
+  readonly hasGroupCommit?: boolean | undefined;
   /**
    * Whether client commands must be held back, for example until a new cluster has raised its feature level. Default:
    * never.
@@ -161,7 +161,7 @@ export class Gateway {
       ...common,
       metrics,
       timeoutMs: electionTimeoutMs,
-      mayGather: dependencies.mayGather,
+      hasGroupCommit: dependencies.hasGroupCommit,
       mustWait: dependencies.mustWait,
       onMayBeLost: () => {
         this.sessions.notifyPossibleLoss();

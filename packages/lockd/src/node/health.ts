@@ -18,7 +18,7 @@ import type { RecordAdmission } from '../requests/record-admission.ts';
 import type { Refusals } from '../requests/refusals.ts';
 import type { AccessFile } from '../security/access-file.ts';
 import { durationText } from '../support/duration-text.ts';
-import type { ServiceConfiguration } from './node-parts.ts';
+import type { NodeKind, ServiceConfiguration } from './environment.ts';
 import {
   BOOTSTRAP_REMEDY,
   damageRemedy,
@@ -57,12 +57,9 @@ export interface HealthDependencies {
   /** Returns an external problem, such as an expired certificate, or undefined. */
   readonly problem: (() => string | undefined) | undefined;
   readonly accessFile?: Pick<AccessFile, 'status' | 'hasQuotas'> | undefined;
-  /** Whether `embed()` runs this node, and so replaces it without an operator. */
-  readonly hasSeats: boolean;
+  readonly kind: NodeKind;
   /** The autopilot of an embedded instance. */
   readonly autopilot?: Pick<Autopilot, 'warnings'> | undefined;
-  /** Whether this is a permanent single-node cluster. */
-  readonly isSingleNode?: boolean | undefined;
 }
 
 /** With more unapplied entries than this, a follower responds noticeably late. */
@@ -103,7 +100,7 @@ export class Health implements StatusSource {
   }
 
   status(members: readonly Member[]): NodeStatus {
-    const { configuration, driver, table, transport, software, vitals, pid, hasSeats, accessFile } = this.#dependencies;
+    const { configuration, driver, table, transport, software, vitals, pid, kind, accessFile } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex } = driver.status();
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
@@ -136,7 +133,7 @@ export class Health implements StatusSource {
       ...vitals.status(members),
       ...(succession === undefined ? undefined : { succession }),
       ...(usage && { usage }),
-      ...(hasSeats ? { isInstance: true } : undefined),
+      ...(kind === 'instance' ? { isInstance: true } : undefined),
       ...(accessFile && { accessFile: accessFile.status }),
     };
   }
@@ -208,9 +205,9 @@ export class Health implements StatusSource {
 
   /** Why this node refuses new locks, and what to do about it. Undefined if it accepts them. */
   #whyNoLocks(): Condition | undefined {
-    const { configuration, driver, gateway, isSingleNode } = this.#dependencies;
+    const { configuration, driver, gateway, kind } = this.#dependencies;
     if (driver.isDiskStalled) {
-      const remedy = isSingleNode ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY;
+      const remedy = kind === 'single' ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY;
       return conditionOf('disk-stalled', `${this.#diskStall()}. ${remedy}`);
     }
     const condition = driver.condition();
@@ -230,14 +227,15 @@ export class Health implements StatusSource {
 
   /** Returns the reason for a condition, and what an operator can do about it. */
   withRemedy(condition: NodeCondition, reason: string): string {
-    const { configuration, driver, addresses, hasSeats, isSingleNode } = this.#dependencies;
-    if (hasSeats) return reason;
+    const { configuration, driver, addresses, kind } = this.#dependencies;
+    // An instance replaces its node without an operator.
+    if (kind === 'instance') return reason;
     const { name, dataDir } = configuration;
     switch (condition) {
       case 'damaged':
-        return `${reason}. ${isSingleNode ? singleNodeRemedy(dataDir) : damageRemedy(name, dataDir)}`;
+        return `${reason}. ${kind === 'single' ? singleNodeRemedy(dataDir) : damageRemedy(name, dataDir)}`;
       case 'quarantined':
-        return `${reason}. ${isSingleNode ? singleNodeRemedy(dataDir) : quarantineRemedy(driver.quarantined()?.cause, name, dataDir)}`;
+        return `${reason}. ${kind === 'single' ? singleNodeRemedy(dataDir) : quarantineRemedy(driver.quarantined()?.cause, name, dataDir)}`;
       case 'removed':
         return `${reason}. Stop it. To add it again while lockd status shows a leader, move ${dataDir} away, start it with --join and run: lockd member add ${name} --peer ${addresses.peerAddressOf(name as NodeId)}`;
       case 'joining': {
@@ -253,9 +251,9 @@ export class Health implements StatusSource {
   }
 
   #warnings(): Condition[] {
-    const { driver, guard, hasSeats, autopilot, table, accessFile } = this.#dependencies;
+    const { driver, guard, kind, autopilot, table, accessFile } = this.#dependencies;
     if (driver.condition() === 'quarantined') return [];
-    const isSingle = hasSeats && driver.status().configuration.voters.length === 1;
+    const isSingle = kind === 'instance' && driver.status().configuration.voters.length === 1;
     const ignoresQuotas =
       accessFile?.hasQuotas === true && table.level < IDENTITY_LEVEL && driver.status().leader !== undefined;
     const all = (code: ConditionCode, ...messages: (string | undefined)[]): Condition[] =>

@@ -30,6 +30,7 @@ import { openUptime, type Uptime } from '../storage/uptime.ts';
 import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
+import type { EmbeddedOptions } from './environment.ts';
 import { fileConditions } from './file-conditions.ts';
 import { listenForClients, listenForPeers } from './listeners.ts';
 import { NodeService } from './node-service.ts';
@@ -42,6 +43,7 @@ export interface NodeMode {
    * cluster ID. It also listens on a socket in its data directory.
    */
   readonly singleNode?: { readonly clusterId: string } | undefined;
+  readonly options?: EmbeddedOptions | undefined;
 }
 
 export interface NodeEnvironment extends NodeMode {
@@ -124,6 +126,7 @@ export class LockNode {
     await makeDataDirectory(configuration.dataDir);
     await warnOfPermissions(configuration.dataDir, log);
     const service = await NodeService.open(configuration, {
+      ...environment.options,
       log,
       clock,
       random: environment.random ?? ((bound: number) => randomInt(bound)),

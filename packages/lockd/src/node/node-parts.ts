@@ -1,14 +1,5 @@
-import type { Condition, NodeStatus } from '@lockd/client/protocol';
-import { FIRST_FORMAT, membersOf, type NodeId, nodeId, type Random } from '@lockd/raft';
-import {
-  bootstrapHash,
-  type DriverOptions,
-  type LogStorage,
-  type ManualDriver,
-  openManualDriver,
-  type StateMachine,
-  TurnSchedule,
-} from '@lockd/raft/node';
+import { FIRST_FORMAT, membersOf, type NodeId, nodeId } from '@lockd/raft';
+import { bootstrapHash, type DriverOptions, type ManualDriver, openManualDriver, TurnSchedule } from '@lockd/raft/node';
 import { BackupService } from '../backup/backup-service.ts';
 import { Operations } from '../cluster/admin-operations.ts';
 import { Autopilot } from '../cluster/autopilot.ts';
@@ -16,16 +7,14 @@ import { EmbeddedMembers } from '../cluster/embedded-members.ts';
 import { LevelKeeper } from '../cluster/level-keeper.ts';
 import { ListedMembers } from '../cluster/listed-members.ts';
 import { StateComparison } from '../cluster/state-comparison.ts';
-import { DEFAULTS, type NodeConfiguration } from '../config/settings.ts';
+import { DEFAULTS } from '../config/settings.ts';
 import { Activity } from '../diagnostics/activity.ts';
 import { ClusterHistory } from '../diagnostics/cluster-history.ts';
-import type { HistoryStore } from '../diagnostics/history-lines.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { Gateway } from '../gateway/gateway.ts';
 import { Downtime } from '../leases/downtime.ts';
 import { LeaseDriver } from '../leases/lease-driver.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../leases/lease-manager.ts';
-import type { Machine } from '../leases/serving-record.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { declareHeapMetrics, declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
@@ -38,15 +27,12 @@ import type { NodeVersion } from '../peers/node-version.ts';
 import { PeerAddresses } from '../peers/peer-addresses.ts';
 import { PeerTransport } from '../peers/peer-transport.ts';
 import { SplitBrainGuard } from '../peers/split-brain-guard.ts';
-import type { AccessFile } from '../security/access-file.ts';
 import { LockStateMachine } from '../storage/lock-state-machine.ts';
-import type { Clock } from '../support/clock.ts';
-import type { FrameSocket } from '../support/frame-socket.ts';
-import type { Logger } from '../support/log.ts';
 import { VERSION } from '../support/version.ts';
 import { ConditionLog } from './condition-log.ts';
 import { DeadlockDetector } from './deadlock-detector.ts';
 import { DiskHandover } from './disk-handover.ts';
+import { kindOf, type NodeKind, type ServiceConfiguration, type ServiceEnvironment } from './environment.ts';
 import { Health } from './health.ts';
 import { NodeSink } from './node-sink.ts';
 import { RoleLog } from './role-log.ts';
@@ -54,111 +40,10 @@ import { TimeKeeper } from './time-keeper.ts';
 import { TurnTimer } from './turn-timer.ts';
 import { Vitals } from './vitals.ts';
 
-/** The settings that a `NodeService` needs: the node configuration without the settings for network listeners. */
-export type ServiceConfiguration = Pick<
-  NodeConfiguration,
-  | 'name'
-  | 'dataDir'
-  | 'initialCluster'
-  | 'join'
-  | 'found'
-  | 'moved'
-  | 'autopilot'
-  | 'electionTimeoutMs'
-  | 'heartbeatMs'
-  | 'snapshotMinBytes'
-  | 'clientToken'
-  | 'clientTokens'
-  | 'clusterLevel'
->;
-
-/** A node's external dependencies: time, randomness, storage and network. */
-export interface ServiceEnvironment {
-  readonly log: Logger;
-  readonly clock: Clock;
-  readonly random: Random;
-  /** Storage of the log. The service closes it. */
-  readonly storage: LogStorage;
-  /** Where the history of locks is kept. Default: none is recorded. */
-  readonly historyStore?: HistoryStore | undefined;
-  /** Starts to connect to the peer at `host:port`. Throws only if the address is invalid. */
-  readonly dialPeer: (address: string) => FrameSocket;
-  readonly newClusterId: () => string;
-  /** Process id to report in the status. */
-  readonly pid: number;
-  /**
-   * Returns the wall-clock time at which the node first ran a version that supports its current cluster level. Default:
-   * now.
-   */
-  readonly upgradedSince?: (start: number) => Promise<number>;
-  /**
-   * If the log's first index is below this value, the cluster was created by lockd's first release (see `LevelKeeper`).
-   */
-  readonly firstIndexMin?: number;
-  /**
-   * Interval between corruption checks, which compare the lock tables of all members, in milliseconds. Default: one
-   * hour.
-   */
-  readonly compareEveryMs?: number;
-  /** Heap budget of the lock table, in bytes. Default: unlimited. */
-  readonly tableBudgetBytes?: number | undefined;
-  /** Whether the node runs inside an application. */
-  readonly isEmbedded?: boolean | undefined;
-  /**
-   * Whether `embed()` runs this node as one of several instances that join and leave automatically. The autopilot then
-   * manages all members.
-   */
-  readonly hasSeats?: boolean | undefined;
-  /**
-   * If all embedded instances lose this cluster, they create a replacement. This is the ID that will mark the
-   * replacement as this cluster's successor (its family ID). Clients receive it in the `Welcome` message.
-   */
-  readonly nextFamily?: string | undefined;
-  /**
-   * Location of the embedded instance, as `machine` or `zone/machine`. The autopilot spreads the voters over failure
-   * domains. Default: unknown.
-   */
-  readonly failureDomain?: string | undefined;
-  /** The option of `embed()`. It applies while this node is the leader. Default 1. */
-  readonly minVoters?: 1 | 3 | undefined;
-  /** Whether this is a permanent single-node cluster. Default false. */
-  readonly isSingleNode?: boolean | undefined;
-  /**
-   * Provides the machine's uptime, so that leases also expire while the node is down. Only for a permanent single-node
-   * cluster. Default: downtime does not count toward leases.
-   */
-  readonly machine?: Machine | undefined;
-  /**
-   * Overrides the response to `status` requests, so that an embedded instance can add its own state. Default: the
-   * node's own status.
-   */
-  readonly status?: () => NodeStatus;
-  /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
-  readonly onFatal: (reason: string) => void;
-  /** Called when the node's condition, its leader, the members or the links to them may have changed. */
-  readonly onChange?: (() => void) | undefined;
-  /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
-  readonly problem?: () => string | undefined;
-  /**
-   * Returns the problems with the certificate and auth token files that would prevent a restart. `isAsked` is true if a
-   * client waits for the result.
-   */
-  readonly fileConditions?: (isAsked: boolean) => readonly Condition[];
-  /** The accepted auth tokens, if some come from files. Default: those in the configuration. */
-  readonly clientTokens?: ClientTokens | undefined;
-  /** The file that defines client credentials and their permissions. Default: none. */
-  readonly accessFile?: AccessFile | undefined;
-  /** Options of the Raft driver that differ from its defaults. */
-  readonly tuning?: Omit<Partial<DriverOptions>, 'id' | 'initialCluster' | 'seeds' | 'newClusterId'>;
-  /** Set to false to disable group commit, so that commands are never delayed for batching. Default true. */
-  readonly mayGather?: boolean | undefined;
-  /** Wraps the lock table's state machine, to observe it. The wrapper must forward every call. */
-  readonly observe?: (machine: StateMachine, table: LockTable) => StateMachine;
-}
-
 /** All parts of a node. `turn.ts` defines the order in which they run. */
 export interface NodeParts {
   readonly environment: ServiceEnvironment;
+  readonly kind: NodeKind;
   readonly software: NodeVersion;
   readonly metrics: MetricsRegistry;
   readonly timings: RaftTimings;
@@ -208,7 +93,9 @@ export async function openParts(
   configuration: ServiceConfiguration,
   environment: ServiceEnvironment,
 ): Promise<NodeParts> {
-  const { clock, log, random, storage, observe, accessFile, hasSeats = false } = environment;
+  const { clock, log, random, storage, observe, accessFile } = environment;
+  const kind = kindOf(environment);
+  const isInstance = kind === 'instance';
   const self = nodeId(configuration.name);
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
   const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
@@ -225,7 +112,7 @@ export async function openParts(
     peers: peersOf(configuration),
     bootstrapHash: bootstrapHash(initialCluster),
     initialCluster,
-    hasSeats,
+    isInstance,
     dial: environment.dialPeer,
   });
   const table = new LockTable();
@@ -243,11 +130,11 @@ export async function openParts(
   });
   const software = await softwareOf(configuration, environment, driver);
   const settings = settingsOf(configuration);
-  const addresses = new PeerAddresses({ self, settings, areNamesUnique: hasSeats, driver, transport });
+  const addresses = new PeerAddresses({ self, settings, areNamesUnique: isInstance, driver, transport });
   const guard = new SplitBrainGuard({
     self,
     initialCluster,
-    onlyAlarms: hasSeats,
+    onlyAlarms: isInstance,
     clock,
     log,
     driver,
@@ -279,7 +166,7 @@ export async function openParts(
   const { pid, problem } = environment;
   const version = software.software;
   const piloting = { self, own: software, clock, log, metrics, electionTimeoutMs, driver, transport, addresses };
-  const embeddedMembers = hasSeats ? new EmbeddedMembers({ ...piloting, turns, levels }) : undefined;
+  const embeddedMembers = isInstance ? new EmbeddedMembers({ ...piloting, turns, levels }) : undefined;
   const health: Health = new Health({
     configuration,
     driver,
@@ -306,9 +193,8 @@ export async function openParts(
     pid,
     problem,
     accessFile,
-    hasSeats,
+    kind,
     autopilot: embeddedMembers?.autopilot,
-    isSingleNode: environment.isSingleNode,
   });
   declareHealthMetrics(
     metrics,
@@ -345,7 +231,7 @@ export async function openParts(
     clock,
     backups,
     peers: transport,
-    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels, guard, hasSeats },
+    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels, guard, isInstance },
   });
   const { machine } = environment;
   const downtime = machine && new Downtime({ machine, clock, log, turns, driver, table, leases });
@@ -372,7 +258,7 @@ export async function openParts(
     },
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,
-    mayGather: environment.mayGather,
+    hasGroupCommit: environment.mayGather,
     nextFamily: environment.nextFamily,
     clientTokens: environment.clientTokens ?? ClientTokens.of(configuration, clock, log),
     accessFile,
@@ -385,6 +271,7 @@ export async function openParts(
   sink.timings = lockTimings;
   return {
     environment,
+    kind,
     software,
     metrics,
     timings,
@@ -416,15 +303,13 @@ export async function openParts(
     timeKeeper: new TimeKeeper({ clock, driver, table }),
     deadlocks: new DeadlockDetector({ clock, log, driver, table, turns }),
     diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),
-    conditionLog: new ConditionLog(log, hasSeats),
+    conditionLog: new ConditionLog(log, isInstance),
     roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),
   };
 }
 
-function driverOptions(
-  configuration: ServiceConfiguration,
-  { tuning, newClusterId, hasSeats, isSingleNode }: ServiceEnvironment,
-): DriverOptions {
+function driverOptions(configuration: ServiceConfiguration, environment: ServiceEnvironment): DriverOptions {
+  const { tuning, newClusterId } = environment;
   const { snapshotMinBytes } = configuration;
   return {
     ...tuning,
@@ -435,7 +320,7 @@ function driverOptions(
     found: configuration.found ?? false,
     moved: configuration.moved ?? false,
     // An embedded instance has its own start-up probe, and a single node has no peer port.
-    hasCopyCheck: hasSeats !== true && isSingleNode !== true,
+    hasCopyCheck: kindOf(environment) === 'standalone',
     ...(snapshotMinBytes === undefined ? {} : { snapshotMinBytes }),
     raft: {
       ...tuning?.raft,

@@ -12,7 +12,8 @@ import type { MetricsRegistry } from '../metrics/registry.ts';
 import { sleep, within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { adaptLogger } from '../support/log-adapter.ts';
-import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
+import type { ServiceConfiguration, ServiceEnvironment } from './environment.ts';
+import { type NodeParts, openParts } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';
 
 /** Addresses at which others reach the node. */
@@ -256,7 +257,7 @@ export class NodeService {
     if (driver.status().role === 'leader' && !isAlone) {
       driver.transferLeadership(undefined);
       // A candidate turns clients away. Those of an instance would then try the addresses of instances that are gone.
-      const hasSuccessor = (): boolean => environment.hasSeats !== true || driver.status().leader !== undefined;
+      const hasSuccessor = (): boolean => this.#parts.kind !== 'instance' || driver.status().leader !== undefined;
       await this.#until(() => driver.status().role !== 'leader' && hasSuccessor(), this.#electionTimeoutMs);
     }
     const isDone = (): boolean => {

@@ -413,7 +413,7 @@ export class PeerLinks {
 
   /** Returns the log level of a refusal. Unknown and removed nodes are routine if the autopilot manages all members. */
   #levelOf(code: string): 'info' | 'error' {
-    return this.#options.hasSeats === true && (code === 'unknown-node' || code === 'removed') ? 'info' : 'error';
+    return this.#options.isInstance === true && (code === 'unknown-node' || code === 'removed') ? 'info' : 'error';
   }
 
   #open(peer: PeerConnection, link: PeerLink, hello: PeerHello): void {

@@ -19,7 +19,7 @@ export interface PeerTransportOptions {
    * Whether members are added automatically, as with `embed()`. It is then normal for a new member to be refused as
    * unknown, because it often dials a peer that has not applied the membership change yet.
    */
-  readonly hasSeats?: boolean;
+  readonly isInstance?: boolean;
   /**
    * Begins to connect to `host:port`. Throws only if the address is invalid. The socket reports all other errors by
    * `close`.

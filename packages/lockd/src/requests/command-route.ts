@@ -15,7 +15,7 @@ export interface RouteDependencies {
   /** How long commands wait for a leader. */
   readonly timeoutMs: number;
   /** If false, group commit is disabled (see group-commit.ts). For tests whose clock may not advance. Default true. */
-  readonly mayGather?: boolean | undefined;
+  readonly hasGroupCommit?: boolean | undefined;
   /** While this returns true, the leader buffers commands instead of proposing them. */
   readonly mustWait?: (() => boolean) | undefined;
   readonly turns: Pick<TurnSchedule, 'wake'>;
@@ -118,7 +118,7 @@ export class CommandRoute {
 
   /** Whether group commit delays the current batch to collect more commands. Always false on a follower. */
   #isBatching(): boolean {
-    if (this.#dependencies.mayGather === false) return false;
+    if (this.#dependencies.hasGroupCommit === false) return false;
     if (!this.#isLeader || this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) return false;
     const { clock, driver } = this.#dependencies;
     const nowMs = clock.nowMs();

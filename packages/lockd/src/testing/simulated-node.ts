@@ -1,4 +1,4 @@
-import type { ServiceConfiguration, ServiceEnvironment } from '../node/node-parts.ts';
+import type { ServiceConfiguration, ServiceEnvironment } from '../node/environment.ts';
 import { NodeService } from '../node/node-service.ts';
 import type { Internet, Party } from './internet.ts';
 

@@ -93,8 +93,14 @@ test('a second client of the directory must have the same settings', async () =>
     { host: 'b' },
     { advertise: 'b' },
     { failureDomain: 'b' },
+    { minVoters: 3 },
   ])
-    await expect(open(other)).rejects.toMatchObject({ code: 'configuration', message: including('already uses') });
+    await expect(open(other)).rejects.toMatchObject({
+      code: 'configuration',
+      message: including(
+        'with other `peers`, `secret`, `host`, `port`, `advertise`, `failureDomain` or `minVoters`: close',
+      ),
+    });
 });
 
 test('a failed embed() leaves no instance behind, and a failed close() keeps it', async () => {

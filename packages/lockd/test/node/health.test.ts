@@ -101,7 +101,7 @@ test.each([
         ...{ isDiskStalled, pendingWriteMs: 3000, status: () => ({ leader: 'n1', configuration }) },
       },
       transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => [] },
-      ...{ ...quiet(full), configuration: { name: 'n1', dataDir: '/data' }, isSingleNode: true },
+      ...{ ...quiet(full), configuration: { name: 'n1', dataDir: '/data' }, kind: 'single' },
     } as unknown as ConstructorParameters<typeof Health>[0]);
     expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
   },

@@ -3,7 +3,7 @@ import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
-import type { ServiceConfiguration, ServiceEnvironment } from '../../src/node/node-parts.ts';
+import type { ServiceConfiguration, ServiceEnvironment } from '../../src/node/environment.ts';
 import type { NodeService } from '../../src/node/node-service.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { Internet } from '../../src/testing/internet.ts';

@@ -49,7 +49,7 @@ class End {
     peers: Record<string, number>,
     bootstrapHash = 'same',
     identity: Partial<PeerIdentity> = {},
-    hasSeats = false,
+    isInstance = false,
   ) {
     this.name = name;
     this.#identity = { instanceId: `instance of ${name}`, incarnation: 1, clusterId: undefined, ...identity };
@@ -64,7 +64,7 @@ class End {
       name: name as NodeId,
       peers: new Map(Object.entries(peers).map(([peer, port]) => [peer as NodeId, `127.0.0.1:${port}`])),
       bootstrapHash,
-      hasSeats,
+      isInstance,
       dial: dialPeer,
       turns: takeTurns(clock, () => this.transport.flush()),
       clock,

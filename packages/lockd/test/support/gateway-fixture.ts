@@ -119,7 +119,7 @@ export class FixtureNode {
       random: () => fixture.nextRandom++,
       metrics: this.metrics,
       electionTimeoutMs: 500,
-      mayGather: false,
+      hasGroupCommit: false,
       get nextFamily() {
         return fixture.nextFamily;
       },

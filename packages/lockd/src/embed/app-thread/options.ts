@@ -6,6 +6,7 @@ import { hostProblem, printableJson, withoutQuotes } from '@lockd/client/protoco
 import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
+import type { EmbeddedOptions } from '../../node/environment.ts';
 import { LOG_LEVELS, type Logger, warn } from '../../support/log.ts';
 import { adaptLogger } from '../../support/log-adapter.ts';
 import { type Peers, parseAddress, parsePeers, THIS_MACHINE } from '../discovery/peers.ts';
@@ -48,7 +49,7 @@ const PROBABLY_MEANT = {
 /** Makes the messages of `connect` about unknown options describe `embed`. */
 export const EMBED_CALL: OuterCall = {
   name: 'embed',
-  added: Object.keys({ ...MEANT, ...PROBABLY_MEANT }),
+  added: Object.keys({ ...MEANT, ...PROBABLY_MEANT } satisfies Record<OwnOption, RegExp>),
   removed: TARGET_OPTIONS,
 };
 
@@ -126,6 +127,8 @@ export interface EmbedOptions extends SessionOptions {
   readonly background?: boolean | undefined;
 }
 
+type OwnOption = Exclude<keyof EmbedOptions, keyof SessionOptions>;
+
 /** The validated options that select and configure an instance. */
 export interface InstanceSettings {
   readonly peers: Peers;
@@ -137,11 +140,9 @@ export interface InstanceSettings {
   /** The address to listen on, without brackets for IPv6. Undefined if none was given, and for `'this-machine'`. */
   readonly host: string | undefined;
   readonly port: number;
-  /** `advertise` and `failureDomain` are undefined if they were not given, and for `'this-machine'`. */
+  /** Undefined if none was given, and for `'this-machine'`. */
   readonly advertise: HostPort | undefined;
-  readonly failureDomain: string | undefined;
-  /** Undefined for the default, and for `'this-machine'`. */
-  readonly minVoters?: 3 | undefined;
+  readonly node: EmbeddedOptions;
   readonly log: Logger | undefined;
 }
 
@@ -154,8 +155,10 @@ export function parseOptions(options: EmbedOptions): {
     throw new ConfigurationError(`embed needs an object with options, such as { peers: '${THIS_MACHINE}' }`);
   const { peers: givenPeers, secret, dataDir: givenDir, host: givenHost, port: givenPort, log, ...others } = options;
   const { advertise: givenAdvertise, failureDomain: givenDomain, minVoters, ...rest } = others;
+  // This does not compile while an option of `embed` is left unread.
+  const passedOn: SessionOptions & Partial<Record<OwnOption, never>> = rest;
   const session = Object.fromEntries(
-    Object.entries(rest).filter(([name, value]) => value === undefined || isSessionOption(name)),
+    Object.entries(passedOn).filter(([name, value]) => value === undefined || isSessionOption(name)),
   );
   const names = { peers: '`peers`', port: '`port`' };
   if (!givenPeers && process.env['NEXT_PHASE'] === 'phase-production-build')
@@ -182,8 +185,7 @@ export function parseOptions(options: EmbedOptions): {
       host,
       port,
       advertise,
-      failureDomain,
-      minVoters: isLocal ? undefined : parseMinVoters(minVoters, peers),
+      node: { failureDomain, minVoters: isLocal ? undefined : parseMinVoters(minVoters, peers) },
       log: log && adaptLogger(log),
     },
     session,

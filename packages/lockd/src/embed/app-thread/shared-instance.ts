@@ -113,21 +113,19 @@ export async function referenceInstance(
   settings: InstanceSettings,
   start: () => Promise<Instance>,
 ): Promise<InstanceReference> {
-  const { dataDir, peers, secrets, host, port, advertise, failureDomain, minVoters } = settings;
+  const { dataDir, peers, secrets, host, port, advertise, node } = settings;
   const instances = sharedInstances();
   while (instances.get(dataDir)?.stopped !== undefined) await instances.get(dataDir)?.stopped;
-  const signature = JSON.stringify([
-    peers,
-    secrets,
-    host,
-    port,
-    ...[advertise, failureDomain, minVoters].filter(Boolean),
-  ]);
+  // Defaults are omitted, so that a copy of lockd that lacks an option computes the same signature.
+  const given = [advertise, ...Object.values(node)].filter((value) => value !== undefined);
+  const signature = JSON.stringify([peers, secrets, host, port, ...given]);
   const shared: Shared = instances.get(dataDir) ?? { signature, started: start(), references: 0, closing: 0 };
-  if (shared.signature !== signature)
+  if (shared.signature !== signature) {
+    const names = ['peers', 'secret', 'host', 'port', 'advertise', ...Object.keys(node)].map((name) => `\`${name}\``);
     throw new ConfigurationError(
-      `this process already uses ${dataDir} with other \`peers\`, \`secret\`, \`host\`, \`port\`, \`advertise\`, \`failureDomain\` or \`minVoters\`: close that client first, or use another \`dataDir\``,
+      `this process already uses ${dataDir} with other ${names.slice(0, -1).join(', ')} or ${names.at(-1)}: close that client first, or use another \`dataDir\``,
     );
+  }
   instances.set(dataDir, shared);
   shared.references++;
   const refuseNewClients = (): void => {

@@ -31,7 +31,7 @@ test.each([
         isLeaving = false;
       },
     };
-    const settings = { dataDir: randomUUID() } as InstanceSettings;
+    const settings = { dataDir: randomUUID(), node: {} } as InstanceSettings;
     const references = new Map<string, InstanceReference>();
     for (const step of steps.split(', ')) {
       const [action, name = ''] = step.split(' ');
@@ -55,7 +55,7 @@ test('busy clients delay the handover until they close, and the last one to clos
       mayLeave = check;
     },
   };
-  const settings = { dataDir: randomUUID() } as InstanceSettings;
+  const settings = { dataDir: randomUUID(), node: {} } as InstanceSettings;
   const open = () => referenceInstance(settings, async () => instance as Instance);
   const [a, b, c] = [await open(), await open(), await open()];
   a.delayLeaveWhile(() => true);
@@ -78,7 +78,7 @@ test('a new client waits for an instance that stops without a handover, and then
   const start = vi
     .fn<() => Promise<Instance>>()
     .mockResolvedValue({ stop: () => new Promise<void>((resolve) => (end = resolve)) } as Instance);
-  const settings = { dataDir: randomUUID() } as InstanceSettings;
+  const settings = { dataDir: randomUUID(), node: {} } as InstanceSettings;
   void (await referenceInstance(settings, start)).release();
   const next = referenceInstance(settings, start);
   expect(await hasEnded(next)).toBe(false);

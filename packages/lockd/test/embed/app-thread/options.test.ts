@@ -92,8 +92,8 @@ describe('the options of embed', () => {
   });
 
   test("embed() trims `advertise` and `failureDomain`, and ignores them if they are empty or peers is 'this-machine'", () => {
-    const unset = { advertise: undefined, failureDomain: undefined };
-    expect(settingsOf({ peers: 'a', failureDomain: ' eu-1a / web-3\n' }).failureDomain).toBe('eu-1a/web-3');
+    const unset = { advertise: undefined, node: { failureDomain: undefined } };
+    expect(settingsOf({ peers: 'a', failureDomain: ' eu-1a / web-3\n' }).node.failureDomain).toBe('eu-1a/web-3');
     expect(settingsOf({ peers: 'a', advertise: ' ', failureDomain: '' })).toMatchObject(unset);
     expect(settingsOf({ peers: 'this-machine', advertise: '?', failureDomain: '//' })).toMatchObject(unset);
   });
@@ -170,7 +170,7 @@ describe('the options of embed', () => {
 
 test('minVoters is 1 or 3, also as text; one machine ignores it, and pods reject 3', () => {
   const parsed = (minVoters: unknown, peers = 'dns:shop') =>
-    parseOptions({ peers, secret: 's'.repeat(32), minVoters: minVoters as number }).settings.minVoters;
+    parseOptions({ peers, secret: 's'.repeat(32), minVoters: minVoters as number }).settings.node.minVoters;
   for (const value of [3, '3', ' 3\n', '"3"', "'3'"]) expect(parsed(value)).toBe(3);
   for (const value of [1, '1', '"1"', '', '""', null, undefined])
     expect(parsed(value, 'kubernetes:app=shop')).toBeUndefined();

@@ -326,7 +326,8 @@ export class ThisMachine implements Instance {
       const heartbeatAfter = this.#needsHeartbeat
         ? await keptAlive(awaitSilence(heartbeatFile(dataDir), this.#clock))
         : undefined;
-      return await startNodeThread(configuration, { log, onFatal }, { singleNode: { clusterId }, heartbeatAfter });
+      const mode = { singleNode: { clusterId }, options: this.#settings.node, heartbeatAfter };
+      return await startNodeThread(configuration, { log, onFatal }, mode);
     } catch (error) {
       throw isDirectoryLocked(error)
         ? await explainedLock(error as NodeStartError, this.#settings)

@@ -388,12 +388,12 @@ export class Clustered implements Instance {
   }
 
   #host(): Promise<HostedInstance> {
-    const { dataDir, secrets, port, minVoters, log } = this.#settings;
+    const { dataDir, secrets, port, node, log } = this.#settings;
     const { pod, resolver } = this.#machine;
     const peers = this.#peers;
     const { host, aliases = [] } = this.#state.choice as Choice;
     const { bound: address, advertised: advertise } = ownAddresses(host, this.#settings);
-    const failureDomain = this.#settings.failureDomain ?? pod?.failureDomain ?? defaultFailureDomain(advertise);
+    const failureDomain = node.failureDomain ?? pod?.failureDomain ?? defaultFailureDomain(advertise);
     const initCommand = initCommandOf(peers, this.#peersPort, DEFAULTS.clientPort);
     const listed = peers.type === 'list' ? peers.addresses : undefined;
     const fixedPeers = listed?.map((peer) =>
@@ -405,7 +405,7 @@ export class Clustered implements Instance {
     };
     this.#apply({ type: 'hosting' });
     return this.#machine.startInstance(
-      { dataDir, address, advertise, failureDomain, minVoters, secrets, initCommand, fixedPeers },
+      { dataDir, address, advertise, node: { ...node, failureDomain }, secrets, initCommand, fixedPeers },
       { log, discover: discoveryOf(peers, this.#peersPort, resolver), onFatal },
     );
   }

@@ -8,6 +8,7 @@ import { lockDirectory } from '@lockd/raft/node';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET, splitHostPort } from '../../../config/addresses.ts';
 import { ListenError, type Listener } from '../../../gateway/listener.ts';
 import { FIRST_INDEX_MIN } from '../../../lock-table/commands/levels.ts';
+import type { EmbeddedOptions } from '../../../node/environment.ts';
 import { listenForClients, listenForPeers, type Served } from '../../../node/listeners.ts';
 import { tableBudgetBytes } from '../../../node/table-budget.ts';
 import { dialPeer } from '../../../peers/dial.ts';
@@ -36,9 +37,7 @@ export interface InstanceConfiguration {
   readonly address: HostPort;
   /** The address at which other instances and clients reach the client port. Default: `address`. */
   readonly advertise?: HostPort | undefined;
-  /** The machine of this instance, or `zone/machine`. */
-  readonly failureDomain?: string | undefined;
-  readonly minVoters?: 3 | undefined;
+  readonly node: EmbeddedOptions;
   readonly secrets: readonly string[];
   /** The `lockd init` command for these instances, for use in messages. */
   readonly initCommand: string;
@@ -67,16 +66,7 @@ export async function startInstanceServer(
   openController: (environment: Omit<ControllerEnvironment, 'discover'>) => Promise<Controller>,
   log: Logger,
 ): Promise<InstanceServer> {
-  const {
-    dataDir,
-    address,
-    advertise = address,
-    failureDomain,
-    minVoters,
-    secrets,
-    initCommand,
-    fixedPeers,
-  } = configuration;
+  const { dataDir, address, advertise = address, secrets, initCommand, fixedPeers } = configuration;
   const listeners: Listener[] = [];
   let unlock: (() => Promise<void>) | undefined;
   const close = async (): Promise<void> => {
@@ -101,6 +91,7 @@ export async function startInstanceServer(
       hasFixedPeers: fixedPeers !== undefined,
       isOtherMachine,
       node: {
+        ...configuration.node,
         log,
         clock,
         random: (bound) => randomInt(bound),
@@ -108,8 +99,6 @@ export async function startInstanceServer(
         newClusterId: randomUUID,
         firstIndexMin: FIRST_INDEX_MIN,
         pid: process.pid,
-        failureDomain,
-        minVoters,
         tableBudgetBytes: tableBudgetBytes(),
       },
     });

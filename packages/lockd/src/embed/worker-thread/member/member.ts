@@ -14,7 +14,7 @@ import type { RecoverySource } from '../../../backup/recovery-source.ts';
 import type { MembershipRequest } from '../../../cluster/embedded-members.ts';
 import type { HistoryStore } from '../../../diagnostics/history-lines.ts';
 import { LockTable } from '../../../lock-table/lock-table.ts';
-import type { ServiceEnvironment } from '../../../node/node-parts.ts';
+import type { ServiceEnvironment } from '../../../node/environment.ts';
 import { NodeService } from '../../../node/node-service.ts';
 import {
   byRecency,

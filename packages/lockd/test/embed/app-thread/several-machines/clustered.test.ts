@@ -121,7 +121,7 @@ describe('starting', () => {
         dataDir: '/data',
         secrets: [secret],
         address: { host: OWN, port: 7101 },
-        failureDomain: OWN,
+        node: { failureDomain: OWN },
         fixedPeers: ['vm1', 'vm2'].map(clientOf),
         initCommand: 'lockd init --peers vm1:7101,vm2:7101',
       },
@@ -130,7 +130,7 @@ describe('starting', () => {
       { peers: 'dns:vm2', host: SECOND, failureDomain: 'z/m' },
       {
         address: { host: SECOND },
-        failureDomain: 'z/m',
+        node: { failureDomain: 'z/m' },
         fixedPeers: undefined,
         initCommand: 'lockd init --peers dns:vm2',
       },
@@ -140,7 +140,7 @@ describe('starting', () => {
       {
         address: { host: '0.0.0.0', port: 7101 },
         advertise: { host: 'nat', port: 9000 },
-        failureDomain: 'nat',
+        node: { failureDomain: 'nat' },
         initCommand: 'lockd init --peers dns:vm2 --port 9000',
       },
     ],
@@ -219,7 +219,7 @@ describe('starting', () => {
     const instance = await machine.embed({ peers: 'kubernetes:app=shop' });
     expect(machine.startInstance.mock.lastCall?.[0]).toMatchObject({
       address: { host: SECOND },
-      failureDomain: 'zone/node',
+      node: { failureDomain: 'zone/node' },
     });
     await machine.world.pass(2000);
     const { pausedMs } = Reflect.get(instance.target.transport, EMBEDDING);

@@ -27,7 +27,8 @@ const [host, secret, otherSecret] = ['127.0.0.1', 's'.repeat(32), 'o'.repeat(32)
 
 async function configure(): Promise<InstanceConfiguration> {
   const address = { host, port: await neighbouringPorts(101) };
-  return { dataDir: temporaryDirectory(), address, secrets: [secret], initCommand: 'lockd init' };
+  const node = { failureDomain: 'z/m', minVoters: 3 } as const;
+  return { dataDir: temporaryDirectory(), address, node, secrets: [secret], initCommand: 'lockd init' };
 }
 
 async function start(configuration: InstanceConfiguration) {
@@ -55,7 +56,6 @@ test('an instance reports its advertised address and its host name, and is live 
   const configuration = {
     ...(await configure()),
     advertise: { host: 'nat', port: 9000 },
-    failureDomain: 'z/m',
     fixedPeers: [],
   };
   await start(configuration);
@@ -67,7 +67,7 @@ test('an instance reports its advertised address and its host name, and is live 
   const environment = open.mock.lastCall?.[0];
   expect(environment).toMatchObject({
     hasFixedPeers: true,
-    node: { failureDomain: 'z/m', tableBudgetBytes: expect.any(Number) },
+    node: { failureDomain: 'z/m', minVoters: 3, tableBudgetBytes: expect.any(Number) },
   });
   expect([host, '192.0.2.99'].map((each) => environment?.isOtherMachine?.(`wss://${each}:1`))).toEqual([false, true]);
   for (const [path, code] of [
