@@ -3,7 +3,7 @@
 import { register } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 
-const MODULES = ['/lockd/dist/node/turn.js', '/lockd/dist/gateway/gateway.js', '/raft/dist/node/turn-loop.js'];
+const MODULES = ['/lockd/dist/node/turn.js', '/lockd/dist/requests/requests.js', '/raft/dist/node/turn-loop.js'];
 /** Matches `part.hasWork`, and `part.hasWork(arguments)`. */
 const CONDITION = /[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
 

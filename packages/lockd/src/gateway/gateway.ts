@@ -2,7 +2,6 @@ import {
   type Codec,
   type Hello,
   LIMITS,
-  type Member,
   PROTOCOL_VERSION,
   ProtocolError,
   parseClientMessage,
@@ -12,37 +11,18 @@ import {
   TYPE,
   type Welcome,
 } from '@lockd/client/protocol';
-import type { NodeId, ProposeResult, RaftStatus, Random, ReadRound, Refusal } from '@lockd/raft';
-import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
-import type { LeaseManager } from '../leases/lease-manager.ts';
+import type { NodeId } from '@lockd/raft';
+import type { NodeCondition, OpenDriver, TurnSchedule } from '@lockd/raft/node';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import type { AppSender, GatewayPayload } from '../peers/app-payload.ts';
-import { Audit, isOperator } from '../requests/audit.ts';
-import { CommandRoute } from '../requests/command-route.ts';
-import { Dispatcher } from '../requests/dispatcher.ts';
-import { KeyedRequests } from '../requests/keyed-requests.ts';
+import type { Counter } from '../metrics/registry.ts';
+import { isOperator } from '../requests/audit.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import { CEILING, MemoryGuard } from '../requests/memory-guard.ts';
-import { type OperatorRequests, Queries, type Reports, type StatusSource } from '../requests/queries.ts';
-import { Quotas } from '../requests/quotas.ts';
-import { Reads } from '../requests/reads.ts';
-import { RecordAdmission } from '../requests/record-admission.ts';
-import { Refusals } from '../requests/refusals.ts';
-import { Renewals } from '../requests/renewals.ts';
+import type { StatusSource } from '../requests/queries.ts';
 import { entryOf } from '../requests/request-table.ts';
-import { ScheduleListing } from '../requests/schedule-listing.ts';
-import { SessionEndings } from '../requests/session-endings.ts';
-import { Sessions } from '../requests/sessions.ts';
-import { Watches } from '../requests/watches.ts';
-import type { AccessFile } from '../security/access-file.ts';
-import type { Clock } from '../support/clock.ts';
+import type { Requests } from '../requests/requests.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import type { Logger } from '../support/log.ts';
-import { type Arrival, Authenticator } from './authentication.ts';
-import { ClusterView } from './cluster-view.ts';
+import { type Arrival, Authenticator, type AuthenticatorDependencies } from './authentication.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
-import type { ClientTokens } from './credentials.ts';
 import { HttpApi } from './http/api.ts';
 import type { RefusalLog } from './refusal-log.ts';
 
@@ -58,50 +38,15 @@ const WRONG_CREDENTIALS = 'this node does not accept the given auth token (`cred
 
 const OUT_OF_SERVICE: ReadonlySet<NodeCondition> = new Set(['damaged', 'removed', 'quarantined', 'stopped']);
 
-/** What the gateway needs from its node. */
-export interface GatewayDependencies {
+export interface GatewayDependencies extends AuthenticatorDependencies {
   readonly self: NodeId;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly metrics: MetricsRegistry;
-  readonly electionTimeoutMs: number;
-  /** Whether commands may be delayed briefly, to be proposed in one batch with others. Default true. */
-  readonly hasGroupCommit?: boolean | undefined;
-  /**
-   * Whether client commands must be held back, for example until a new cluster has raised its feature level. Default:
-   * never.
-   */
-  readonly mustWait?: (() => boolean) | undefined;
-  /** The auth tokens with all rights. If there are none and no access file, clients need no auth token. */
-  readonly clientTokens: ClientTokens | undefined;
-  readonly accessFile?: AccessFile | undefined;
   /** Sent to clients in the `welcome` message. See `Welcome.nextFamily`. */
   readonly nextFamily?: string | undefined;
-  readonly table: LockTable;
-  /**
-   * Returns a member's memory limit for the lock table in bytes, or undefined if it is unknown. The member may be this
-   * node.
-   */
-  readonly tableBudgetOf: (member: NodeId) => number | undefined;
-  readonly leases: LeaseManager;
+  readonly table: Pick<LockTable, 'index' | 'level'>;
   readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
-  readonly driver: {
-    propose(bytes: Uint8Array, start: number, ends: Uint32Array, awaitedBy?: NodeId): ProposeResult;
-    requestRead(): { readonly type: 'round'; readonly round: ReadRound } | Refusal;
-    status(): RaftStatus;
-    condition(): NodeCondition;
-    clusterId(): string | undefined;
-    succession(): Succession | undefined;
-  };
-  readonly peers: AppSender & { givesLeaseGrace(node: NodeId): boolean };
-  readonly addresses: { clientAddressOf(node: NodeId): string | undefined };
+  readonly driver: Pick<OpenDriver, 'status' | 'condition' | 'clusterId' | 'succession'>;
   readonly health: StatusSource;
-  readonly reports: Reports;
-  readonly operations: OperatorRequests & {
-    /** Handles an admin request that another node has forwarded, or the answer to one. */
-    onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void;
-  };
+  readonly requests: Requests;
 }
 
 /**
@@ -109,161 +54,37 @@ export interface GatewayDependencies {
  * responses in one frame per turn.
  */
 export class Gateway {
-  /** Tracks the sessions that are attached to this node. The lock table reports session events to it. */
-  readonly sessions: Sessions;
-  readonly audit: Audit;
-  readonly keyed: KeyedRequests;
-  readonly schedules: ScheduleListing;
-  readonly route: CommandRoute;
-  readonly memory: MemoryGuard;
-  readonly records: RecordAdmission;
-  readonly refusals: Refusals;
   readonly refusedClients: RefusalLog;
   readonly http: HttpApi;
   readonly #dependencies: GatewayDependencies;
-  readonly #reads: Reads;
-  readonly #renewals: Renewals;
-  readonly #queries: Queries;
-  readonly #watches: Watches;
-  readonly #cluster: ClusterView;
+  readonly #requests: Requests;
   readonly #authenticator: Authenticator;
-  readonly #dispatcher: Dispatcher;
   readonly #events: ConnectionEvents;
   readonly #framesReceived: Counter;
   readonly #framesSent: Counter;
-  readonly #requests: Counter;
+  readonly #received: Counter;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
-  /** Closed connections whose sessions are not detached yet, and the number of sessions detached in this turn. */
-  readonly #closed = new Set<Connection>();
-  #detachedInTurn = 0;
   #isStopping = false;
-  /** The cluster feature level that was last announced to clients. */
-  #announcedLevel: number;
 
   constructor(dependencies: GatewayDependencies) {
+    const { turns, driver, metrics, requests } = dependencies;
     this.#dependencies = dependencies;
-    const { self, clock, turns, driver, table, leases, peers, addresses, electionTimeoutMs, metrics } = dependencies;
+    this.#requests = requests;
     metrics.gauge('lockd_connections', 'Client connections to this node.', () => this.#connections.size);
-    metrics.gauge(
-      'lockd_table_budget_bytes',
-      'Memory limit of the lock table: the lowest limit among the members.',
-      () => this.memory.budgetBytes,
-    );
     this.#framesReceived = metrics.counter('lockd_frames_received_total', 'WebSocket frames received from clients.');
     this.#framesSent = metrics.counter('lockd_frames_sent_total', 'WebSocket frames sent to clients.');
-    this.#requests = metrics.counter('lockd_requests_total', 'Messages and HTTP API requests received from clients.');
+    this.#received = metrics.counter('lockd_requests_total', 'Messages and HTTP API requests received from clients.');
     this.#authenticator = new Authenticator(dependencies);
     this.refusedClients = this.#authenticator.refusedClients;
-    this.#announcedLevel = table.level;
-    const common = { self, clock, turns, driver, peers };
-    this.route = new CommandRoute({
-      ...common,
-      metrics,
-      timeoutMs: electionTimeoutMs,
-      hasGroupCommit: dependencies.hasGroupCommit,
-      mustWait: dependencies.mustWait,
-      onMayBeLost: () => {
-        this.sessions.notifyPossibleLoss();
-        this.keyed.notifyPossibleLoss();
-      },
-    });
-    this.memory = new MemoryGuard({ self, clock, table, log: dependencies.log, budgetOf: dependencies.tableBudgetOf });
-    this.memory.update(driver.status());
-    this.records = new RecordAdmission({
-      self,
-      clock,
-      table,
-      log: dependencies.log,
-      memory: this.memory,
-      route: this.route,
-      accessFile: dependencies.accessFile,
-      turns,
-    });
-    this.refusals = new Refusals(clock, metrics);
-    const onLimit = (): void => this.refusals.noteLimit('table-limit');
-    const audit = new Audit(dependencies.log, clock);
-    this.audit = audit;
-    this.sessions = new Sessions({
-      audit,
-      onLimit,
-      metrics,
-      table,
-      route: this.route,
-      refusalOf: (connection, command) => this.#dispatcher.openRefusal(connection, command),
-      hasRoomFor: (bytes) => this.memory.hasRoomFor(bytes, CEILING.normal),
-      lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
-    });
-    const onOverloaded = (): void => this.refusals.note('pending-requests');
-    this.#reads = new Reads({ ...common, table, onOverloaded, timeoutMs: electionTimeoutMs * 2 });
-    const quotas = new Quotas(table);
-    this.keyed = new KeyedRequests({
-      quotas,
-      clock,
-      turns,
-      table,
-      random: dependencies.random,
-      route: this.route,
-      reads: this.#reads,
-      memory: this.memory,
-      // Six election timeouts are long enough for a failover with a split vote.
-      timeoutMs: electionTimeoutMs * 6,
-      refusalOf: (responder, command, bytes) => this.#dispatcher.keyedRefusal(responder, command, bytes),
-      onOverloaded,
-      onLimit,
-    });
-    this.#renewals = new Renewals({ ...common, leases, sessions: this.sessions });
-    this.#cluster = new ClusterView(driver.status(), {
-      clientAddressOf: (node) => addresses.clientAddressOf(node),
-      givesLeaseGrace: (node) => node === self || peers.givesLeaseGrace(node),
-      broadcast: (message) => this.#broadcast(message),
-    });
-    this.schedules = new ScheduleListing(table, clock);
-    this.#queries = new Queries({
-      turns,
-      clock,
-      table,
-      reads: this.#reads,
-      cluster: this.#cluster,
-      health: dependencies.health,
-      operations: dependencies.operations,
-      reports: dependencies.reports,
-      schedules: this.schedules,
-      audit,
-    });
-    this.#watches = new Watches({ turns, clock, table, reads: this.#reads, onOverloaded });
-    this.#dispatcher = new Dispatcher({
-      quotas,
-      records: this.records,
-      self,
-      driver,
-      table,
-      audit,
-      route: this.route,
-      memory: this.memory,
-      sessions: this.sessions,
-      renewals: this.#renewals,
-      keyed: this.keyed,
-      queries: this.#queries,
-      watches: this.#watches,
-      endings: new SessionEndings({
-        clock,
-        table,
-        audit,
-        reads: this.#reads,
-        route: this.route,
-        timeoutMs: electionTimeoutMs * 6,
-      }),
-      refusals: this.refusals,
-    });
     this.http = new HttpApi({
       turns,
       metrics,
-      requests: this.#requests,
+      requests: this.#received,
       authenticator: this.#authenticator,
-      dispatcher: this.#dispatcher,
-      refusals: this.refusals,
-      keyed: this.keyed,
+      dispatcher: requests.dispatcher,
+      refusals: requests.refusals,
+      keyed: requests.keyed,
       whyNotServing: this.#whyNotServing,
       whyOut: () => {
         const condition = driver.condition();
@@ -272,18 +93,16 @@ export class Gateway {
     });
     this.#events = {
       onFrame: (connection, messages, from) => this.#onFrame(connection, messages, from),
-      onOutgoing: (connection) => this.#onOutgoing(connection),
-      onClosed: (connection) => this.#onClosed(connection),
+      onOutgoing: (connection) => {
+        this.#dirty.push(connection);
+        turns.wakeToSend();
+      },
+      onClosed: (connection) => {
+        this.#connections.delete(connection);
+        requests.onClosed(connection);
+      },
     };
     if (dependencies.accessFile !== undefined) dependencies.accessFile.onChange = () => this.#reauthenticate();
-  }
-
-  get reads(): Pick<Reads, 'add'> {
-    return this.#reads;
-  }
-
-  members(): Member[] {
-    return this.#cluster.members();
   }
 
   /** Returns the numbers of requests that are not finished, by kind. */
@@ -294,17 +113,7 @@ export class Gateway {
       requests += connection.requestCount;
       attaches += connection.attachCount;
     }
-    return {
-      requests,
-      attaches,
-      'bytes for the log': this.route.waitingBytes,
-      reads: this.#reads.underWay,
-      watches: this.#watches.count,
-      renewals: this.#renewals.underWay,
-      'keyed requests': this.keyed.underWay,
-      'HTTP requests': this.http.underWay,
-      ...this.sessions.underWay(),
-    };
+    return { requests, attaches, 'HTTP requests': this.http.underWay, ...this.#requests.underWay() };
   }
 
   // From the listener and the node -----------------------------------------------------------------------------------
@@ -313,7 +122,7 @@ export class Gateway {
     // Connections beyond the listener's limit do not count here, because the listener caps them separately.
     const isFull = !isOverflow && this.#connections.size >= GATEWAY_LIMITS.maxConnections;
     if (this.#isStopping || isFull) {
-      if (isFull) this.refusals.noteLimit('connection-limit');
+      if (isFull) this.#requests.refusals.noteLimit('connection-limit');
       // The client may keep sending until it receives the close frame. An 'error' event without a listener would end
       // the process.
       socket.on('error', () => {});
@@ -326,7 +135,7 @@ export class Gateway {
     const connection: Connection = new Connection(socket, codec, cancel, this.#events);
     connection.isOverflow = isOverflow;
     connection.whyNotServing = this.#whyNotServing;
-    connection.refusals = this.refusals;
+    connection.refusals = this.#requests.refusals;
     connection.caller = origin;
     this.#connections.add(connection);
     if (refusal !== undefined) this.#refuse(connection, refusal);
@@ -344,7 +153,7 @@ export class Gateway {
   };
 
   #rejectOverflow(connection: Connection): void {
-    this.refusals.noteLimit('connection-limit');
+    this.#requests.refusals.noteLimit('connection-limit');
     connection.reject(TOO_MANY);
   }
 
@@ -360,114 +169,18 @@ export class Gateway {
       const removal = this.#authenticator.refresh(connection);
       const { credential } = connection.caller;
       if (removal !== undefined) connection.fail('LOCKD_UNAUTHORIZED', removal);
-      else if (credential !== undefined) this.#dispatcher.reauthorize(connection, credential);
+      else if (credential !== undefined) this.#requests.dispatcher.reauthorize(connection, credential);
     }
-    this.sessions.updateIdentities();
+    this.#requests.sessions.updateIdentities();
     // Wake the main loop, which recounts the job completion records of each credential.
     this.#dependencies.turns.wake();
   }
 
-  onStatus(status: RaftStatus): void {
-    this.route.onStatus(status);
-    this.memory.update(status);
-    this.#reads.onStatus(status);
-    this.#renewals.onStatus(status);
-    this.#cluster.update(status, this.route.leader);
-    if (this.route.leader === undefined) return;
-    this.sessions.leaderKnown();
-    this.keyed.leaderKnown();
-  }
-
-  onReadsConfirmed(round: ReadRound): void {
-    this.#renewals.onReadsConfirmed(round);
-    this.#reads.onReadsConfirmed(round);
-  }
-
-  /** The first step of a turn: passes the clients' new requests to this node's Raft, or forwards them to the leader. */
-  propose(): void {
-    if (this.keyed.hasWork) this.keyed.send();
-    if (this.route.hasWork) this.route.flush();
-    if (this.#renewals.hasWork) this.#renewals.send();
-    if (this.#reads.hasWork) this.#reads.send();
-  }
-
-  /** Whether `propose` has left requests for a later turn, for example because Raft refused them. */
-  get hasBacklog(): boolean {
-    return this.keyed.hasWork || this.route.hasWork || this.#renewals.hasWork || this.#reads.hasWork;
-  }
-
-  /** Called in each turn after committed entries are applied. Sends each client its responses in one frame. */
-  answer(): void {
-    this.route.onTurnEnd();
-    this.memory.onApplied();
-    this.#detachedInTurn = 0;
-    if (this.#closed.size > 0) this.#detachSome();
-    this.#renewals.onTurnEnd();
-    this.#reads.onApplied(this.#dependencies.table.index);
-    if (this.#queries.answerSome()) this.#dependencies.turns.wake();
-    if (this.#watches.answerSome()) this.#dependencies.turns.wake();
-    this.#dispatcher.updateOverload();
-    this.#broadcastLevel();
-    this.flush();
-  }
-
-  #broadcastLevel(): void {
-    const { level } = this.#dependencies.table;
-    if (level === this.#announcedLevel) return;
-    this.#announcedLevel = level;
-    this.sessions.updateIdentities();
-    this.#broadcast(['level', level]);
-  }
-
-  #broadcast(message: ServerMessage): void {
+  broadcast(message: ServerMessage): void {
     for (const connection of this.#connections) if (connection.state === 'open') connection.send(message);
   }
 
-  onPeerUp(): void {
-    this.route.onPeerUp();
-    this.memory.update(this.#dependencies.driver.status());
-    // Let the sessions resend their requests: messages in flight to the leader were lost when the peer connection
-    // closed.
-    if (this.route.leader !== undefined) this.sessions.leaderKnown();
-    this.#reads.onPeerUp();
-    this.#renewals.onPeerUp();
-    this.#cluster.peersChanged();
-  }
-
-  onPeerDown(peer: NodeId): void {
-    this.route.onPeerDown(peer);
-    this.#reads.onPeerDown(peer);
-  }
-
-  onPayload(from: NodeId, payload: GatewayPayload): void {
-    switch (payload.type) {
-      case 'forward':
-        this.route.onForward(from, payload);
-        break;
-      case 'forward-refused':
-        if (this.route.onForwardRefused(from)) this.sessions.leaderKnown();
-        break;
-      case 'renew':
-        this.#renewals.onForwarded(from, payload.renewals);
-        break;
-      case 'renewed':
-        for (let i = 0; i < payload.renewals.length; i += 2) {
-          this.sessions.renewed(payload.renewals[i] as number, payload.renewals[i + 1] as number);
-        }
-        break;
-      case 'read-index':
-        this.#reads.onAsked(from, payload.id);
-        break;
-      case 'read-answer':
-        this.#reads.onAnswered(payload.id, payload.index);
-        break;
-      case 'admin':
-      case 'admin-answer':
-        this.#dependencies.operations.onPayload(from, payload);
-        break;
-    }
-  }
-
+  /** Sends each client its queued responses in one frame. */
   flush(): void {
     this.http.flush();
     const dirty = this.#dirty;
@@ -483,7 +196,7 @@ export class Gateway {
    */
   stop(reason: string, successor?: NodeId): void {
     this.#isStopping = true;
-    if (successor !== undefined) this.#cluster.update(this.#dependencies.driver.status(), successor);
+    if (successor !== undefined) this.#requests.cluster.update(this.#dependencies.driver.status(), successor);
     this.disconnectAll(reason);
   }
 
@@ -509,7 +222,7 @@ export class Gateway {
     const { clock } = this.#dependencies;
     if (from === 0) {
       this.#framesReceived.add();
-      this.#requests.add(messages.length);
+      this.#received.add(messages.length);
     }
     const startMs = clock.nowMs();
     let wasSlow = false;
@@ -533,7 +246,7 @@ export class Gateway {
       } else if (connection.isOverflow && entryOf(message).kind !== 'query') {
         this.#rejectOverflow(connection);
       } else {
-        this.#dispatcher.dispatch(connection, message);
+        this.#requests.dispatcher.dispatch(connection, message);
       }
       // These requests can take milliseconds each, so check the clock after every one.
       wasSlow = type === 'ask' || type === 'acquire-all';
@@ -580,7 +293,8 @@ export class Gateway {
       throw new ProtocolError(`this is cluster ${clusterId}, not ${wanted}: check the endpoints`);
     }
     connection.open();
-    const leader = this.#cluster.leader();
+    const { cluster, sessions } = this.#requests;
+    const leader = cluster.leader();
     const isLeader = leader?.name === self;
     const isAttaching = hello.onlyLeader !== true || isLeader || leader === null;
     const succession = driver.succession();
@@ -590,15 +304,15 @@ export class Gateway {
       clusterId: clusterId ?? '',
       node: self,
       leader,
-      isLeader: isLeader && this.#cluster.isReady,
-      members: this.#cluster.members(),
+      isLeader: isLeader && cluster.isReady,
+      members: cluster.members(),
       // Report log index 0 until this node belongs to a cluster. A client accepts a cluster that was recovered from a
       // backup only if its log begins above every index that the client has seen, so a meaningless index could lock the
       // client out.
       index: clusterId === undefined ? 0 : table.index,
       level: table.level,
       attaching: isAttaching,
-      leaseGrace: this.#cluster.hasLeaseGrace(),
+      leaseGrace: cluster.hasLeaseGrace(),
       ...(succession === undefined ? undefined : { succession }),
       ...(nextFamily === undefined ? undefined : { nextFamily }),
       limits: { maxFrameBytes: LIMITS.maxFrameBytes, maxNameBytes: LIMITS.maxNameBytes, window: LIMITS.window },
@@ -607,35 +321,6 @@ export class Gateway {
     connection.send(['welcome', welcome]);
     if (!isAttaching) return;
     for (const [session, nonce, epoch] of hello.sessions ?? [])
-      this.sessions.attach(connection, ['attach', 0, session, nonce, epoch]);
-  }
-
-  #onClosed(connection: Connection): void {
-    this.#connections.delete(connection);
-    this.#closed.add(connection);
-    this.#detachSome();
-  }
-
-  /**
-   * Detaches the sessions of closed connections, a bounded number per turn, because a network failure closes all
-   * connections at once. The delay is safe: it equals detecting the close later.
-   */
-  #detachSome(): void {
-    for (const connection of this.#closed) {
-      if (this.#detachedInTurn >= GATEWAY_LIMITS.maxDetachesPerTurn) {
-        this.#dependencies.turns.wake();
-        return;
-      }
-      this.#closed.delete(connection);
-      this.#detachedInTurn += connection.sessions.size;
-      this.sessions.connectionClosed(connection);
-      this.keyed.connectionClosed(connection);
-      this.#watches.connectionClosed(connection);
-    }
-  }
-
-  #onOutgoing(connection: Connection): void {
-    this.#dirty.push(connection);
-    this.#dependencies.turns.wakeToSend();
+      sessions.attach(connection, ['attach', 0, session, nonce, epoch]);
   }
 }

@@ -12,10 +12,8 @@ import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
 import { quarantineRemedy } from '../peers/split-brain.ts';
 import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
-import type { MemoryGuard } from '../requests/memory-guard.ts';
 import type { StatusSource } from '../requests/queries.ts';
-import type { RecordAdmission } from '../requests/record-admission.ts';
-import type { Refusals } from '../requests/refusals.ts';
+import type { Requests } from '../requests/requests.ts';
 import type { AccessFile } from '../security/access-file.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { NodeKind, ServiceConfiguration } from './environment.ts';
@@ -42,13 +40,8 @@ export interface HealthDependencies {
   readonly software: NodeVersion;
   readonly vitals: Pick<Vitals, 'status' | 'latencies'>;
   readonly polls: () => PollCounts | undefined;
-  /** Returns the parts of the client gateway that report health. A function, because the gateway is created later. */
-  readonly gateway: () => {
-    readonly memory: Pick<MemoryGuard, 'whyFull'>;
-    readonly records: Pick<RecordAdmission, 'conditions' | 'usage'>;
-    readonly refusals: Pick<Refusals, 'conditions' | 'count'>;
-    readonly refusedClients: Pick<RefusalLog, 'conditions'>;
-  };
+  readonly requests: Pick<Requests, 'memory' | 'records' | 'refusals'>;
+  readonly refusedClients: Pick<RefusalLog, 'conditions'>;
   readonly sink: { readonly lostCount: number; readonly keyExpiryCount: number };
   /** Returns the problems with the certificate and auth token files (see `ServiceEnvironment`). */
   readonly fileConditions?: ((isAsked: boolean) => readonly Condition[]) | undefined;
@@ -105,7 +98,7 @@ export class Health implements StatusSource {
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
     const conditions = this.conditions(true);
-    const usage = this.#dependencies.gateway().records.usage();
+    const usage = this.#dependencies.requests.records.usage();
     return {
       name: configuration.name,
       pid,
@@ -169,8 +162,8 @@ export class Health implements StatusSource {
 
   /** Returns everything that is wrong with this node, the worst first. With `isAsked`, files are checked now instead of at their next reload. */
   conditions(isAsked = false): Condition[] {
-    const { gateway, accessFile, fileConditions } = this.#dependencies;
-    const { records, refusals, refusedClients } = gateway();
+    const { requests, refusedClients, accessFile, fileConditions } = this.#dependencies;
+    const { records, refusals } = requests;
     const noLocks = this.#whyNoLocks();
     const lasting = [
       ...(noLocks === undefined ? [] : [noLocks]),
@@ -186,7 +179,7 @@ export class Health implements StatusSource {
 
   /** Returns the encoded `HealthReport` for the peers. */
   report(): string {
-    const { driver, gateway, accessFile, vitals, polls } = this.#dependencies;
+    const { driver, requests, accessFile, vitals, polls } = this.#dependencies;
     // Do not report an election or a normal startup as a problem: either ends before the next report reaches the peers.
     const isStarting =
       driver.condition() === 'joining' && !driver.isFounding() && !driver.isDisowned() && !driver.isApart();
@@ -194,7 +187,7 @@ export class Health implements StatusSource {
     const { syncMs, eventLoopDelayMs } = vitals.latencies();
     return encodeHealthReport({
       conditions: this.conditions().filter((each) => !isBrief(each)),
-      refusedCount: gateway().refusals.count,
+      refusedCount: requests.refusals.count,
       accessFileHash: accessFile?.status.hash ?? null,
       // Rounded, because every change sends the whole report again.
       syncMs: syncMs === null ? undefined : Number(syncMs.toFixed(syncMs < 10 ? 1 : 0)),
@@ -205,7 +198,7 @@ export class Health implements StatusSource {
 
   /** Why this node refuses new locks, and what to do about it. Undefined if it accepts them. */
   #whyNoLocks(): Condition | undefined {
-    const { configuration, driver, gateway, kind } = this.#dependencies;
+    const { configuration, driver, requests, kind } = this.#dependencies;
     if (driver.isDiskStalled) {
       const remedy = kind === 'single' ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY;
       return conditionOf('disk-stalled', `${this.#diskStall()}. ${remedy}`);
@@ -218,7 +211,7 @@ export class Health implements StatusSource {
         `the disk is full: ${reason.replace(/\.$/, '')}. ${spaceRemedy(configuration.dataDir)}`,
       );
     if (condition !== 'serving') return conditionOf('not-serving', this.withRemedy(condition, reason));
-    const full = gateway().memory.whyFull();
+    const full = requests.memory.whyFull();
     if (full !== undefined) return conditionOf('table-full', full);
     return driver.status().leader === undefined
       ? conditionOf('no-leader', this.#isolation() ?? 'no leader is elected')

@@ -27,6 +27,8 @@ import type { NodeVersion } from '../peers/node-version.ts';
 import { PeerAddresses } from '../peers/peer-addresses.ts';
 import { PeerTransport } from '../peers/peer-transport.ts';
 import { SplitBrainGuard } from '../peers/split-brain-guard.ts';
+import type { StatusSource } from '../requests/queries.ts';
+import { Requests } from '../requests/requests.ts';
 import { LockStateMachine } from '../storage/lock-state-machine.ts';
 import { VERSION } from '../support/version.ts';
 import { ConditionLog } from './condition-log.ts';
@@ -41,49 +43,7 @@ import { TurnTimer } from './turn-timer.ts';
 import { Vitals } from './vitals.ts';
 
 /** All parts of a node. `turn.ts` defines the order in which they run. */
-export interface NodeParts {
-  readonly environment: ServiceEnvironment;
-  readonly kind: NodeKind;
-  readonly software: NodeVersion;
-  readonly metrics: MetricsRegistry;
-  readonly timings: RaftTimings;
-  readonly lockTimings: LockTimings;
-  /** Schedules the node's main loop. A part that has work to do calls `turns.wake`. */
-  readonly turns: TurnSchedule;
-  readonly turnTimer: TurnTimer;
-  /** Raft, with the log on disk. */
-  readonly driver: ManualDriver;
-  /** The links to the other nodes. */
-  readonly transport: PeerTransport;
-  readonly addresses: PeerAddresses;
-  readonly guard: SplitBrainGuard;
-  readonly table: LockTable;
-  readonly sink: NodeSink;
-  readonly activity: Activity;
-  readonly histories: ClusterHistory;
-  readonly leases: LeaseManager;
-  readonly leaseDriver: LeaseDriver;
-  /**
-   * Counts the time during which the node was down toward lease expiry. Undefined unless the environment has a
-   * `machine`.
-   */
-  readonly downtime: Downtime | undefined;
-  /** The connections of clients. */
-  readonly gateway: Gateway;
-  readonly operations: Operations;
-  /** Undefined if an operator manages the members. */
-  readonly autopilot: Autopilot | undefined;
-  readonly embeddedMembers: EmbeddedMembers | undefined;
-  readonly backups: BackupService;
-  readonly health: Health;
-  readonly levels: LevelKeeper;
-  readonly comparison: StateComparison;
-  readonly timeKeeper: TimeKeeper;
-  readonly deadlocks: DeadlockDetector;
-  readonly diskHandover: DiskHandover;
-  readonly conditionLog: ConditionLog;
-  readonly roleLog: RoleLog;
-}
+export type NodeParts = Consensus & Maintenance & Serving;
 
 /**
  * Recovers the stored state, and creates and wires the parts. Rejects with a `StorageError` if the stored state is
@@ -93,22 +53,47 @@ export async function openParts(
   configuration: ServiceConfiguration,
   environment: ServiceEnvironment,
 ): Promise<NodeParts> {
-  const { clock, log, random, storage, observe, accessFile } = environment;
+  const consensus = await openConsensus(configuration, environment);
+  const maintenance = createMaintenance(configuration, consensus);
+  return { ...consensus, ...maintenance, ...createServing(configuration, consensus, maintenance) };
+}
+
+/** The replicated lock table. The other parts take their common dependencies from this object. */
+interface Consensus extends Pick<ServiceEnvironment, 'clock' | 'log' | 'random'> {
+  readonly self: NodeId;
+  readonly kind: NodeKind;
+  readonly electionTimeoutMs: number;
+  readonly environment: ServiceEnvironment;
+  readonly software: NodeVersion;
+  readonly metrics: MetricsRegistry;
+  readonly timings: RaftTimings;
+  /** Schedules the node's main loop. A part that has work to do calls `turns.wake`. */
+  readonly turns: TurnSchedule;
+  /** Raft, with the log on disk. */
+  readonly driver: ManualDriver;
+  /** The links to the other nodes. */
+  readonly transport: PeerTransport;
+  readonly addresses: PeerAddresses;
+  readonly guard: SplitBrainGuard;
+  readonly table: LockTable;
+  readonly sink: NodeSink;
+  readonly leases: LeaseManager;
+}
+
+async function openConsensus(configuration: ServiceConfiguration, environment: ServiceEnvironment): Promise<Consensus> {
+  const { clock, log, random, storage, observe } = environment;
   const kind = kindOf(environment);
   const isInstance = kind === 'instance';
   const self = nodeId(configuration.name);
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
-  const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
+  const initialCluster = initialMembersOf(configuration);
   const metrics = new MetricsRegistry();
   const timings = new RaftTimings(metrics, clock);
   const turns = new TurnSchedule(clock);
+  const basics = { self, kind, electionTimeoutMs, clock, log, random, metrics, turns };
   const transport = new PeerTransport({
+    ...basics,
     name: self,
-    clock,
-    random,
-    log,
-    metrics,
-    turns,
     peers: peersOf(configuration),
     bootstrapHash: bootstrapHash(initialCluster),
     initialCluster,
@@ -132,11 +117,9 @@ export async function openParts(
   const settings = settingsOf(configuration);
   const addresses = new PeerAddresses({ self, settings, areNamesUnique: isInstance, driver, transport });
   const guard = new SplitBrainGuard({
-    self,
+    ...basics,
     initialCluster,
     onlyAlarms: isInstance,
-    clock,
-    log,
     driver,
     transport,
     addresses,
@@ -153,103 +136,89 @@ export async function openParts(
     'Other clusters that this node had contact with in the last 30 seconds.',
     () => guard.alarms().length,
   );
-  metrics.gauge('lockd_access_file_info', 'Always 1. The label gives the hash of the access file in force.', () =>
-    accessFile === undefined ? undefined : [{ labels: { hash: accessFile.status.hash }, value: 1 }],
-  );
-  metrics.gauge(
-    'lockd_access_file_stale',
-    '1 if the access file is invalid, so that its last valid version is in force.',
-    () => (accessFile === undefined ? undefined : Number(accessFile.status.isStale)),
-  );
-  const { firstIndexMin } = environment;
-  const levels = new LevelKeeper({ self, clock, log, driver, table, firstIndexMin, transport, own: software });
-  const { pid, problem } = environment;
-  const version = software.software;
-  const piloting = { self, own: software, clock, log, metrics, electionTimeoutMs, driver, transport, addresses };
-  const embeddedMembers = isInstance ? new EmbeddedMembers({ ...piloting, turns, levels }) : undefined;
-  const health: Health = new Health({
-    configuration,
-    driver,
-    table,
-    transport,
-    addresses,
-    guard,
-    software,
-    vitals: new Vitals({
-      self,
-      version,
-      electionTimeoutMs,
-      clock,
-      metrics,
-      driver,
-      transport,
-      timings,
-      refusedCount: (): number => gateway.refusals.count,
-    }),
-    gateway: (): Gateway => gateway,
-    polls: () => activity.hotNames.ownPolls(),
-    sink,
-    fileConditions: environment.fileConditions,
-    pid,
-    problem,
-    accessFile,
-    kind,
-    autopilot: embeddedMembers?.autopilot,
-  });
-  declareHealthMetrics(
-    metrics,
-    () => health.conditions(),
-    () => gateway.records.usage(),
-  );
-  declareScheduleMetrics(
-    metrics,
-    clock,
-    () => gateway.schedules.count(),
-    () => health.whyOut() === undefined && health.whyNotReady() === undefined,
-  );
+  return { ...basics, environment, software, timings, driver, transport, addresses, guard, table, sink, leases };
+}
+
+/** Periodic tasks, membership, and the requests of operators. */
+interface Maintenance {
+  readonly levels: LevelKeeper;
+  /** Undefined if an operator manages the members. */
+  readonly autopilot: Autopilot | undefined;
+  readonly embeddedMembers: EmbeddedMembers | undefined;
+  readonly backups: BackupService;
+  readonly operations: Operations;
+  readonly comparison: StateComparison;
+  readonly timeKeeper: TimeKeeper;
+  readonly deadlocks: DeadlockDetector;
+  readonly diskHandover: DiskHandover;
+  readonly turnTimer: TurnTimer;
+  readonly conditionLog: ConditionLog;
+  readonly roleLog: RoleLog;
+}
+
+function createMaintenance(configuration: ServiceConfiguration, consensus: Consensus): Maintenance {
+  const { self, clock, log, metrics, turns, driver, transport, software, environment, electionTimeoutMs } = consensus;
+  const isInstance = consensus.kind === 'instance';
+  const levels = new LevelKeeper({ ...consensus, own: software, firstIndexMin: environment.firstIndexMin });
+  const cluster = { ...consensus, own: software, levels, isInstance };
+  const embeddedMembers = isInstance ? new EmbeddedMembers(cluster) : undefined;
   const autopilot =
     configuration.autopilot === true
-      ? new Autopilot(piloting, new ListedMembers({ ...piloting, initialCluster }))
+      ? new Autopilot(cluster, new ListedMembers({ ...cluster, initialCluster: initialMembersOf(configuration) }))
       : embeddedMembers?.autopilot;
-  const backups = new BackupService({ self, clock, driver, storage, version });
+  const backups = new BackupService({ self, clock, driver, storage: environment.storage, version: software.software });
   metrics.gauge(
     'lockd_last_backup_timestamp_seconds',
     'Unix time at which a backup was last taken from this node, or 0 if none was since it started.',
     () => backups.lastBackupMs / 1000,
   );
+  return {
+    levels,
+    autopilot,
+    embeddedMembers,
+    backups,
+    operations: new Operations({ clock, backups, peers: transport, cluster }),
+    comparison: new StateComparison({ ...consensus, peers: transport }, environment.compareEveryMs),
+    timeKeeper: new TimeKeeper(consensus),
+    deadlocks: new DeadlockDetector(consensus),
+    diskHandover: new DiskHandover(consensus),
+    turnTimer: new TurnTimer(clock, turns, configuration.heartbeatMs ?? DEFAULTS.heartbeatMs),
+    conditionLog: new ConditionLog(log, isInstance),
+    roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),
+  };
+}
+
+/** The clients' connections, requests and leases, and the reports about them. */
+interface Serving {
+  readonly gateway: Gateway;
+  readonly requests: Requests;
+  readonly leaseDriver: LeaseDriver;
+  /** Counts the node's downtime toward lease expiry. Undefined unless the environment has a `machine`. */
+  readonly downtime: Downtime | undefined;
+  readonly health: Health;
+  readonly activity: Activity;
+  readonly histories: ClusterHistory;
+  readonly lockTimings: LockTimings;
+}
+
+function createServing(configuration: ServiceConfiguration, consensus: Consensus, maintenance: Maintenance): Serving {
+  const { self, clock, log, metrics, driver, transport, table, sink, software, environment } = consensus;
+  const { machine, accessFile, nextFamily } = environment;
   const activity = new Activity({
-    clock,
-    log,
-    table,
-    electionTimeoutMs,
+    ...consensus,
     store: environment.historyStore,
     peerPolls: () =>
       [...membersOf(driver.status().configuration)].flatMap((member) => transport.healthOf(member)?.polls ?? []),
   });
   const histories = new ClusterHistory({ self, clock, own: activity.history, peers: transport });
-  const operations = new Operations({
-    clock,
-    backups,
-    peers: transport,
-    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels, guard, isInstance },
-  });
-  const { machine } = environment;
-  const downtime = machine && new Downtime({ machine, clock, log, turns, driver, table, leases });
-  const gateway: Gateway = new Gateway({
-    self,
-    clock,
-    random,
-    log,
-    metrics,
-    electionTimeoutMs,
-    turns,
-    table,
-    leases,
-    driver,
-    addresses,
-    health: environment.status === undefined ? health : { status: environment.status },
-    operations,
-    mustWait: () => levels.isAboutToRaise() || downtime?.isCatchingUp === true,
+  const downtime = machine && new Downtime({ ...consensus, machine });
+  const status: StatusSource = { status: environment.status ?? ((members) => health.status(members)) };
+  const requests = new Requests({
+    ...consensus,
+    accessFile,
+    health: status,
+    operations: maintenance.operations,
+    mustWait: () => maintenance.levels.isAboutToRaise() || downtime?.isCatchingUp === true,
     reports: {
       top: (prefix, order, limit, isVisible) => activity.hotNames.report(prefix, order, limit, isVisible),
       history: (members, query) => histories.collect(members, query),
@@ -259,53 +228,62 @@ export async function openParts(
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,
     hasGroupCommit: environment.mayGather,
-    nextFamily: environment.nextFamily,
-    clientTokens: environment.clientTokens ?? ClientTokens.of(configuration, clock, log),
-    accessFile,
+    broadcast: (message) => gateway.broadcast(message),
   });
-  // Connect the lock table's events to the gateway only now, because no client needs those from replaying the log.
-  sink.sessions = gateway.sessions;
-  sink.keyed = gateway.keyed;
-  sink.activity = activity;
+  const clientTokens = environment.clientTokens ?? ClientTokens.of(configuration, clock, log);
+  const gateway: Gateway = new Gateway({
+    ...consensus,
+    requests,
+    health: status,
+    clientTokens,
+    accessFile,
+    nextFamily,
+  });
+  const health = new Health({
+    ...consensus,
+    configuration,
+    requests,
+    accessFile,
+    refusedClients: gateway.refusedClients,
+    vitals: new Vitals({ ...consensus, version: software.software, refusedCount: () => requests.refusals.count }),
+    polls: () => activity.hotNames.ownPolls(),
+    autopilot: maintenance.embeddedMembers?.autopilot,
+    fileConditions: environment.fileConditions,
+    pid: environment.pid,
+    problem: environment.problem,
+  });
+  declareServingMetrics(consensus, requests, health);
   const lockTimings = new LockTimings(metrics, clock, table, activity.times);
+  // Connect the lock table's events only now, because no client needs those from replaying the log.
+  sink.sessions = requests.sessions;
+  sink.keyed = requests.keyed;
+  sink.activity = activity;
   sink.timings = lockTimings;
-  return {
-    environment,
-    kind,
-    software,
+  const leaseDriver = new LeaseDriver({ ...consensus, route: requests.route });
+  return { gateway, requests, leaseDriver, downtime, health, activity, histories, lockTimings };
+}
+
+function declareServingMetrics({ metrics, clock, environment }: Consensus, requests: Requests, health: Health): void {
+  const { accessFile } = environment;
+  metrics.gauge('lockd_access_file_info', 'Always 1. The label gives the hash of the access file in force.', () =>
+    accessFile === undefined ? undefined : [{ labels: { hash: accessFile.status.hash }, value: 1 }],
+  );
+  metrics.gauge(
+    'lockd_access_file_stale',
+    '1 if the access file is invalid, so that its last valid version is in force.',
+    () => (accessFile === undefined ? undefined : Number(accessFile.status.isStale)),
+  );
+  declareHealthMetrics(
     metrics,
-    timings,
-    lockTimings,
-    turns,
-    turnTimer: new TurnTimer(clock, turns, configuration.heartbeatMs ?? DEFAULTS.heartbeatMs),
-    driver,
-    transport,
-    addresses,
-    guard,
-    table,
-    sink,
-    activity,
-    histories,
-    leases,
-    downtime,
-    gateway,
-    operations,
-    autopilot,
-    embeddedMembers,
-    backups,
-    health,
-    levels,
-    leaseDriver: new LeaseDriver({ clock, metrics, turns, leases, table, driver, route: gateway.route }),
-    comparison: new StateComparison(
-      { self, clock, log, metrics, driver, table, peers: transport },
-      environment.compareEveryMs,
-    ),
-    timeKeeper: new TimeKeeper({ clock, driver, table }),
-    deadlocks: new DeadlockDetector({ clock, log, driver, table, turns }),
-    diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),
-    conditionLog: new ConditionLog(log, isInstance),
-    roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),
-  };
+    () => health.conditions(),
+    () => requests.records.usage(),
+  );
+  declareScheduleMetrics(
+    metrics,
+    clock,
+    () => requests.schedules.count(),
+    () => health.whyOut() === undefined && health.whyNotReady() === undefined,
+  );
 }
 
 function driverOptions(configuration: ServiceConfiguration, environment: ServiceEnvironment): DriverOptions {
@@ -314,7 +292,7 @@ function driverOptions(configuration: ServiceConfiguration, environment: Service
   return {
     ...tuning,
     id: nodeId(configuration.name),
-    initialCluster: [...configuration.initialCluster.keys()].map(nodeId),
+    initialCluster: initialMembersOf(configuration),
     seeds: configuration.join === undefined ? [] : [...peersOf(configuration).keys()],
     newClusterId,
     found: configuration.found ?? false,
@@ -348,6 +326,10 @@ async function softwareOf(
     failureDomain,
     ...(minVoters === 3 && { keepsVoters: true }),
   };
+}
+
+function initialMembersOf({ initialCluster }: ServiceConfiguration): NodeId[] {
+  return [...initialCluster.keys()].map(nodeId);
 }
 
 /** Names and addresses that the node was started with: the initial cluster, or the members to join. */

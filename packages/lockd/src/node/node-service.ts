@@ -3,7 +3,6 @@ import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { EmbeddedMembers } from '../cluster/embedded-members.ts';
-import { DEFAULTS } from '../config/settings.ts';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
 import { type Arrival, toArrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
@@ -33,13 +32,11 @@ const DRAIN_MS = 500;
  */
 export class NodeService {
   readonly name: string;
-  readonly #electionTimeoutMs: number;
   readonly #parts: NodeParts;
   #stopping: Promise<void> | undefined;
 
   private constructor(configuration: ServiceConfiguration, parts: NodeParts) {
     this.name = configuration.name;
-    this.#electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
     this.#parts = parts;
   }
 
@@ -57,7 +54,7 @@ export class NodeService {
   /** Starts to serve. Call this once, when the node is reachable. */
   start(own: ServiceAddresses): void {
     const parts = this.#parts;
-    const { driver, transport, addresses, guard, gateway, operations, comparison, levels } = parts;
+    const { driver, transport, addresses, guard, requests, operations, comparison, levels } = parts;
     addresses.start({ ...own, isGiven: false });
     followLeader(parts, driver.status());
     parts.turns.start(() => turn(parts));
@@ -81,18 +78,19 @@ export class NodeService {
           else if (payload.type === 'state-differs') comparison.onDiffers(payload.index);
           else if (payload.type === 'history' || payload.type === 'history-answer')
             parts.histories.onPayload(from, payload);
-          else gateway.onPayload(from, payload);
+          else if (payload.type === 'admin' || payload.type === 'admin-answer') operations.onPayload(from, payload);
+          else requests.onPayload(from, payload);
         },
         onMembersReported: (members) => addresses.onReported(members),
         onPeerUp: () => {
           addresses.refresh();
-          gateway.onPeerUp();
+          requests.onPeerUp();
           parts.environment.onChange?.();
         },
         onPeerDown: (peer) => {
           if (parts.embeddedMembers !== undefined) addresses.refresh();
           operations.onPeerDown(peer);
-          gateway.onPeerDown(peer);
+          requests.onPeerDown(peer);
           parts.environment.onChange?.();
         },
       },
@@ -124,8 +122,7 @@ export class NodeService {
   }
 
   status(): NodeStatus {
-    const { health, gateway } = this.#parts;
-    return health.status(gateway.members());
+    return this.#parts.health.status(this.members());
   }
 
   /** Whether this node is the leader and has applied the first entry of its term. */
@@ -142,23 +139,20 @@ export class NodeService {
 
   /** Returns the members of the cluster. It costs much less than `status`. */
   members(): NodeStatus['members'] {
-    return this.#parts.gateway.members();
+    return this.#parts.requests.cluster.members();
   }
 
   /** Returns the other members, and whether this node has a link to each. */
   peers(): { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[] {
-    const { gateway, transport } = this.#parts;
-    const others = gateway.members().filter(({ name }) => name !== this.name);
+    const { transport } = this.#parts;
+    const others = this.members().filter(({ name }) => name !== this.name);
     return others.map(({ name, client }) => ({ name, client, isConnected: transport.isConnected(name as NodeId) }));
   }
 
   /** Returns the lock history, merged from all members. Resolves to undefined if too many reads are in progress. */
   history(query: HistoryQuery): Promise<LockHistory | undefined> {
-    const { gateway, histories } = this.#parts;
-    return histories.collect(
-      gateway.members().map(({ name }) => name),
-      query,
-    );
+    const names = this.members().map(({ name }) => name);
+    return this.#parts.histories.collect(names, query);
   }
 
   /** The Raft driver, for code that monitors the node. */
@@ -250,7 +244,7 @@ export class NodeService {
   }
 
   async #stop(reason: string): Promise<void> {
-    const { environment, health, turns, driver, transport, gateway, leaseDriver, operations, backups } = this.#parts;
+    const { environment, health, turns, driver, transport, requests, gateway, leaseDriver, operations } = this.#parts;
     health.isStopping = true;
     environment.log.info('stopping', { reason });
     const isAlone = driver.status().configuration.voters.length <= 1;
@@ -258,7 +252,7 @@ export class NodeService {
       driver.transferLeadership(undefined);
       // A candidate turns clients away. Those of an instance would then try the addresses of instances that are gone.
       const hasSuccessor = (): boolean => this.#parts.kind !== 'instance' || driver.status().leader !== undefined;
-      await this.#until(() => driver.status().role !== 'leader' && hasSuccessor(), this.#electionTimeoutMs);
+      await this.#until(() => driver.status().role !== 'leader' && hasSuccessor(), this.#parts.electionTimeoutMs);
     }
     const isDone = (): boolean => {
       const { role, lastIndex, appliedIndex } = driver.status();
@@ -266,11 +260,11 @@ export class NodeService {
     };
     await this.#until(isDone, DRAIN_MS);
     operations.stop();
-    backups.stop();
+    this.#parts.backups.stop();
     gateway.stop(reason, this.#successor());
     // Wait until the commands that record the closed client connections have been sent. If this node is no longer the
     // leader, it must forward them to the next leader, which may not be elected yet.
-    await this.#until(() => gateway.route.waitingBytes === 0 && isDone(), DRAIN_MS);
+    await this.#until(() => requests.route.waitingBytes === 0 && isDone(), DRAIN_MS);
     leaseDriver.stop();
     try {
       await driver.stop();
@@ -279,7 +273,7 @@ export class NodeService {
       transport.stop(reason);
       turns.stop();
       this.#parts.turnTimer.stop();
-      gateway.audit.stop();
+      requests.audit.stop();
       await within(environment.clock, DRAIN_MS, this.#parts.activity.history.stop());
     }
   }

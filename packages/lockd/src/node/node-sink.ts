@@ -14,7 +14,7 @@ import type { StateMachineEvents } from '../storage/lock-state-machine.ts';
 import type { Clock } from '../support/clock.ts';
 
 /**
- * Routes the events of the lock table: responses and pushes to the gateway's sessions, and deadlines to the lease
+ * Routes the events of the lock table: responses and pushes to the attached sessions, and deadlines to the lease
  * manager.
  */
 export class NodeSink implements TableSink, StateMachineEvents {

@@ -13,18 +13,18 @@ import type { NodeParts } from './node-parts.ts';
  * A part is skipped if its `hasWork` is false. Running such a part must have no effect, which a simulator test checks.
  */
 export function turn(node: NodeParts): void {
-  const { turns, driver, gateway, leaseDriver, downtime, transport, timings } = node;
+  const { turns, driver, requests, gateway, leaseDriver, downtime, transport, timings } = node;
 
   // Propose the clients' commands first, then the expiries of leases. After a restart, a single-node cluster skips both
   // until it has expired the leases that ran out while it was down.
   if (downtime === undefined || downtime.beginTurn()) {
-    gateway.propose();
+    requests.propose();
     leaseDriver.proposeExpiries();
   }
   turns.begun();
 
   // Raft steps, sends its messages, starts its write, and applies committed entries. The lock table queues responses in
-  // the gateway's sessions.
+  // the attached sessions.
   const beganMs = timings.beginTurn();
   const { conditions, areMembersChanged, status, confirmed, isDiskStalled, hasStalled } = driver.turn();
   timings.endTurn(driver, beganMs);
@@ -38,8 +38,9 @@ export function turn(node: NodeParts): void {
 
   // Send to clients: renewals and reads that a heartbeat round has confirmed, and this turn's responses.
   downtime?.beforeAnswers();
-  if (confirmed !== undefined) gateway.onReadsConfirmed(confirmed);
-  gateway.answer();
+  if (confirmed !== undefined) requests.onReadsConfirmed(confirmed);
+  requests.answer();
+  gateway.flush();
 
   // Run the leader's periodic tasks, which propose entries for the next turn. First disconnect peers whose version is
   // too old to read those entries.
@@ -55,7 +56,7 @@ export function turn(node: NodeParts): void {
   // After a restart, break no deadlock until the log has recorded how long the node was down. Breaking one may grant a
   // lock, and the downtime would then be deducted from that lock's new lease.
   if (downtime?.isCatchingUp !== true && deadlocks.hasWork(nowMs)) deadlocks.tick();
-  node.activity.tick(gateway.reads, driver.condition() === 'disk-full', nowMs);
+  node.activity.tick(requests.reads, driver.condition() === 'disk-full', nowMs);
 
   // Set the timer for the next lease deadline, and send to the other nodes. Skip the timer while a restarted node is
   // still accounting for its downtime: normal expiries are suspended then, so an overdue timer would fire in a loop.
@@ -66,19 +67,19 @@ export function turn(node: NodeParts): void {
 
 /** Returns when a leader must take its next turn if nothing wakes it. */
 function nextTaskMs(node: NodeParts, nowMs: number): number {
-  const { gateway, autopilot, downtime, timeKeeper, deadlocks, activity } = node;
+  const { requests, autopilot, downtime, timeKeeper, deadlocks, activity } = node;
   const mayAddMember = node.embeddedMembers?.hasApplicants ?? autopilot !== undefined;
-  if (gateway.hasBacklog || mayAddMember) return nowMs;
+  if (requests.hasBacklog || mayAddMember) return nowMs;
   const recordMs = downtime?.dueMs(nowMs) ?? Number.POSITIVE_INFINITY;
   return Math.min(recordMs, timeKeeper.dueMs, deadlocks.dueMs, activity.history.dueMs);
 }
 
 /** Acts on a change of role, term, leader or members. */
 export function followLeader(node: NodeParts, status: RaftStatus): void {
-  // The lease manager comes first, because the gateway's renewals depend on its state.
+  // The lease manager comes first, because renewals depend on its state.
   node.leaseDriver.onStatus(status);
   node.addresses.refresh();
-  node.gateway.onStatus(status);
+  node.requests.onStatus(status);
   node.activity.onStatus(status);
   node.diskHandover.check();
   node.autopilot?.checkSoon();

@@ -5,7 +5,7 @@ import type { Responder } from './responder.ts';
 /** Tag with which an attach command is passed to `CommandRoute.add`. Operations use their sequence number instead. */
 export const ATTACH_TAG = 0;
 
-/** What a `LocalSession` needs from the gateway. */
+/** What a `LocalSession` needs from its node. */
 export interface LocalSessionOwner {
   /** Called if the session's attach command could not be proposed, so that the lock table will never answer it. */
   onAttachGivenUp(session: LocalSession): void;

@@ -59,7 +59,7 @@ describe('a refusal at a limit for connections or their requests', () => {
     'a node reports a health problem after it has hit a resource limit (the limit for %s)',
     async (_what, code, stage) => {
       const setting = connected();
-      const { refusals } = setting.fixture.node('n1').gateway;
+      const { refusals } = setting.fixture.node('n1').requests;
       expect(refusals.conditions()).toEqual([]);
       stage(setting);
       setting.fixture.turn();
@@ -80,7 +80,7 @@ test('if many connections close at once, a node detaches their sessions over sev
 
   for (const client of clients) client.break();
 
-  fixture.node('n1').gateway.propose();
+  fixture.node('n1').requests.propose();
   expect(fixture.lastIndex - before).toBeLessThan(GATEWAY_LIMITS.maxDetachesPerTurn + perConnection);
   fixture.turn();
   expect(fixture.lastIndex - before).toBe(10 * perConnection);

@@ -44,7 +44,7 @@ test.each([
     fixture.turn();
     for (const { clock } of [leader, follower]) clock.advance(cutMs);
     fixture.isCut = false;
-    follower.gateway.onPeerUp();
+    follower.requests.onPeerUp();
     fixture.turn();
     expect(arrived).toEqual(Array(times).fill(session));
   },

@@ -91,7 +91,7 @@ test('a node answers fewer watches per main loop iteration if their responses ar
   expect(inspection(source.table, '0', 0, 'holder').rows).toBeGreaterThan(50);
   const fixture = new GatewayFixture();
   const connection = fixture.connect('n1');
-  const { table, gateway } = fixture.node('n1');
+  const { table, gateway, requests } = fixture.node('n1');
   connection.send(['watch', 0, '0', null, 'holder']);
   fixture.turn();
   const { version } = connection.all('result')[0]![REPLY.result.value] as WatchResult;
@@ -101,7 +101,8 @@ test('a node answers fewer watches per main loop iteration if their responses ar
   for (const chunk of chunksOf(source.table.beginSnapshot())) writer.write(chunk);
   while (!writer.settle());
   writer.finish();
-  gateway.answer();
+  requests.answer();
+  gateway.flush();
   expect(connection.all('result').length - 1).toBeLessThanOrEqual(GATEWAY_LIMITS.maxRowsPerTurn / 50);
   expect(connection.all('result').length).toBeGreaterThan(1);
 });

@@ -5,12 +5,12 @@ const configuration = { voters: [], outgoing: [], learners: [], learnersNext: []
 
 /** Stub dependencies for a node that has refused no request. */
 const quiet = (full?: unknown) => ({
-  gateway: () => ({
+  requests: {
     memory: { whyFull: () => full },
     records: { conditions: () => [], usage: () => undefined },
     refusals: { conditions: () => [] },
-    refusedClients: { conditions: () => [] },
-  }),
+  },
+  refusedClients: { conditions: () => [] },
   sink: {},
   guard: { alarms: () => [], bootstrapWarning: () => undefined },
 });

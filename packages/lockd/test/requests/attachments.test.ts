@@ -128,7 +128,7 @@ describe('attaching and detaching sessions', () => {
     const fixture = new GatewayFixture();
     const follower = fixture.node('n2');
     const first = fixture.connect('n2');
-    follower.gateway.onStatus({ ...follower.status(), leader: undefined });
+    follower.requests.onStatus({ ...follower.status(), leader: undefined });
     first.send(['open', 1, 'secret', TTL_MS, 0, null]);
     fixture.turn();
     first.break();
@@ -136,7 +136,7 @@ describe('attaching and detaching sessions', () => {
     open(fixture, second, 'secret');
     second.break();
     fixture.turn();
-    follower.gateway.onStatus(follower.status());
+    follower.requests.onStatus(follower.status());
     fixture.turn();
     expect(isDetached(fixture, 'secret')).toBe(true);
   });
@@ -153,12 +153,12 @@ describe('attaching and detaching sessions', () => {
 
   test('a follower resends a client’s disconnect to the leader if the peer connection closes meanwhile', () => {
     const { fixture, client, leader, follower, session } = bound();
-    const lost = vi.spyOn(leader.gateway, 'onPayload').mockImplementation(() => {});
+    const lost = vi.spyOn(leader.requests, 'onPayload').mockImplementation(() => {});
     client.break();
     fixture.turn();
     lost.mockRestore();
-    follower.gateway.onPeerDown('n1' as NodeId);
-    follower.gateway.onPeerUp();
+    follower.requests.onPeerDown('n1' as NodeId);
+    follower.requests.onPeerUp();
     fixture.turn();
     expect(leader.table.isAlive(session)).toBe(false);
   });
@@ -201,7 +201,7 @@ describe('attaching and detaching sessions', () => {
     const session = open(fixture, client, 'secret');
     // The leader steps down because its disk has stalled. The others detect that only after an election timeout.
     const leader = fixture.node('n1');
-    leader.gateway.onStatus({ ...leader.status(), role: 'follower', leader: undefined });
+    leader.requests.onStatus({ ...leader.status(), role: 'follower', leader: undefined });
     client.send(['acquire', session, 1, 0, 'x', 5000, null, null]);
     let epoch = 1;
     for (let ms = 0; ms < 400; ms++) {
@@ -447,7 +447,7 @@ describe('a client without the nonce of a session', () => {
 
 test('a node keeps no pending requests after a connection closes that tried to attach an already closed session', () => {
   const fixture = new GatewayFixture();
-  const { gateway } = fixture.node('n2');
+  const { gateway, requests } = fixture.node('n2');
   const first = fixture.connect('n2');
   first.send(['open', 1, 'secret', 15_000, 0, null]);
   fixture.turn();
@@ -456,7 +456,7 @@ test('a node keeps no pending requests after a connection closes that tried to a
   fixture.turn();
   const second = fixture.connect('n2');
   second.send(['attach', 1, session, 'secret', 2]);
-  gateway.sessions.notifyPossibleLoss();
+  requests.sessions.notifyPossibleLoss();
   fixture.turn();
   second.break();
   fixture.turn();

@@ -34,7 +34,7 @@ test('the audit log records resets of jobs and latches, and revoked semaphore pe
 
 test('the audit log records a latch reset once, and adds a second line if the node stops before the result is known', () => {
   const fixture = new GatewayFixture();
-  const { lines, gateway } = fixture.node('n1');
+  const { lines, requests } = fixture.node('n1');
   const operator = fixture.connect('n1', OPERATOR);
   const session = opened(fixture, operator, 'operator');
   operator.send(
@@ -44,7 +44,7 @@ test('the audit log records a latch reset once, and adds a second line if the no
   fixture.turn();
   expect(lines.splice(0)).toEqual([expect.stringContaining('resets a latch')]);
   operator.send(['reset-latch', session, 3, 0, 'import', null]);
-  gateway.audit.stop();
+  requests.audit.stop();
   expect(lines).toEqual([expect.stringContaining('resets a latch'), expect.stringContaining('a reset is not known')]);
 });
 
@@ -52,15 +52,15 @@ test.each(['the end of the minute', 'shutdown'])(
   'the number of audit lines that the rate limit has dropped is logged once (when: at %s)',
   (event) => {
     const fixture = new GatewayFixture();
-    const { lines, gateway, clock } = fixture.node('n1');
-    for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});
-    for (let count = 0; count < 13; count++) gateway.audit.denied({ client: 'test' }, 'no right');
+    const { lines, requests, clock } = fixture.node('n1');
+    for (let count = 0; count < 150; count++) requests.audit.unreserved('a', { client: 'test' }, {});
+    for (let count = 0; count < 13; count++) requests.audit.denied({ client: 'test' }, 'no right');
     lines.length = 0;
-    if (event === 'shutdown') gateway.audit.stop();
+    if (event === 'shutdown') requests.audit.stop();
     else clock.advance(60_000);
     const counts = [expect.stringContaining('notLogged=50'), expect.stringContaining('notLogged=3 kind=denied')];
     expect(lines.splice(0)).toEqual(counts);
-    gateway.audit.stop();
+    requests.audit.stop();
     expect(lines).toEqual([]);
   },
 );

@@ -218,7 +218,7 @@ describe('keyed requests', () => {
     expect(extend()).toHaveProperty('token');
     pass(1800);
     expect(waiter()).toMatchObject({ code: 'LOCKD_BUSY' });
-    expect(fixture.node('n2').gateway.keyed.underWay).toBe(0);
+    expect(fixture.node('n2').requests.keyed.underWay).toBe(0);
   });
 
   test('without a leader, new and waiting sessionless (HTTP API) acquires fail with a retryable LOCKD_NO_QUORUM', () => {
@@ -322,7 +322,7 @@ describe('repeated keyed requests', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k', 0, 6000, null, ['a', 'b']);
     const isRepeat = (...names: string[]): boolean =>
-      fixture.node('n1').gateway.keyed.isRepeat(['keyed-acquire', 1, names, keyOf('k'), 0, 6000, null]);
+      fixture.node('n1').requests.keyed.isRepeat(['keyed-acquire', 1, names, keyOf('k'), 0, 6000, null]);
     expect([isRepeat('b', 'a'), isRepeat('a'), isRepeat('a', 'b', 'c'), isRepeat()]).toEqual([
       true,
       false,
@@ -335,10 +335,10 @@ describe('repeated keyed requests', () => {
   test('a sessionless (HTTP API) release that is proposed to Raft twice still reports that it released the lock', () => {
     const { fixture, leader } = setUp();
     leader.acquire('k');
-    const { gateway } = fixture.node('n1');
+    const { requests } = fixture.node('n1');
     leader.connection.send(['keyed-release', 9, ['a'], keyOf('k')]);
-    gateway.propose();
-    gateway.keyed.notifyPossibleLoss();
+    requests.propose();
+    requests.keyed.notifyPossibleLoss();
     fixture.turn();
     expect(fixture.log).toHaveLength(3);
     expect(leader.connection.all('result').slice(1)).toEqual([['result', 9, { released: true }]]);
@@ -346,10 +346,10 @@ describe('repeated keyed requests', () => {
 
   test('a sessionless (HTTP API) acquire that is proposed to Raft twice is answered with the result of the later log entry', () => {
     const { fixture, leader } = setUp();
-    const { gateway, table } = fixture.node('n1');
+    const { requests, table } = fixture.node('n1');
     leader.connection.send(['keyed-acquire', 9, ['a'], keyOf('k'), 0, 6000]);
-    gateway.propose();
-    gateway.keyed.notifyPossibleLoss();
+    requests.propose();
+    requests.keyed.notifyPossibleLoss();
     // The key is released between the two entries, so the grant of the first one must not be reported.
     leader.connection.send(['keyed-release', 10, ['a'], keyOf('k')]);
     fixture.turn();
@@ -361,7 +361,7 @@ describe('repeated keyed requests', () => {
     const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('k', 4000);
-    const { keyed } = fixture.node('n2').gateway;
+    const { keyed } = fixture.node('n2').requests;
     vi.spyOn(keyed, 'granted').mockImplementationOnce(() => {});
     leader.release('first');
     expect(waiter()).toBeUndefined();
@@ -393,7 +393,7 @@ describe('keyed requests of a client that disconnects', () => {
     'a sessionless (HTTP API) acquire is answered at once if its client half-closes the connection (acquire of %s; the request %s)',
     (lock, state, answer) => {
       const { fixture, leader, follower, info } = setUp();
-      const { keyed } = fixture.node('n2').gateway;
+      const { keyed } = fixture.node('n2').requests;
       if (lock === 'a held lock') leader.acquire('first');
       if (state === 'has no leader') fixture.elect(undefined);
       if (state === 'is proposed') fixture.node('n2').stop();
@@ -442,7 +442,7 @@ describe('keyed requests that a node cannot serve', () => {
 
   test('a node stops counting a sessionless (HTTP API) acquire toward its memory budget once it has answered the request', () => {
     const { fixture, leader } = setUp();
-    const noted = vi.spyOn(fixture.node('n1').gateway.memory, 'noteKeyed');
+    const noted = vi.spyOn(fixture.node('n1').requests.memory, 'noteKeyed');
     leader.acquire('k');
     expect(noted.mock.calls.map(([bytes]) => Math.sign(bytes))).toEqual([1, -1]);
   });
@@ -472,7 +472,7 @@ describe('keyed requests that a node cannot serve', () => {
       const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
       const { fixture, leader, pass } = setUp(cluster);
       const acquired = leader.acquire('k');
-      const { keyed } = fixture.node('n1').gateway;
+      const { keyed } = fixture.node('n1').requests;
       pass(2950);
       expect([acquired(), keyed.underWay]).toEqual([undefined, 1]);
       happen(fixture);
@@ -505,9 +505,9 @@ test('a waiting sessionless (HTTP API) acquire gets no lock after its client dis
   leader.acquire('first');
   const other = new Caller(fixture, 'n1');
   other.acquire('k', 4000);
-  const { gateway } = fixture.node('n1');
-  gateway.keyed.notifyPossibleLoss();
-  gateway.propose();
+  const { requests } = fixture.node('n1');
+  requests.keyed.notifyPossibleLoss();
+  requests.propose();
   fixture.log.pop();
   other.connection.break();
   fixture.turn();

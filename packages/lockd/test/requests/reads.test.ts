@@ -106,9 +106,9 @@ describe('reads', () => {
     const ids = [1, 2, 3];
     gone.send(['list', 9, '', 10, null]);
     client.send(...ids.map((id) => ['list', id, '', 10, null] as const));
-    const { clock, gateway } = fixture.node('n1');
+    const { clock, gateway, requests } = fixture.node('n1');
     clock.endOneTurn();
-    gateway.onReadsConfirmed(fixture.round as ReadRound);
+    requests.onReadsConfirmed(fixture.round as ReadRound);
     gone.break();
     const answered = [0];
     for (let turn = 0; turn < 5; turn++) {
@@ -125,7 +125,7 @@ describe('reads', () => {
   test('a long lock listing processes one batch per event loop iteration, also if another listing client disconnects meanwhile', () => {
     const fixture = new GatewayFixture();
     const [client, gone] = [fixture.connect('n1'), fixture.connect('n1')];
-    const { clock, gateway, table } = fixture.node('n1');
+    const { clock, gateway, requests, table } = fixture.node('n1');
     vi.spyOn(table, 'list').mockImplementation(function* () {
       yield;
       yield;
@@ -134,7 +134,7 @@ describe('reads', () => {
     gone.send(['list', 9, '', 10, null]);
     client.send(['list', 1, '', 10, null]);
     clock.endOneTurn();
-    gateway.onReadsConfirmed(fixture.round as ReadRound);
+    requests.onReadsConfirmed(fixture.round as ReadRound);
     clock.endOneTurn();
     gone.break();
     const answered: number[] = [];

@@ -55,7 +55,7 @@ describe('when completions have filled the memory budget', () => {
     const { webhooks, node } = full();
     const cause = expect.stringMatching(/last tenth .* Completions .* take 0.2 MiB .* shorter `keep`.* of n2$/);
     expect(lastError(webhooks)).toEqual(['LOCKD_OVERLOADED', cause, 'not-applied', true]);
-    expect([node.gateway.records.conditions(), node.gateway.memory.whyFull()]).toMatchObject([
+    expect([node.requests.records.conditions(), node.requests.memory.whyFull()]).toMatchObject([
       [{ message: cause }],
       undefined,
     ]);
@@ -123,7 +123,7 @@ describe('when completions have filled the memory budget', () => {
   test('a node admits new jobs again after the stored keys of completed jobs have been deleted to free memory', () => {
     const { webhooks, node } = full();
     for (let job = 0; job < 40; job++) webhooks.call('reset-completion', `job ${job}`, 'key', null);
-    expect(node.gateway.records.conditions()).toEqual([]);
+    expect(node.requests.records.conditions()).toEqual([]);
     expect(start(webhooks, 'new')).toBe('granted');
   });
 });

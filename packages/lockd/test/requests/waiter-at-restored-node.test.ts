@@ -24,7 +24,7 @@ test('a waiting client is asked to reattach its session when its node installs a
   const writer = follower.table.beginRestore();
   for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) writer.write(chunk);
   writer.finish();
-  follower.gateway.sessions.stateReplaced();
+  follower.requests.sessions.stateReplaced();
   fixture.turn();
   expect(follower.table.inspect('x')?.holders[0]?.session).toBe(sessions[1]);
   expect([waiter.all('granted').length, waiter.all('reattach').length]).toEqual([0, 1]);

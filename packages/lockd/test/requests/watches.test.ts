@@ -103,7 +103,8 @@ test('a node notifies many watchers of one lock over several event loop iteratio
   connection.send(...Array.from({ length: LIMITS.maxWatches }, (_, id) => ['watch', id + 1, 'job', free]));
   fixture.turn();
   installSnapshot(fixture);
-  fixture.node('n1').gateway.answer();
+  fixture.node('n1').requests.answer();
+  fixture.node('n1').gateway.flush();
   expect(results(connection)).toHaveLength(GATEWAY_LIMITS.maxRowsPerTurn / 2);
   fixture.turn();
   expect(results(connection)).toHaveLength(LIMITS.maxWatches);

@@ -54,7 +54,9 @@ function fill(client: Client, name: string): string | undefined {
 }
 
 const recordsIn = (fixture: AccessFixture, node = 'n1') =>
-  Object.fromEntries((fixture.node(node).gateway.records.usage() ?? []).map((each) => [each.credential, each.records]));
+  Object.fromEntries(
+    (fixture.node(node).requests.records.usage() ?? []).map((each) => [each.credential, each.records]),
+  );
 
 describe.each(['memory', 'count'] as const)('near the %s limit for completions and latches', (limit) => {
   test('when the storage for completed jobs is nearly full, the credential with the most is refused new jobs, and one with few is still served', () => {
@@ -64,7 +66,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
     const latches = [1, 2, 3].map((number) => operate(billing, 'count-down', `billing/${number}`, 'a', KEEP_MS));
     expect(messageOf(latches.at(-1))).toContain('fewer records');
     expect(kindOf(operate(billing, 'acquire', 'billing/lock', 0))).toBe('granted');
-    expect(fixture.node('n2').gateway.records.conditions()).toMatchObject([
+    expect(fixture.node('n2').requests.records.conditions()).toMatchObject([
       { code: 'record-share', credential: 'billing' },
     ]);
 
@@ -127,7 +129,7 @@ test('a countdown latch is refused new keys before it uses up the memory for oth
 });
 
 test('a credential that uses little memory can still count down its existing latch after other credentials have filled the memory for completed jobs', () => {
-  const use = fixtureAt('memory').node('n2').gateway.memory.use();
+  const use = fixtureAt('memory').node('n2').requests.memory.use();
   const refusalAt = (usedShare: number, ownShare: number, records = 0) => {
     const memory = { ...use, tableBytes: usedShare * BUDGET };
     const account = { records: 1, bytes: ownShare * BUDGET };
@@ -242,7 +244,7 @@ test('in random runs, a credential is never refused a job for having too many st
 test('the status shows a denied request for a minute, but only to the denied credential and to administrators', () => {
   const fixture = fixtureAt('count');
   operate(fixture.client('billing'), 'acquire', 'search/secret', 0);
-  const { refusals } = fixture.node('n1').gateway;
+  const { refusals } = fixture.node('n1').requests;
   const conditions = refusals.conditions();
   const status = { conditions, memberViews: [{ conditions }] } as unknown as NodeStatus;
   const seenBy = (name: string, admin = false): string =>

@@ -20,7 +20,7 @@ import type { TableLimits } from '../../src/lock-table/state/limits.ts';
 import type { TableSink } from '../../src/lock-table/state/sink.ts';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
-import type { GatewayPayload } from '../../src/peers/app-payload.ts';
+import { Requests } from '../../src/requests/requests.ts';
 import { AccessFile } from '../../src/security/access-file.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { createLogger } from '../../src/support/log.ts';
@@ -73,6 +73,7 @@ export class FixtureNode {
   readonly table: LockTable;
   readonly leases = new LeaseManager();
   readonly gateway: Gateway;
+  readonly requests: Requests;
   /** The node's access file. Calling its `reload` reads the fixture's `accessText`. */
   readonly accessFile: AccessFile | undefined;
   readonly #fixture: GatewayFixture;
@@ -106,41 +107,46 @@ export class FixtureNode {
       clusterId: () => (fixture.isFounded ? fixture.clusterId : undefined),
       succession: () => (fixture.isFounded ? fixture.succession : undefined),
     };
-    this.gateway = new Gateway({
+    const common = {
+      ...{ self: name, clock, log, table, leases, turns, driver, metrics: this.metrics, accessFile: this.accessFile },
+      health: {
+        status: () =>
+          ({ name, clusterId: driver.clusterId() ?? null, succession: driver.succession() }) as unknown as NodeStatus,
+      },
+    };
+    this.requests = new Requests({
+      ...common,
       reports: {
         top: () => ({ windowMs: 0, isStale: true, names: [], prefixes: [] }),
         history: async () => undefined,
         foundTaken: () => {},
         pollCount: () => 0,
       },
-      ...{ self: name, clock, table, leases, turns, driver },
-      log,
       // A shared counter stands in for randomness, so that request IDs of different nodes never collide.
       random: () => fixture.nextRandom++,
-      metrics: this.metrics,
       electionTimeoutMs: 500,
       hasGroupCommit: false,
-      get nextFamily() {
-        return fixture.nextFamily;
-      },
       tableBudgetOf: (member) => fixture.budgets.get(member),
-      clientTokens: ClientTokens.of({ clientToken: fixture.clientToken }, clock, log),
-      accessFile: this.accessFile,
       peers: {
         sendApp: (to, payload) => {
           const peer = fixture.nodes.get(to);
           if (peer === undefined || fixture.isCut) return false;
-          peer.do(() => peer.gateway.onPayload(name, payload as GatewayPayload));
+          peer.do(() => peer.requests.onPayload(name, payload as Parameters<Requests['onPayload']>[1]));
           return true;
         },
         givesLeaseGrace: () => fixture.givesLeaseGrace,
       },
       addresses: { clientAddressOf: (node) => (fixture.hidesAddresses ? undefined : node) },
-      health: {
-        status: () =>
-          ({ name, clusterId: driver.clusterId() ?? null, succession: driver.succession() }) as unknown as NodeStatus,
+      operations: { request: (_op, _args, answer) => answer(fixture.answer) },
+      broadcast: (message) => this.gateway.broadcast(message),
+    });
+    this.gateway = new Gateway({
+      ...common,
+      requests: this.requests,
+      get nextFamily() {
+        return fixture.nextFamily;
       },
-      operations: { request: (_op, _args, answer) => answer(fixture.answer), onPayload: () => {} },
+      clientTokens: ClientTokens.of({ clientToken: fixture.clientToken }, clock, log),
     });
     this.#leaseDriver = new LeaseDriver({
       clock,
@@ -148,18 +154,19 @@ export class FixtureNode {
       table,
       turns,
       driver,
-      route: this.gateway.route,
+      route: this.requests.route,
       metrics: this.metrics,
     });
     // Replay the existing log before connecting the sink to the gateway, so that old entries notify no client.
     fixture.applyTo(table, this.#sink);
-    this.#sink.sessions = this.gateway.sessions;
-    this.#sink.keyed = this.gateway.keyed;
+    this.#sink.sessions = this.requests.sessions;
+    this.#sink.keyed = this.requests.keyed;
     turns.start(() => {
-      this.gateway.propose();
+      this.requests.propose();
       this.#leaseDriver.proposeExpiries();
       turns.begun();
-      this.gateway.answer();
+      this.requests.answer();
+      this.gateway.flush();
     });
     this.follow();
   }
@@ -184,7 +191,7 @@ export class FixtureNode {
     this.do(() => {
       const status = { ...this.status(), ...change };
       this.#leaseDriver.onStatus(status);
-      this.gateway.onStatus(status);
+      this.requests.onStatus(status);
     });
   }
 
@@ -222,11 +229,12 @@ export class FixtureNode {
     this.clock.endTurn();
     // This fixture delivers peer messages synchronously, and one that arrives during a turn schedules no further turn.
     // Propose the commands from such messages here.
-    this.gateway.propose();
+    this.requests.propose();
     this.#sink.onApply(0, 0);
     this.#fixture.applyTo(this.table, this.#sink);
-    if (this.#fixture.leader === this.#name) this.gateway.onReadsConfirmed(this.#fixture.round as ReadRound);
-    this.gateway.answer();
+    if (this.#fixture.leader === this.#name) this.requests.onReadsConfirmed(this.#fixture.round as ReadRound);
+    this.requests.answer();
+    this.gateway.flush();
     this.#leaseDriver.arm();
   }
 }
@@ -301,7 +309,7 @@ export class GatewayFixture {
   /** Stops a node like `kill -9`. The caller must close its connections. */
   kill(name: string): void {
     this.nodes.delete(name);
-    for (const node of this.nodes.values()) node.do(() => node.gateway.onPeerDown(name as NodeId));
+    for (const node of this.nodes.values()) node.do(() => node.requests.onPeerDown(name as NodeId));
     if (this.leader === name) this.elect(undefined);
   }
 

@@ -31,8 +31,8 @@ export const LEASES_BUGS: readonly PlantedBug[] = [
       },
       {
         module: 'lockd/dist/node/node-parts',
-        find: 'leases, table, driver, route: gateway.route })',
-        replace: `leases, table, route: gateway.route, driver: {
+        find: 'route: requests.route })',
+        replace: `route: requests.route, driver: {
           status: () => driver.status(),
           propose: (bytes, start, ends) => {
             const { leader } = driver.status();

@@ -224,7 +224,7 @@ describe('status 503', () => {
     fixture.kill('n1');
     const replies = Promise.all([follower.acquire('a', 'k'), follower.inspect('a')]);
     await open('n2', 2);
-    await until('the acquire', () => fixture.node('n2').gateway.keyed.underWay === 1);
+    await until('the acquire', () => fixture.node('n2').requests.keyed.underWay === 1);
     pass(4000);
     const refusal = { status: 503, body: { code: 'LOCKD_NO_QUORUM', retryable: true } };
     expect(await replies).toMatchObject([refusal, refusal]);

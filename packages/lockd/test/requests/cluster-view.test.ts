@@ -1,7 +1,7 @@
 import type { Member } from '@lockd/client/protocol';
 import { nodeId, type RaftStatus } from '@lockd/raft';
 import { expect, test } from 'vitest';
-import { ClusterView } from '../../src/gateway/cluster-view.ts';
+import { ClusterView } from '../../src/requests/cluster-view.ts';
 
 function statusOf(...voters: string[]): RaftStatus {
   const configuration = { voters: voters.map(nodeId), outgoing: [], learners: [], learnersNext: [], autoLeave: false };
