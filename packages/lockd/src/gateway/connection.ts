@@ -1,11 +1,11 @@
 import type { Codec, ErrorCode, RawMessage, ServerMessage } from '@lockd/client/protocol';
 import { LIMITS, ProtocolError, REPLY, TYPE } from '@lockd/client/protocol';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import { Responder } from '../requests/responder.ts';
+import { Responder, type ResponderNode } from '../requests/responder.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 
 /** How a connection reports to the gateway. */
-export interface ConnectionEvents {
+export interface ConnectionEvents extends ResponderNode {
   /**
    * Handles the messages from position `from` on (default: all). If this takes too long, the gateway hands the rest
    * back with `defer`.
@@ -34,7 +34,7 @@ export class Connection extends Responder {
   #cancelHelloTimeout: (() => void) | undefined;
 
   constructor(socket: FrameSocket, codec: Codec, cancelHelloTimeout: () => void, events: ConnectionEvents) {
-    super();
+    super(events);
     this.#socket = socket;
     this.#codec = codec;
     this.#events = events;

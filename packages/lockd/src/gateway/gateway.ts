@@ -92,6 +92,8 @@ export class Gateway {
       },
     });
     this.#events = {
+      refusals: requests.refusals,
+      whyNotServing: this.#whyNotServing,
       onFrame: (connection, messages, from) => this.#onFrame(connection, messages, from),
       onOutgoing: (connection) => {
         this.#dirty.push(connection);
@@ -102,7 +104,7 @@ export class Gateway {
         requests.onClosed(connection);
       },
     };
-    if (dependencies.accessFile !== undefined) dependencies.accessFile.onChange = () => this.#reauthenticate();
+    dependencies.accessFile?.subscribe(() => this.#reauthenticate());
   }
 
   /** Returns the numbers of requests that are not finished, by kind. */
@@ -134,8 +136,6 @@ export class Gateway {
     });
     const connection: Connection = new Connection(socket, codec, cancel, this.#events);
     connection.isOverflow = isOverflow;
-    connection.whyNotServing = this.#whyNotServing;
-    connection.refusals = this.#requests.refusals;
     connection.caller = origin;
     this.#connections.add(connection);
     if (refusal !== undefined) this.#refuse(connection, refusal);

@@ -85,6 +85,8 @@ interface Attempt extends CommandOwner {
   /** Time from the arrival of the request to this attempt. */
   readonly waitedMs: number;
   isStale: boolean;
+  /** Whether the request has ended, although the command is still to be proposed. */
+  isAbandoned: boolean;
 }
 
 /** A keyed request that has not been answered yet. */
@@ -372,7 +374,9 @@ export class KeyedRequests {
       number,
       waitedMs,
       isStale: false,
+      isAbandoned: false,
       notProposed: () => {
+        if (attempt.isAbandoned) return;
         this.#byAttempt.delete(number);
         pending.attempts = pending.attempts.filter((other) => other !== attempt);
         this.#retry(pending);
@@ -394,7 +398,7 @@ export class KeyedRequests {
     if (attempt === undefined) return;
     this.#byAttempt.delete(attempt.number);
     if (isDropped) attempt.isStale = true;
-    else attempt.notProposed = () => {};
+    else attempt.isAbandoned = true;
   }
 
   #detach({ key, acquisition, attempts }: Pending): void {

@@ -26,6 +26,14 @@ export interface Caller {
   readonly isForeignPage?: boolean | undefined;
 }
 
+/** What a responder needs from its node. A server that runs no node has neither. */
+export interface ResponderNode {
+  /** Returns why this node cannot serve even if the cluster is healthy, with the remedy, or undefined. */
+  readonly whyNotServing?: (() => string | undefined) | undefined;
+  /** Records the requests that are refused at a per-connection limit, for the node's health status. */
+  readonly refusals?: Pick<Refusals, 'noteLimit'>;
+}
+
 /** Where the answers to a client's requests go, and what the node keeps for that client. Each transport has a subclass. */
 export abstract class Responder {
   caller: Caller = {};
@@ -36,10 +44,13 @@ export abstract class Responder {
   /** Number of unanswered session opens and reads. */
   requestCount = 0;
   attachCount = 0;
-  /** Returns why this node cannot serve even if the cluster is healthy, with the remedy, or undefined. */
-  whyNotServing: (() => string | undefined) | undefined;
-  /** Records the requests that are refused at a per-connection limit, for the node's health status. */
-  refusals: Pick<Refusals, 'noteLimit'> | undefined;
+  readonly refusals: ResponderNode['refusals'];
+  readonly #whyNotServing: ResponderNode['whyNotServing'];
+
+  constructor(node: ResponderNode) {
+    this.refusals = node.refusals;
+    this.#whyNotServing = node.whyNotServing;
+  }
 
   /** Whether the client is gone. Messages to it are then dropped. */
   abstract get isClosed(): boolean;
@@ -69,7 +80,7 @@ export abstract class Responder {
 
   /** Refuses a request because this node knows no leader. */
   sendNoLeader(session: number, number: number): void {
-    this.sendError(session, number, 'LOCKD_NO_QUORUM', this.whyNotServing?.() ?? NO_LEADER, 'not-applied', true);
+    this.sendError(session, number, 'LOCKD_NO_QUORUM', this.#whyNotServing?.() ?? NO_LEADER, 'not-applied', true);
   }
 
   /** Sends an error, either for a request of the connection (`session` is 0) or for an operation of a session. */

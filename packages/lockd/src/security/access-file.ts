@@ -39,8 +39,7 @@ export interface Proven {
 
 /** The credentials of `--access-file`. If the file changes and is invalid, the last valid version stays in force. */
 export class AccessFile {
-  /** Called after the credentials have changed. */
-  onChange: () => void = () => {};
+  readonly #listeners: (() => void)[] = [];
   readonly #dependencies: AccessFileDependencies;
   #proofs: Proofs = new Map();
   #hash = '';
@@ -108,6 +107,11 @@ export class AccessFile {
     this.#dependencies.log.warn('check the access file', { file: this.#dependencies.path, problem });
   }
 
+  /** Calls `listener` after each change of the credentials. */
+  subscribe(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
   /** Checks the file for changes once a second. Returns a function that stops this. */
   keepFresh(): () => void {
     const { clock } = this.#dependencies;
@@ -135,7 +139,7 @@ export class AccessFile {
     if (this.#hash !== hash || problem !== undefined) log.info('reloaded the access file', { file, hash: this.#hash });
     if (this.#hash === hash) return;
     this.#logChanges(proofs);
-    this.onChange();
+    for (const listener of this.#listeners) listener();
   }
 
   /** Writes an audit line for each credential. Call this at startup, because the file may have changed while the node was down. */

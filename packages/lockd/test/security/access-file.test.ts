@@ -180,7 +180,7 @@ test('a node keeps the last valid access file if the file is half-written or mis
   const { file, disk, clock, lines } = open(FILE);
   const stop = file.keepFresh();
   let changes = 0;
-  file.onChange = () => changes++;
+  file.subscribe(() => changes++);
   const after = (text: string | Error) => {
     disk.text = text;
     for (let second = 0; second < 3; second++) clock.advance(1000);

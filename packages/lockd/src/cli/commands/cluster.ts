@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:net';
 import { join, relative, resolve, sep } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -58,7 +59,7 @@ class ClusterRun {
   #isStopping = false;
   #isAnnounced = false;
   #failure: CommandFailure | undefined;
-  #onChange: () => void = () => {};
+  readonly #events = new EventEmitter<{ end: [] }>();
 
   constructor(settings: Settings) {
     this.#settings = settings;
@@ -108,12 +109,7 @@ class ClusterRun {
     for (const signal of INTERRUPTIONS) process.on(signal, () => onSignal(signal));
     for (const node of this.#nodes) this.#spawn(node);
     void this.#announce();
-    await new Promise<void>((done) => {
-      this.#onChange = () => {
-        const areAllGone = this.#nodes.every((node) => node.child === undefined);
-        if (areAllGone && (this.#isStopping || !this.#restarts)) done();
-      };
-    });
+    await once(this.#events, 'end');
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#isStopping) return EXIT.ok;
     throw new CommandFailure('all nodes have exited', EXIT.failed);
@@ -203,7 +199,12 @@ class ClusterRun {
         });
       }
     }
-    this.#onChange();
+    this.#endIfDone();
+  }
+
+  #endIfDone(): void {
+    const areAllGone = this.#nodes.every((node) => node.child === undefined);
+    if (areAllGone && (this.#isStopping || !this.#restarts)) this.#events.emit('end');
   }
 
   #fail(reason: string, message: string, exitCode: number): void {
@@ -217,7 +218,7 @@ class ClusterRun {
     if (!this.#isJson) process.stderr.write(`\nStopping (${reason}) …\n`);
     this.#signal('SIGTERM');
     realClock.after(KILL_AFTER_MS, () => this.#signal('SIGKILL'));
-    this.#onChange();
+    this.#endIfDone();
   }
 
   #signal(signal: NodeJS.Signals): void {

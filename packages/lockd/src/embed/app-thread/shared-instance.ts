@@ -152,8 +152,8 @@ export async function referenceInstance(
   };
   shared.busyChecks ??= new Set();
   const { busyChecks } = shared;
-  let isBusy = (): boolean => false;
-  const checkBusy = (): boolean => isBusy();
+  const ownChecks: (() => boolean)[] = [];
+  const checkBusy = (): boolean => ownChecks.some((isBusy) => isBusy());
   busyChecks.add(checkBusy);
   let isLeaving = false;
   const leave = async (instance: Instance, handoverMs: number): Promise<void> => {
@@ -188,9 +188,7 @@ export async function referenceInstance(
     stayIfReloaded(instance);
     return {
       instance,
-      delayLeaveWhile(check) {
-        isBusy = check;
-      },
+      delayLeaveWhile: (isBusy) => void ownChecks.push(isBusy),
       leave: (handoverMs) => leave(instance, handoverMs),
       beginRelease: (handoverMs) => beginRelease(instance, handoverMs),
       release,

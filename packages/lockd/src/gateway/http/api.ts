@@ -7,7 +7,7 @@ import type { Dispatcher } from '../../requests/dispatcher.ts';
 import type { KeyedRequests } from '../../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../../requests/limits.ts';
 import type { Refusals } from '../../requests/refusals.ts';
-import type { Responder } from '../../requests/responder.ts';
+import type { ResponderNode } from '../../requests/responder.ts';
 import { mayKnow } from '../../security/visible-status.ts';
 import type { Authenticator, HttpArrival } from '../authentication.ts';
 import { BadInput, CALLS, type Call, fieldsOfBody, fieldsOfQuery } from './calls.ts';
@@ -33,7 +33,7 @@ export interface HttpApiDependencies {
   readonly dispatcher: Dispatcher;
   readonly refusals: Refusals;
   readonly keyed: KeyedRequests;
-  readonly whyNotServing: Responder['whyNotServing'];
+  readonly whyNotServing: ResponderNode['whyNotServing'];
   /** Returns why this node serves no requests any more, or undefined. */
   readonly whyOut: () => string | undefined;
 }
@@ -55,6 +55,8 @@ export class HttpApi {
     this.#dependencies = dependencies;
     dependencies.metrics.gauge('lockd_http_waits', 'Open HTTP acquires with a wait.', () => this.#waits.size);
     this.#events = {
+      refusals: dependencies.refusals,
+      whyNotServing: dependencies.whyNotServing,
       onAnswer: (exchange) => {
         if (this.#answered.push(exchange) === 1) dependencies.turns.wakeToSend();
       },
@@ -241,8 +243,6 @@ export class HttpApi {
       if (isWait) this.#waits.add(exchange);
     }
     exchange.isDispatched = true;
-    exchange.refusals = this.#dependencies.refusals;
-    exchange.whyNotServing = this.#dependencies.whyNotServing;
     this.#dependencies.dispatcher.dispatch(exchange, message);
   }
 }

@@ -9,7 +9,7 @@ import {
   type ServerMessage,
   TYPE,
 } from '@lockd/client/protocol';
-import { Responder } from '../../requests/responder.ts';
+import { Responder, type ResponderNode } from '../../requests/responder.ts';
 
 /** The body of an error response. */
 interface Failure extends ErrorDetail {
@@ -34,7 +34,7 @@ const STATUS_OF: Readonly<Partial<Record<ErrorCode, number>>> = {
 const UNAVAILABLE = 503;
 
 /** The callbacks through which an `Exchange` reports to `HttpApi`. */
-export interface ExchangeEvents {
+export interface ExchangeEvents extends ResponderNode {
   /** Called when the answer is ready. `HttpApi` must call `flush` at the end of the turn. */
   onAnswer(exchange: Exchange): void;
   /**
@@ -53,7 +53,7 @@ export class Exchange extends Responder {
   #isClosed = false;
 
   constructor(response: ServerResponse, events: ExchangeEvents) {
-    super();
+    super(events);
     this.response = response;
     this.#events = events;
   }

@@ -77,7 +77,8 @@ export class Clustered implements Instance {
   #state: ProcessState;
   /** The connection to the instance, if another process hosts it. */
   #control: ControlConnection | undefined;
-  #mayLeave = (): boolean => true;
+  /** The argument of the latest request to leave. */
+  #mayLeave: (() => boolean) | undefined;
 
   private constructor(settings: InstanceSettings, peers: ClusterPeers, machine: Machine) {
     this.#settings = settings;
@@ -296,7 +297,7 @@ export class Clustered implements Instance {
   }
 
   #decideToLeave(): boolean {
-    if (this.#state.phase === 'delayed' && this.#mayLeave()) this.#apply({ type: 'leave-allowed' });
+    if (this.#state.phase === 'delayed' && this.#mayLeave?.()) this.#apply({ type: 'leave-allowed' });
     return isLeaving(this.#state);
   }
 

@@ -441,17 +441,15 @@ export class Member {
   #openLog(onRecovered?: (log: Recovered) => void): LogStorage {
     const { store } = this.#environment;
     const storage = store.openLog();
-    const recover = storage.recover.bind(storage);
-    storage.recover = async () => {
-      const recovered = await recover();
+    return withRecover(storage, async () => {
+      const recovered = await storage.recover();
       const isInDoubt = 'isInDoubt' in recovered && recovered.isInDoubt === true;
       // A full disk must not keep the node from starting.
       if (isInDoubt) await store.markCopy?.().catch(() => undefined);
       this.#isCopy = isInDoubt || (await store.isCopy?.()) === true;
       if ('runs' in recovered) onRecovered?.(recovered);
       return recovered;
-    };
-    return storage;
+    });
   }
 
   #open({ name }: MemberRecord, onRecovered?: (log: Recovered) => void): Promise<NodeService> {
@@ -499,6 +497,34 @@ export class Member {
     this.#queue = result.catch(() => undefined);
     return result;
   }
+}
+
+/** Decorates `storage` with another `recover`. Optional members that it lacks are undefined. */
+function withRecover(storage: LogStorage, recover: LogStorage['recover']): LogStorage {
+  const decorated: { [Key in keyof Required<LogStorage>]: LogStorage[Key] } = {
+    recover,
+    latestFormat: storage.latestFormat,
+    get formatInUse() {
+      return storage.formatInUse;
+    },
+    get logBytes() {
+      return storage.logBytes;
+    },
+    bootstrap: (configuration) => storage.bootstrap(configuration),
+    persist: (duty) => storage.persist(duty),
+    compact: (index, term) => storage.compact(index, term),
+    createSnapshot: (metadata) => storage.createSnapshot(metadata),
+    openSnapshot: () => storage.openSnapshot(),
+    rememberClusterId: (clusterId) => storage.rememberClusterId(clusterId),
+    markDamaged: (reason) => storage.markDamaged(reason),
+    freeBytes: () => storage.freeBytes(),
+    close: () => storage.close(),
+    pointBefore: storage.pointBefore?.bind(storage),
+    markQuarantined: storage.markQuarantined?.bind(storage),
+    setDoubt: storage.setDoubt?.bind(storage),
+    checkDirectory: storage.checkDirectory?.bind(storage),
+  };
+  return decorated as LogStorage;
 }
 
 /** The members at the end of a log. A node that has not started knows only those of its snapshot. */
