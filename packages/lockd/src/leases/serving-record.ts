@@ -41,7 +41,7 @@ export interface Moment extends Reading {
   readonly timeMs: number;
   /**
    * Elapsed system uptime that has not been added to `timeMs` yet. It is carried over to the next clock reading, so
-   * that rounding errors do not accumulate.
+   * that rounding errors do not accumulate. Negative after the uptime has gone back.
    */
   readonly carryMs: number;
 }
@@ -94,7 +94,8 @@ function checksumOf(json: string): string {
  * uptime, whichever is smaller.
  */
 export function momentAfter(earlier: Moment, reading: Reading): Moment {
-  const isRebooted = reading.bootId !== earlier.bootId || reading.uptimeMs < earlier.uptimeMs;
+  // On macOS, the uptime is a difference of two rounded wall-clock times, so a clock step can put it back by one unit.
+  const isRebooted = reading.bootId !== earlier.bootId || reading.uptimeMs < earlier.uptimeMs - reading.resolutionMs;
   const byUptimeMs = isRebooted ? reading.uptimeMs : reading.uptimeMs - earlier.uptimeMs + earlier.carryMs;
   const creditMs = Math.max(0, Math.min(reading.wallMs - earlier.wallMs, byUptimeMs));
   const carryMs = Math.min(byUptimeMs - creditMs, reading.resolutionMs);
@@ -134,8 +135,8 @@ export function isOtherHost(earlier: Reading, reading: Reading): boolean {
 
 /**
  * Upper bound for how far a jump of the wall clock can put machine time ahead of real time: one uptime resolution for
- * `carryMs`, and one for rounding.
+ * `carryMs`, and one for rounding. Without a boot ID, as on macOS, the time of the boot is rounded too.
  */
-export function uncertaintyMs({ resolutionMs }: Reading): number {
-  return 2 * resolutionMs;
+export function uncertaintyMs({ bootId, resolutionMs }: Reading): number {
+  return (bootId === '' ? 3 : 2) * resolutionMs;
 }

@@ -59,7 +59,7 @@ async function msUntilFree(machine: SimulatedMachine, intervalMs: number): Promi
 describe('downtime between scripts on one machine', () => {
   test.each([
     { uptime: 'hundredths of a second', isLinux: true, latestMs: 19_500 },
-    { uptime: 'whole seconds', isLinux: false, latestMs: 22_500 },
+    { uptime: 'whole seconds', isLinux: false, latestMs: 23_500 },
   ])(
     'a killed process’s lock expires on time although the single embedded node runs only in short bursts (uptime measured in $uptime)',
     async ({ isLinux, latestMs }) => {

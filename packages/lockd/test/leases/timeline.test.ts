@@ -1,6 +1,13 @@
+import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { LeaseTable } from '../../src/leases/lease-types.ts';
-import { isWithin, type Moment, momentAfter, type ServingRecord } from '../../src/leases/serving-record.ts';
+import {
+  isWithin,
+  type Moment,
+  momentAfter,
+  type ServingRecord,
+  uncertaintyMs,
+} from '../../src/leases/serving-record.ts';
 import { LogTime, Timeline } from '../../src/leases/timeline.ts';
 import { KEYED_HANDLE } from '../../src/lock-table/state/keyed-lock.ts';
 
@@ -114,4 +121,26 @@ describe('clock readings', () => {
   ])('at most one resolution of uptime is carried over (wall clock: %d of 100 ms)', (wallMs, expectedMs) => {
     expect(momentAfter(momentAfter(AT, later(wallMs, 100)), later(9000, 100)).timeMs).toBe(AT.timeMs + expectedMs);
   });
+});
+
+test('steps of the clock do not count as elapsed time where they move the time of the boot, as on macOS', () => {
+  const step = fc.oneof(fc.constant(0), fc.integer({ min: -3_600_000, max: 3_600_000 }));
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(1200), step), { minLength: 30 }), (changes) => {
+      let [bootMs, realMs] = [1e12, 86_400_000];
+      const read = () => {
+        const uptimeMs = (Math.floor((bootMs + realMs) / 1000) - Math.floor(bootMs / 1000)) * 1000;
+        return { bootId: '', wallMs: bootMs + realMs, uptimeMs, resolutionMs: 1000 };
+      };
+      let at: Moment = { ...read(), timeMs: realMs, carryMs: 0 };
+      let leastLeadMs = 0;
+      for (const [elapsedMs, stepMs] of changes) {
+        realMs += elapsedMs;
+        bootMs += stepMs;
+        at = momentAfter(at, read());
+        leastLeadMs = Math.min(leastLeadMs, at.timeMs - realMs);
+        expect(at.timeMs - realMs - leastLeadMs).toBeLessThanOrEqual(uncertaintyMs(at));
+      }
+    }),
+  );
 });

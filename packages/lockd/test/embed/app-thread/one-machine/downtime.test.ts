@@ -30,7 +30,7 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
   // Wait until the killed script's session has certainly expired: 7/6 of its TTL, plus one second because the node
   // records itself as running one second ahead, plus the rounding of the system uptime.
   const machine = machineOf(dataDir, '');
-  const expiredMs = machine.uptimeMs() + 4600 + 4 * machine.uptimeResolutionMs;
+  const expiredMs = machine.uptimeMs() + 4600 + 5 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);
   const locks = await embed(options);
   onTestFinished(() => locks.close());
