@@ -8,9 +8,11 @@ import { makeNewCluster, recoveredCluster } from '../../backup/new-cluster.ts';
 import { keyedReservations, pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.ts';
 import { type RecoverySource, readSource } from '../../backup/recovery-source.ts';
 import { dataDirectory, parseInitialCluster } from '../../config/config.ts';
+import { ensureIdentity, replaceClusterId } from '../../embed/app-thread/directory.ts';
+import { THIS_MACHINE, THIS_MACHINE_PORT } from '../../embed/discovery/peers.ts';
 import { dialPeer, speaksTls } from '../../peers/dial.ts';
 import { isInUse, restrictUmask } from '../../storage/data-directory.ts';
-import { ownerOf } from '../../storage/directory-owner.ts';
+import { asOwnerOf, ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { type Access, accessOf } from '../client/access.ts';
@@ -40,7 +42,7 @@ interface OldAddresses {
 /** `lockd recover SOURCE`: creates the first data directory of a new cluster. */
 export async function recover(path: string, settings: Settings): Promise<number> {
   if (path === '') throw usage('the source is empty: give a backup, or the data directory of a stopped node');
-  const target = targetOf(settings);
+  const target = await targetOf(path, settings);
   const above = indexSetting(settings, 'above');
   const givenPauseMs = settings.duration('pause');
   restrictUmask();
@@ -78,12 +80,26 @@ export async function recover(path: string, settings: Settings): Promise<number>
       EXIT.dataDirectory,
     );
   });
+  if (name === THIS_MACHINE)
+    await asOwnerOf(dataDir, async () => {
+      replaceClusterId(dataDir, clusterId);
+      ensureIdentity(dataDir);
+    });
   if (settings.isJson) printJson({ event: 'recovered', clusterId, dataDir, name, others, firstIndex: index });
   else print(...nextSteps(clusterId, index, target, isSuccessor));
   return EXIT.ok;
 }
 
-function targetOf(settings: Settings): Target {
+async function targetOf(path: string, settings: Settings): Promise<Target> {
+  if (settings.text('name') === undefined && settings.text('initial-cluster') === undefined) {
+    restrictUmask();
+    const source = await readSource(resolve(path)).catch(sourceFailure);
+    // Users of `embed` choose neither the name of that node nor its peers.
+    if (source.clientAddresses.has(THIS_MACHINE)) {
+      const given = settings.required('data-dir', `~/.local/state/lockd/${THIS_MACHINE}-${THIS_MACHINE_PORT}`);
+      return { name: THIS_MACHINE, dataDir: resolve(dataDirectory(given)), members: new Map(), others: [] };
+    }
+  }
   const name = settings.required('name', 'n1');
   const dataDir = resolve(dataDirectory(settings.required('data-dir', `./data/${name}`)));
   const list = settings.required('initial-cluster', `${name}=HOST:PORT,…`);
@@ -223,7 +239,7 @@ function nextSteps(
     `${dataDir} is the first data directory of the new cluster ${clusterId}. Its fencing tokens are larger than ${index}.`,
     ...(others.length === 0 ? [] : ['Run lockd recover on this machine only: each run creates a separate cluster.']),
     'Next:',
-    `  1. Start ${name} with this data directory.`,
+    `  1. Start ${name === THIS_MACHINE ? 'the application' : name} with this data directory.`,
     ...(others.length === 0
       ? []
       : [

@@ -1,0 +1,33 @@
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { lockd, neighbouringPorts } from '@lockd/testkit';
+import { expect, test } from 'vitest';
+import { startWorker } from '../../../support/embed-worker.ts';
+import { including, temporaryDirectory } from '../../helpers.ts';
+
+test.each([
+  ['a backup', 'locks.backup', true],
+  ['the old directory', 'old', false],
+])('a recovery from %s keeps its `once` records, and fencing tokens keep rising', async (_, source, isOlder) => {
+  const folder = temporaryDirectory();
+  const [dataDir, port] = [join(folder, 'data'), await neighbouringPorts(1)];
+  const start = () => startWorker({ peers: 'this-machine', dataDir, port });
+  const recover = (from: string, to: string) => lockd('recover', join(folder, from), '--data-dir', to, '--pause', '0');
+  const before = await start();
+  await before.call('once', 'early');
+  const target = ['--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir];
+  expect(await lockd('backup', join(folder, 'locks.backup'), ...target)).toMatchObject({ code: 0 });
+  await before.call('once', 'late');
+  const token = await before.call<number>('acquire', 'held');
+  expect(await recover('locks.backup', join(folder, 'second'))).toMatchObject({
+    stderr: including('still be running'),
+  });
+  await before.end('exit');
+
+  renameSync(dataDir, join(folder, 'old'));
+  expect(await recover(source, dataDir)).toMatchObject({ code: 0, stdout: including('Start the application') });
+  const [one, two] = await Promise.all([start(), start()]);
+  expect([await one.call('once', 'early'), await two.call('once', 'late')]).toEqual([false, isOlder]);
+  expect(await two.call('cycle', 'held')).toBeGreaterThan(token);
+  expect((await one.end('close')) + (await two.end('close'))).not.toContain('cluster-id');
+});
