@@ -105,6 +105,11 @@ export const WARNINGS = {
     meaning: 'File locks on the data directory may not reach other containers.',
     cure: 'Use a local file system, or run one container only.',
   },
+  LOCKD_DIRECTORY_TAKEN: {
+    meaning:
+      'The hosting process has stopped its node, because another process hosts the same data directory, or its files were overwritten.',
+    cure: 'Never delete or overwrite files of a data directory in use. Use `lockd backup` instead of copying it.',
+  },
   LOCKD_HEARTBEAT_FILE: {
     meaning:
       'The file that keeps a second container out of the data directory was replaced or deleted, or cannot be written.',

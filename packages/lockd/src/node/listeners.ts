@@ -1,15 +1,18 @@
 /** Opens the two ports of a node or of an embedded instance, and checks who connects to them. */
+import { networkInterfaces } from 'node:os';
 import type { SecretTls } from '@lockd/client/node';
 import { codecFor, LIMITS } from '@lockd/client/protocol';
+import { formatHostPort, type HostPort, isLoopback } from '../config/addresses.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { ClientPolicy, NO_SECRET, type PolicySettings } from '../gateway/authentication.ts';
 import { type HttpViews, handleHttp } from '../gateway/http/pages.ts';
-import { Listener, type ListenerOptions } from '../gateway/listener.ts';
+import { ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../security/certificates.ts';
 import type { Clock } from '../support/clock.ts';
+import { isListening } from '../support/listening.ts';
 import type { Logger } from '../support/log.ts';
 import type { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
@@ -50,6 +53,19 @@ function boundOf(
   clock: Clock,
 ): Pick<ListenerOptions, 'maxConnections' | 'onTurnedAway'> {
   return { maxConnections, onTurnedAway: rejectionLog(log, clock, maxConnections) };
+}
+
+/**
+ * Rejects with a `ListenError` if another program accepts connections at the address. Unlike Linux, macOS and Windows
+ * would bind it beside that program's wildcard listener, and take its traffic.
+ */
+export async function refuseSharedPort(address: HostPort, what: 'clients' | 'peers'): Promise<void> {
+  if (process.platform === 'linux') return;
+  const own = Object.values(networkInterfaces()).flat();
+  // Another machine's listener is no conflict, and the bind reports that this machine lacks the address.
+  const isOwn = isLoopback(address.host) || own.some((each) => each?.address === address.host);
+  if (isOwn && (await isListening(address, false)))
+    throw new ListenError(formatHostPort(address), what, Object.assign(new Error('in use'), { code: 'EADDRINUSE' }));
 }
 
 /** If the cluster uses a shared secret, only these paths work without a client certificate. */

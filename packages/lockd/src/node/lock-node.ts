@@ -23,7 +23,7 @@ import {
   publicFiles,
 } from '../storage/data-directory.ts';
 import { ownerOf } from '../storage/directory-owner.ts';
-import { type DirectorySocket, listenInDirectory } from '../storage/directory-socket.ts';
+import { claimHosting, type HostClaim, releaseClaim } from '../storage/host-claim.ts';
 import { localMachine } from '../storage/local-machine.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { openUptime, type Uptime } from '../storage/uptime.ts';
@@ -32,7 +32,7 @@ import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
 import type { EmbeddedOptions } from './environment.ts';
 import { fileConditions } from './file-conditions.ts';
-import { listenForClients, listenForPeers } from './listeners.ts';
+import { listenForClients, listenForPeers, refuseSharedPort } from './listeners.ts';
 import { NodeService } from './node-service.ts';
 import { tableBudgetBytes } from './table-budget.ts';
 
@@ -53,6 +53,8 @@ export interface NodeEnvironment extends NodeMode {
   readonly random?: Random | undefined;
   /** Whether the node runs inside an application. Default false. */
   readonly isEmbedded?: boolean | undefined;
+  /** Called if another process has taken a single node's data directory. It must end the node's thread. */
+  readonly onDisplaced?: (() => void) | undefined;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal?: ((reason: string) => void) | undefined;
 }
@@ -70,7 +72,7 @@ export class LockNode {
   readonly #peerListener: Listener | undefined;
   readonly #addresses: { readonly client: string; readonly peer: string };
   readonly #releaseFiles: () => void;
-  #socket: DirectorySocket | undefined;
+  #claim: HostClaim | undefined;
   #stopping: Promise<void> | undefined;
 
   private constructor(
@@ -160,6 +162,7 @@ export class LockNode {
         );
       declareCertificateMetrics(service.registry, clientTls, peerTls);
       const listening = { log, clock, served: service };
+      if (singleNode !== undefined) await refuseSharedPort(configuration.listenClient, 'clients');
       client = await listenForClients(configuration, { ...listening, pem: clientPem });
       const peer =
         singleNode === undefined ? await listenForPeers(configuration, { ...listening, pem: peerPem }) : undefined;
@@ -181,7 +184,7 @@ export class LockNode {
         uptime?.close();
       });
       service.start(node.#addresses);
-      if (singleNode !== undefined) await node.#listenInDirectory();
+      if (singleNode !== undefined) await node.#listenInDirectory(clock, environment.onDisplaced);
       return node;
     } catch (error) {
       await client?.close();
@@ -190,21 +193,29 @@ export class LockNode {
     }
   }
 
-  async #listenInDirectory(): Promise<void> {
+  async #listenInDirectory(clock: Clock, onLost = (): void => {}): Promise<void> {
     const { dataDir } = this.#configuration;
-    try {
-      this.#socket = await listenInDirectory(dataDir, (stream) => this.#clientListener.accept(stream));
-    } catch (error) {
-      this.#log.warn('cannot create a socket in the data directory, so other containers cannot reach this node', {
-        dataDir,
-        reason: (error as Error).message,
-      });
-    }
+    const onMissing = (error?: Error): undefined => {
+      if (error === undefined)
+        this.#log.warn('restored the socket in the data directory, which was deleted', { dataDir });
+      else
+        this.#log.warn('cannot create a socket in the data directory, so other containers cannot reach this node', {
+          dataDir,
+          reason: error.message,
+        });
+    };
+    this.#claim = await claimHosting({
+      dataDir,
+      clock,
+      accept: (stream) => this.#clientListener.accept(stream),
+      onMissing,
+      onLost,
+    }).catch(onMissing);
   }
 
   /** Identifies this node's socket in the data directory, if it has one. */
   get socketId(): string | undefined {
-    return this.#socket?.id;
+    return this.#claim?.id;
   }
 
   /** Address at which clients reach this node. */
@@ -249,10 +260,11 @@ export class LockNode {
     this.#releaseFiles();
     try {
       if (this.isServing) await this.trimLog(TRIM_AT_STOP_MS);
-      this.#socket?.close();
+      this.#claim?.stopListening();
       await this.#service.stop(reason);
     } finally {
       await Promise.all([this.#clientListener.close(), this.#peerListener?.close()]);
+      if (this.#claim !== undefined) releaseClaim(this.#configuration.dataDir, this.#claim.id);
     }
     this.#log.info('stopped');
   }

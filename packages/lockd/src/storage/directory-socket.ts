@@ -32,6 +32,10 @@ export interface DirectorySocket {
   close(): void;
 }
 
+export function socketPath(dataDir: string): string {
+  return join(dataDir, NAME);
+}
+
 /**
  * Listens in the directory, replacing the socket of a killed host. The caller must hold the directory lock. Resolves to
  * undefined on other systems than Linux. Rejects with file system errors.
@@ -52,7 +56,7 @@ export async function listenInDirectory(
       await once(server.listen({ path, exclusive: true }), 'listening');
       chmodSync(temporary, WRITABLE_BY_ALL);
       const id = idOf(temporary);
-      renameSync(temporary, join(dataDir, NAME));
+      renameSync(temporary, socketPath(dataDir));
       return {
         id,
         close() {
@@ -69,7 +73,7 @@ export async function listenInDirectory(
 
 /** Removes a host's own socket. A node whose storage has failed has lost the directory lock, and may have a successor. */
 export function unlinkSocket(dataDir: string, id: string): void {
-  const path = join(dataDir, NAME);
+  const path = socketPath(dataDir);
   try {
     if (idOf(path) === id) unlinkSync(path);
   } catch {
@@ -96,7 +100,8 @@ export async function socketProblem(dataDir: string): Promise<string | undefined
   return `the socket in that directory does not reach it (${code})${cause === undefined ? '' : `: ${cause}`}`;
 }
 
-async function dialErrorCode(dataDir: string): Promise<string | undefined> {
+/** Resolves to undefined if a process listens on the directory's socket. */
+export async function dialErrorCode(dataDir: string): Promise<string | undefined> {
   try {
     (await dial(dataDir)).destroy();
     return undefined;

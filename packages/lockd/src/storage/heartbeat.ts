@@ -101,9 +101,13 @@ export async function startHeartbeat(options: HeartbeatOptions): Promise<() => v
   };
 }
 
-/** Opens the file for each access, because network file systems synchronize their caches only then. */
 export function heartbeatFile(dataDir: string): HeartbeatFile {
-  const path = join(dataDir, 'heartbeat');
+  return guardFile(dataDir, 'heartbeat');
+}
+
+/** Opens the file for each access, because network file systems synchronize their caches only then. */
+export function guardFile(dataDir: string, name: string): HeartbeatFile {
+  const path = join(dataDir, name);
   return {
     read() {
       try {
@@ -140,7 +144,7 @@ function shareWithOwner(file: number): void {
   }
 }
 
-function lockedError(): NodeStartError {
-  const cause = new StorageError('STORAGE_LOCKED', 'another process writes the heartbeat of the data directory');
+export function lockedError(): NodeStartError {
+  const cause = new StorageError('STORAGE_LOCKED', 'another process hosts the data directory');
   return new NodeStartError('data-directory', cause.message, cause);
 }

@@ -1,4 +1,6 @@
 // A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
+import { cp } from 'node:fs/promises';
+
 const [lockd, options] = process.argv.slice(2);
 const { embed } = await import(lockd);
 const logLines = [];
@@ -28,6 +30,8 @@ const commands = {
   },
   isFree: async (name) => (await locks.inspect(name)).holders.length === 0,
   hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
+  copyData: (to) =>
+    cp(JSON.parse(options).dataDir, to, { recursive: true, filter: (path) => !path.endsWith('socket') }),
   unref: () => void locks.unref(),
   init: () => locks.cluster.init({ force: true }),
   replace: (replaces) => locks.cluster.init({ force: true, replaces, pause: 0 }),

@@ -1,7 +1,7 @@
 import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../../config/settings.ts';
 import type { LockNode } from '../../node/lock-node.ts';
 import { claimDataDirectory } from '../../storage/directory-claim.ts';
-import { unlinkSocket } from '../../storage/directory-socket.ts';
+import { releaseClaim } from '../../storage/host-claim.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { atExit } from '../../support/at-exit.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
@@ -37,7 +37,7 @@ export async function startNodeThread(
   const thread = await ServerThread.start({ type: 'node', configuration, mode }, { log, onFatal, onEnded });
   const { clientUrl, peerAddress, socketId } = await thread.call('addresses');
   // A script may exit without `close()`, and `fs.cp` rejects a directory that contains a socket.
-  if (socketId !== undefined) cancelAtExit = atExit(() => unlinkSocket(dataDir, socketId));
+  if (socketId !== undefined) cancelAtExit = atExit(() => releaseClaim(dataDir, socketId));
   return {
     name,
     clientUrl,

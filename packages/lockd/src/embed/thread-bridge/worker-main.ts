@@ -4,6 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { parentPort, workerData } from 'node:worker_threads';
+import type { WarningCode } from '@lockd/client/protocol';
 import { assertNever, invariant } from '@lockd/raft';
 import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
@@ -65,7 +66,12 @@ async function open(server: ServerDescription): Promise<Server> {
   const onFatal = (reason: string): void => post({ type: 'fatal', reason });
   const { configuration, mode } = server;
   const endHeartbeat = mode.heartbeatAfter && (await guardDirectory(configuration.dataDir, mode.heartbeatAfter));
-  const node = await LockNode.start(configuration, { ...mode, isEmbedded: true, log, onFatal }).catch(
+  const onDisplaced = (): never =>
+    abandon(
+      'LOCKD_DIRECTORY_TAKEN',
+      `this process has stopped its node, because the file host in ${configuration.dataDir} names another process, which may have granted the same locks. Never delete or overwrite files there, and use lockd backup instead of copying them`,
+    );
+  const node = await LockNode.start(configuration, { ...mode, isEmbedded: true, log, onFatal, onDisplaced }).catch(
     (error: unknown) => {
       endHeartbeat?.();
       throw error;
@@ -80,13 +86,17 @@ async function open(server: ServerDescription): Promise<Server> {
   };
 }
 
+/** Ends the thread, because a graceful shutdown would write to another host's log. */
+function abandon(_code: WarningCode, message: string): never {
+  post({ type: 'warning', message });
+  throw new Error(message);
+}
+
 /** The heartbeat runs in this thread, so that a busy application does not silence it. */
 function guardDirectory(dataDir: string, silence: Silence): Promise<() => void> {
   const onLost = (): never => {
     const message = `this process has stopped its node, because the file heartbeat in ${dataDir} was replaced or deleted. Another container may have granted the same locks: on this file system, run one container only`;
-    post({ type: 'warning', message });
-    // End the thread, because a graceful shutdown would write to the other host's log.
-    throw new Error(message);
+    return abandon('LOCKD_HEARTBEAT_FILE', message);
   };
   const onWriteFailure = (error: Error): void => {
     const message = `cannot write the file heartbeat in ${dataDir} (${error.message}), so a second container could grant the same locks: run one container only`;

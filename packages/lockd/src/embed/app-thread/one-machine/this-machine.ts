@@ -13,6 +13,7 @@ import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
 import { directoryAgent, isListeningInDirectory, socketProblem } from '../../../storage/directory-socket.ts';
 import { awaitSilence, heartbeatFile } from '../../../storage/heartbeat.ts';
+import { awaitVacancy } from '../../../storage/host-claim.ts';
 import { lastHostName } from '../../../storage/local-machine.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, keptAlive, within } from '../../../support/clock.ts';
@@ -246,7 +247,13 @@ export class ThisMachine implements Instance {
   async #probe(): Promise<boolean> {
     const isFound = await isHostListening(this.#settings);
     if (!isFound) this.#unansweredSinceMs = undefined;
-    return isFound;
+    if (!this.#isUnanswered || (await isListeningInDirectory(this.#settings.dataDir))) return isFound;
+    // Another program may have taken the port. Starting the node tells that from a frozen host.
+    return (await this.#askNode()).isReachable;
+  }
+
+  get #isUnanswered(): boolean {
+    return this.#unansweredSinceMs !== undefined && this.#clock.nowMs() - this.#unansweredSinceMs >= RESPONSE_MS;
   }
 
   #dialHost(handler: ConnectionHandler): Connection {
@@ -279,8 +286,8 @@ export class ThisMachine implements Instance {
 
   /** Names an unreachable host for the client's errors, because its URL is the same in every container. */
   #diagnose(): string | undefined {
-    const sinceMs = this.#unansweredSinceMs;
-    if (sinceMs === undefined || this.#clock.nowMs() - sinceMs < RESPONSE_MS) return undefined;
+    if (!this.#isUnanswered) return undefined;
+    if (this.#election.failure !== undefined) return this.#election.failure.message;
     if (this.#dialFailure !== undefined)
       return `cannot connect to the process that listens on port ${this.#settings.port}${hostNote(this.#settings)}: ${this.#dialFailure}`;
     return `the node does not respond. ${frozenRemedy(this.#settings)}`;
@@ -289,6 +296,7 @@ export class ThisMachine implements Instance {
   /** Resolves when this process hosts the node, or `isRunning` finds it in another. Rejects if the node cannot start. */
   async #findOrHost(isRunning: () => Promise<boolean>): Promise<void> {
     await this.#election.findOrHost(isRunning);
+    if (this.#election.server !== undefined) this.#unansweredSinceMs = undefined;
     this.#hasSeenCluster ||= existsSync(logDirectory(this.#settings.dataDir));
   }
 
@@ -323,6 +331,7 @@ export class ThisMachine implements Instance {
     const onFatal = (reason: string): void => void this.#stopNode(reason);
     try {
       // Watch from this thread, so that a waiter starts no thread while the host is alive.
+      await keptAlive(awaitVacancy(dataDir, this.#clock));
       const heartbeatAfter = this.#needsHeartbeat
         ? await keptAlive(awaitSilence(heartbeatFile(dataDir), this.#clock))
         : undefined;

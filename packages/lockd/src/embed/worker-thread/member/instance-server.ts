@@ -9,7 +9,7 @@ import { formatHostPort, type HostPort, PEER_PORT_OFFSET, splitHostPort } from '
 import { ListenError, type Listener } from '../../../gateway/listener.ts';
 import { FIRST_INDEX_MIN } from '../../../lock-table/commands/levels.ts';
 import type { EmbeddedOptions } from '../../../node/environment.ts';
-import { listenForClients, listenForPeers, type Served } from '../../../node/listeners.ts';
+import { listenForClients, listenForPeers, refuseSharedPort, type Served } from '../../../node/listeners.ts';
 import { tableBudgetBytes } from '../../../node/table-budget.ts';
 import { dialPeer } from '../../../peers/dial.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
@@ -111,6 +111,7 @@ export async function startInstanceServer(
     });
     const listening = { pem, log, clock, served: servedBy(controller) };
     const listenPeer = { host: address.host, port: address.port + PEER_PORT_OFFSET };
+    await Promise.all([refuseSharedPort(listenPeer, 'peers'), refuseSharedPort(address, 'clients')]);
     listeners.push(await listenForPeers({ listenPeer, secret: secrets }, listening));
     listeners.push(await listenForClients({ listenClient: address, secret: secrets }, listening, SUBPROTOCOL_CONTROL));
     // `run` rejects only because of a bug. The unhandled rejection then ends the thread.

@@ -1,7 +1,7 @@
 // Containers without an engine: each has its own network, process IDs, mounts and host name.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { LOCKD_BIN, Subprocess, until } from '@lockd/testkit';
@@ -118,6 +118,29 @@ test.each(['await locks.close()', 'process.exit()', 'locks.unref()'])(
     cpSync(volume, temporaryDirectory(), { recursive: true });
   },
 );
+
+test('a host that has copied its directory and lost its socket stays the only host', async () => {
+  const host = await container('host');
+  await host.call('acquire', 'report');
+  await host.call('copyData', temporaryDirectory());
+  rmSync(join(volume, 'socket'));
+  const other = await container('other');
+  await host.call('acquire', 'later');
+  expect([await other.call('isFree', 'later'), (await statusOf(other)).isHost]).toEqual([false, false]);
+});
+
+test('a host that was frozen meanwhile stops its node, warns, and keeps its lock at its successor', async () => {
+  const host = await container('host');
+  await host.call('acquire', 'report');
+  await host.call('copyData', temporaryDirectory());
+  signal(host, 'SIGSTOP');
+  rmSync(join(volume, 'socket'));
+  await (await container('other')).call('acquire', 'later');
+  signal(host, 'SIGCONT');
+  await until('the old host to resign', async () => !(await statusOf(host)).isHost);
+  expect([await host.call('isFree', 'later'), await host.call('isHeld', 'report')]).toEqual([false, true]);
+  expect(await host.end('exit')).toContain('names another process');
+});
 
 test('a read-only volume is named as the cause', async () => {
   await expect(container('reader', `${BIND} -o ro`)).rejects.toThrow(/volume is read-only|mount a named volume/);

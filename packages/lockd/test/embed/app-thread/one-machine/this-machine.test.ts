@@ -332,3 +332,17 @@ test.each([
     expect(directories).toEqual(['/given', '/account'].map((home) => join(home, folder, 'lockd/this-machine-1')));
   },
 );
+
+test('a program that takes the port after the host has gone is a conflict, and no frozen host', async () => {
+  const { start, listen, dial, calls, clock, askNode, startNode } = await machine();
+  await listen();
+  const instance = await start();
+  askNode.mockResolvedValue({ isReachable: false, reason: 'socket hang up' } as never);
+  startNode.mockRejectedValue(new NodeStartError('listen', 'the port is in use by another process', undefined));
+  for (const dials of [1, 2]) {
+    dial(instance);
+    await until('the connection to fail', () => calls.length === dials);
+    clock.advance(2000);
+  }
+  expect([calls[1], instance.target.transport.diagnose?.()]).toEqual(Array(2).fill(including('Choose another `port`')));
+});
