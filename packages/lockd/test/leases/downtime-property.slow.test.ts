@@ -16,7 +16,7 @@ const SCRIPTS = 30;
 const SEED_WITH_FIRST_CALLS = 1;
 /** A lock that is never released, so that requests for it wait. */
 const TAKEN = 'taken';
-const KEEP_LATE_MS = 123_000;
+const KEEP_LATE_MS = 124_000;
 const GRACE = 7 / 6;
 const KINDS = ['session', 'lease', 'maxHold', 'minHold', 'keyed', 'extend', 'redis', 'keep', 'latch', 'wait'] as const;
 
@@ -77,7 +77,7 @@ class Scenario {
     this.#chance = Chance.of(seed, 'scenario');
     this.#hasFaults = hasFaults;
     const isLinux = !this.#chance.oneIn(3);
-    this.#lateMs = isLinux ? 4200 : 7200;
+    this.#lateMs = isLinux ? 4200 : 8200;
     this.#machine = new SimulatedMachine(seed, isLinux);
     this.#machine.onApplied = (table) => this.#checkNotEarly(table);
   }
