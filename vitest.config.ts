@@ -9,7 +9,7 @@ const conditions = ['lockd-source', 'module', 'node', 'development|production'];
 /** Tests that mock or reload modules, emit signals, or change their process permanently. Each gets its own process. */
 const isolated = [
   'bench/test/scratch.test.ts',
-  'packages/client/test/api/{api,contexts,web-locks}.test.ts',
+  'packages/client/test/api/{api,contexts,unprotected-work,web-locks}.test.ts',
   'packages/client/test/api/options/known-options.test.ts',
   'packages/client/test/errors/instanceof.test.ts',
   'packages/client/test/session/older-copy.test.ts',

@@ -5,6 +5,7 @@ import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { Jobs } from './jobs.ts';
+import { checkResult, startWork, type WorkCall } from './unawaited-work.ts';
 
 /** Names of the errors that the platform and common libraries throw for an aborted signal. */
 const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
@@ -70,6 +71,7 @@ export class CriticalSections {
    * This implements `withLock`. It is a single function, because async context tracking makes every promise expensive.
    */
   async run<Value>(
+    call: WorkCall,
     acquired: Promise<HeldLock>,
     body: LockBody<Value>,
     awaitsRelease: boolean = this.#awaitsRelease,
@@ -78,7 +80,9 @@ export class CriticalSections {
     const hold = HeldLock.holdOf(lock);
     let value: Value;
     try {
-      value = await this.#start(lock, body, true);
+      value = await this.#start(lock, body, true, call);
+      // After a re-entry, the outer lock still protects the result.
+      if (hold.root === hold) checkResult(call, hold.spec.name, value);
       // If the lock was lost, part of the callback ran unprotected, so reject instead of returning its result.
       const loss = hold.loss();
       if (loss !== undefined) throw loss;
@@ -126,9 +130,9 @@ export class CriticalSections {
 
   /**
    * Calls `body`, or throws a `LockLost` if its lock is already lost. If `isDeclared`, acquires inside `body` report
-   * this lock to the server for deadlock detection.
+   * this lock to the server for deadlock detection. `call` is set if `body` is the application's own function.
    */
-  #start<Value>(lock: HeldLock, body: LockBody<Value>, isDeclared: boolean): Promise<Value> {
+  #start<Value>(lock: HeldLock, body: LockBody<Value>, isDeclared: boolean, call?: WorkCall): Promise<Value> {
     const hold = HeldLock.holdOf(lock);
     // The lock is already lost if the client was closed just as the lock was granted.
     const loss = hold.loss();
@@ -139,7 +143,8 @@ export class CriticalSections {
     this.#running.set(lock, lock);
     // SQL query builders are thenables that do their work in `then`. `Promise.resolve` makes that call run in the
     // callback's async context too.
-    return this.#holding.run(lock, () => Promise.resolve(body(lock)), isDeclared, HeldLock.hasBody);
+    const start = (): Promise<Value> => Promise.resolve(call === undefined ? body(lock) : startWork(call, body, lock));
+    return this.#holding.run(lock, start, isDeclared, HeldLock.hasBody);
   }
 
   /**
@@ -170,6 +175,7 @@ export class CriticalSections {
     if (!this.#running.delete(lock)) return;
     HeldLock.holdOf(lock).hasBody = false;
     this.#holding.sectionEnded();
+    this.jobs.results.released(lock);
     if (this.#leading.size > 0) this.#leading.delete(lock);
     this.#closers?.locks.delete(lock);
     this.#notifyClosers();
@@ -217,7 +223,7 @@ export class CriticalSections {
  * Returns the `LockLost` that caused `error`, if any. An API that was given `lock.signal` throws an abort error, which
  * may have the `LockLost` as its cause. If it has not, the result is `loss`, the `LockLost` of the enclosing lock.
  */
-function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | undefined {
+export function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | undefined {
   if (error instanceof LockLost) return error;
   if (!(error instanceof Error) || !ABORTED.has(error.name)) return undefined;
   return error.cause instanceof LockLost ? error.cause : loss;

@@ -1,17 +1,22 @@
 import { closedError, invalid, LockdError } from '../errors/errors.ts';
-import { warnOnce } from '../errors/warnings.ts';
 import { type HolderInfo, LIMITS } from '../protocol/index.ts';
+import { warnOnce } from '../protocol/warn.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
+import { lossBehind } from './critical-sections.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { CallOptions } from './options/call-options.ts';
 import type { AcquireLockOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK } from './results.ts';
+import { TermWatch } from './term-watch.ts';
+import { startWork } from './unawaited-work.ts';
 import type { WatchOptions } from './watch.ts';
 
 /** Delay before an election candidate requests the lock again after a transient error. */
 const PAUSE_MS = 1000;
+/** A leader's function that is restarted by its own errors this often, within this time, causes a warning. */
+const RESTARTS = { count: 3, withinMs: 3_600_000 };
 
 /** Options of `Election.run`. `signal` cancels the wait to be elected, but does not end a term that has begun. */
 export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
@@ -43,8 +48,9 @@ export class Election {
    * loss, this client becomes a candidate again. It also does so if `lead` throws a `LockLost` or a retryable
    * `LockdError`.
    *
-   * If `lead` returns while this client still leads, the term ends and `run` resolves with the result of `lead`. If
-   * the client is closed while it waits to be elected, `run` resolves with undefined.
+   * If `lead` returns while this client still leads, the term ends and `run` resolves with the result of `lead`.
+   * `term.signal` does not abort then, so `lead` must await all its work. If the client is closed while it waits to be
+   * elected, `run` resolves with undefined.
    *
    * `run` rejects if `lead` throws anything but a `LockLost` or a retryable `LockdError`, or if the request for the
    * lock fails with a non-retryable error. It rejects with the signal's reason if `options.signal` cancels the wait,
@@ -60,7 +66,7 @@ export class Election {
   async run<Value>(lead: LockBody<Value>, options: CandidateOptions = {}): Promise<Value> {
     if (typeof lead !== 'function') throw invalid('election(name).run(lead, options?) needs a function to run');
     if ((options as AcquireLockOptions | null)?.wait !== undefined)
-      warnOnce('`election.run` ignores `wait`: pass a `signal`, such as AbortSignal.timeout(5000)');
+      warnOnce('LOCKD_INVALID', '`election.run` ignores `wait`: pass a `signal`, such as AbortSignal.timeout(5000)');
     const { core, sections, shutdown, acquiring } = this.#parts;
     if (shutdown.hasBegun) {
       // Yield before rejecting, so that a caller's catch-and-retry loop cannot starve timers and sockets. Use the real
@@ -68,11 +74,22 @@ export class Election {
       await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
       throw closedError('not-applied');
     }
-    const body: LockBody<Value> = (term) => {
+    const onRestart = restartWarner(this.name);
+    const body: LockBody<Value> = async (term) => {
       sections.lead(term);
       // `close()` was called just as this client won the election, so ask the new leader to stop.
       if (shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
-      return lead(term);
+      const watch = new TermWatch(term);
+      try {
+        const value = await startWork('election.run', lead, term);
+        if (!shutdown.hasBegun) watch.returned();
+        return value;
+      } catch (error) {
+        const cause = lossBehind(error, undefined) ?? error;
+        if (isPassing(cause) && term.held && !shutdown.hasBegun)
+          onRestart(cause as LockdError, core.timers.now().monotonicMs);
+        throw error;
+      }
     };
     for (;;) {
       try {
@@ -83,7 +100,7 @@ export class Election {
           { ...options, wait: LIMITS.maxDurationMs },
           undefined,
         );
-        return await sections.run(elected as Promise<HeldLock>, body, true);
+        return await sections.run('election.run', elected as Promise<HeldLock>, body, true);
       } catch (error) {
         // Resolve instead of rejecting after `close()`. Services often do not await `run()`, so a rejection would crash
         // the process on every shutdown.
@@ -126,6 +143,20 @@ export class Election {
   observe(options?: WatchOptions): AsyncIterableIterator<HolderInfo | undefined> {
     return this.#parts.observe(options);
   }
+}
+
+/** Returns a function to call when a leader that still holds its lock throws an error that `run` does not pass on. */
+function restartWarner(name: string): (error: LockdError, nowMs: number) => void {
+  let times: readonly number[] = [];
+  return ({ code, message }, nowMs) => {
+    times = [...times.filter((ms) => nowMs - ms < RESTARTS.withinMs), nowMs].slice(-RESTARTS.count);
+    if (times.length === RESTARTS.count)
+      warnOnce(
+        'LOCKD_LEADER_RESTARTS',
+        `\`election.run\` for ${JSON.stringify(name)} keeps resigning and restarting its function, because a lockd call inside it has failed ${RESTARTS.count} times. Catch that call's errors inside the function. The latest is ${code}: ${message}`,
+        'leader restarts',
+      );
+  };
 }
 
 /** Whether `error` is one that `close()` can cause in an election candidate or leader. */

@@ -4,6 +4,8 @@ import { closedError, type LockLost } from '../errors/errors.ts';
 import type { Hold } from '../locks/hold.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
+import { JobResults, type JobRun } from './job-results.ts';
+import { checkResult, startWork } from './unawaited-work.ts';
 
 const MIN_PRUNE_SIZE = 8;
 
@@ -60,6 +62,7 @@ const groupsByTerm = new WeakMap<HeldLock, JobGroup>();
  * only if the application has read it.
  */
 export class Jobs {
+  readonly results: JobResults = new JobResults();
   readonly #holding: HoldingContext;
   /** The single group of all jobs, if async context tracking is unavailable. Otherwise undefined. */
   readonly #sharedGroup: JobGroup | undefined;
@@ -121,7 +124,7 @@ export class Jobs {
   /**
    * Runs a job's callback. Rejects with a `LockLost` if the job was interrupted, and so must not be recorded as done.
    */
-  async run<Value>(enclosing: readonly HeldLock[], lock: HeldLock, body: LockBody<Value>): Promise<Value> {
+  async run<Value>(run: JobRun, enclosing: readonly HeldLock[], lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const own = HeldLock.holdOf(lock);
     const holds = new Set([own, own.root]);
     const job: Job = { number: ++this.#startedCount, holds, pruneSize: MIN_PRUNE_SIZE, hasEndedWatch: false };
@@ -132,9 +135,11 @@ export class Jobs {
     jobsByLock.set(lock, job);
     for (const group of groups) group.jobs.add(job);
     try {
-      const value = await body(lock);
-      lock.assertHeld();
+      const value = await startWork(run.call, body, lock);
+      checkResult(run.call, lock.name, value);
       const interruption = this.#interruption(job, own, enclosing);
+      if (interruption === undefined && own.overrunLoss === undefined) this.results.add(lock, run);
+      lock.assertHeld();
       if (interruption !== undefined) throw interruption;
       return value;
     } finally {

@@ -184,7 +184,7 @@ export class LockClient implements AsyncDisposable {
     if (typeof body !== 'function') return rejection(invalid('withLock(name, options?, body) needs a function to run'));
     const lock = this.#acquiring.acquire('withLock', LOCK, name, options, undefined) as Promise<HeldLock>;
     // `withLock` is not an async function, because that would create two more promises for each call.
-    return settledAs(this.#sections.run(lock, body), rest);
+    return settledAs(this.#sections.run('withLock', lock, body), rest);
   }
 
   /**
@@ -220,7 +220,8 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withAll(names, options?, body) needs a function to run');
-    return await this.#sections.run(this.#acquiring.acquireAll('withAll', names, options) as Promise<HeldLock>, body);
+    const lock = this.#acquiring.acquireAll('withAll', names, options) as Promise<HeldLock>;
+    return await this.#sections.run('withAll', lock, body);
   }
 
   /**
@@ -325,9 +326,10 @@ export class LockClient implements AsyncDisposable {
     if (lock === 'skipped') return { ran: false, skipped: true };
     // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
     const value = await this.#sections.within(lock, async () => {
-      const result = await jobs.run(enclosing, lock, body);
+      const result = await jobs.run({ call, key }, enclosing, lock, body);
       try {
         await this.#core.calls.call('complete', [lock.handle, key, keepMs], { lockName: name });
+        jobs.results.recorded(lock);
       } catch (error) {
         // The job has run but was not recorded. If the lock is gone, throw a `LockLost`: a retryable error would make
         // the caller run the job twice.
@@ -635,7 +637,8 @@ export class LockClient implements AsyncDisposable {
    * Then the client ends the session and closes the connection.
    *
    * `close()` resolves within the time in its `drain` option plus the client's `releaseTimeout`, and rejects only for
-   * invalid options. Callbacks that are still running by then keep their locks until the session TTL expires.
+   * invalid options. Callbacks that are still running by then keep their locks until the session TTL expires. If a
+   * job has ended but its result could not be recorded, `close()` emits the warning LOCKD_RESULT_UNRECORDED.
    *
    * Once `close()` has been called, pending waits and new calls reject with LOCKD_CLOSED, except those made by
    * callbacks that are still running under a lock. If such a callback calls `close()` itself, `close()` does not wait

@@ -90,7 +90,7 @@ export class Semaphore {
     options?: PermitOptions,
   ): Promise<Value> {
     if (typeof body !== 'function') throw invalid('withPermit(body, options?) needs a function to run');
-    return await this.#parts.sections.run(this.#request('withPermit', LOCK, options), body);
+    return await this.#parts.sections.run('withPermit', this.#request('withPermit', LOCK, options), body);
   }
 
   /**

@@ -2,7 +2,7 @@ import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
 import type { Duration } from '../protocol/index.ts';
-import type { Instant } from '../time/clock.ts';
+import { type Instant, realClock } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { HeldLock } from './held-lock.ts';
@@ -100,6 +100,7 @@ export class Shutdown {
 
   #begin(isDrained: boolean): void {
     this.#stage = 'draining';
+    this.#sections.jobs.results.beginClose();
     for (const request of this.#core.requests())
       if (!request.spec.isInside && !(isDrained && request.isReentry))
         request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
@@ -172,7 +173,13 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'closing';
     const spentMs = now.monotonicMs - this.#stoppedAtMs;
-    void this.#core.close(Math.max(1, this.#core.releaseTimeoutMs - spentMs)).then(this.#done.resolve);
+    void this.#core.close(Math.max(1, this.#core.releaseTimeoutMs - spentMs)).then(() => this.#resolve());
+  }
+
+  #resolve(): void {
+    // Node prints a warning asynchronously, so `process.exit()` right after `close()` would lose it.
+    if (this.#sections.jobs.results.report()) realClock.endOfTurn(this.#done.resolve);
+    else this.#done.resolve();
   }
 
   /**
@@ -185,13 +192,16 @@ export class Shutdown {
     const held = [...this.#core.holds(this.#core.timers.now())];
     const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
     const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
-    const message = `work under ${names.join(', ')}${others} did not finish within ${this.#core.releaseTimeoutMs} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
+    const { running, jobs } = this.#sections;
+    const hasFinished = running.length === held.length && running.every((lock) => jobs.results.has(lock));
+    const what = hasFinished ? 'has finished, but its result was not recorded' : 'did not finish';
+    const message = `work under ${names.join(', ')}${others} ${what} within ${this.#core.releaseTimeoutMs} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );
     // Arrange to close the connection when the last callback returns. Skip this if the drain also waited for a lock
     // from a plain `acquire`: that lock has no callback, so the client cannot tell when its work ends.
     if (!this.#isDrained || held.every((hold) => hold.hasBody)) this.#disconnect = disconnect;
-    this.#done.resolve();
+    this.#resolve();
   }
 }

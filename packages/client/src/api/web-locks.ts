@@ -1,11 +1,14 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError, type LockLost } from '../errors/errors.ts';
 import { canonicalName, LIMITS, type NameInfo, utf8ByteLength } from '../protocol/index.ts';
+import { warnOnce } from '../protocol/warn.ts';
+import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
 import { askUntilAnswered } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK, TRY } from './results.ts';
+import { checkResult, startWork } from './unawaited-work.ts';
 
 /**
  * Prefix of every Web Lock name in the cluster. It makes the empty name valid, and keeps these names apart from
@@ -150,10 +153,15 @@ export class WebLocks {
       },
     };
     const release = new Deferred<void>();
+    let isRunning = false;
     const execute = async (): Promise<Awaited<Value>> => {
+      isRunning = true;
       try {
-        return await callback(lock);
+        const value = await startWork('locks.request', callback, lock);
+        checkResult('locks.request', lock.name, value);
+        return value;
       } finally {
+        isRunning = false;
         // Delay the release until earlier requests for this name have been answered. By the standard, they must find
         // the lock still held.
         const before = this.#before(clusterName);
@@ -165,6 +173,8 @@ export class WebLocks {
       return await whileHeld(held, () => this.#parts.sections.execute(held, execute));
     } finally {
       this.#end(clusterName, release);
+      // Only a loss gets here before the callback ends. The handler of the rejection may still end it.
+      if (isRunning) realClock.endOfTurn(() => isRunning && warnOfUnnoticedLoss(held));
     }
   }
 
@@ -310,6 +320,18 @@ async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Aw
     return value;
   };
   return await Promise.race([lost, done()]);
+}
+
+/** Code for `navigator.locks` does not expect a loss, and often ignores a late rejection of its request. */
+function warnOfUnnoticedLoss(lock: HeldLock): void {
+  const hold = HeldLock.holdOf(lock);
+  const loss = hold.loss();
+  if (hold.isSignalGiven || loss === undefined || loss.reason === 'client-closed') return;
+  warnOnce(
+    'LOCKD_WEB_LOCK_LOST',
+    `${loss.message}. The callback of \`locks.request\` is still running and has not read \`lock.signal\`, so it may overlap with the next holder. Read that signal at the start and stop when it aborts, or use election() to choose a leader`,
+    'web lock lost',
+  );
 }
 
 function abortError(loss: LockLost): DOMException {

@@ -22,6 +22,30 @@ export const WARNINGS = {
     cure: 'Fix the error that the message shows, or handle it in `onError`.',
   },
 
+  // Work that lockd does not protect
+  LOCKD_UNAWAITED_WORK: {
+    meaning:
+      'A function under a lock returned a generator or an observable, or expects a callback such as `done`. The lock ends, and a job is recorded, without waiting for that work.',
+    cure: 'Return a promise that settles when the work has ended. To stream, acquire the lock inside the generator.',
+  },
+  LOCKD_LEADER_RETURNED: {
+    meaning:
+      "A leader's function has returned, and so resigned, while its work still uses `term.signal`. That signal never aborts.",
+    cure: 'Await the work, or wait for the abort and then stop the work.',
+  },
+  LOCKD_LEADER_RESTARTS: {
+    meaning: "Errors of lockd calls inside a leader's function have restarted it three times within an hour.",
+    cure: 'Catch them inside the function.',
+  },
+  LOCKD_WEB_LOCK_LOST: {
+    meaning: 'A Web Lock was lost or stolen, and its callback runs on without having read `lock.signal`.',
+    cure: 'Read the signal at the start, and stop when it aborts. For a leader, use `election`.',
+  },
+  LOCKD_RESULT_UNRECORDED: {
+    meaning: 'A job has run, but `close()` ended before the cluster confirmed its result. It may run again.',
+    cure: 'Make the job safe to repeat, give `close()` a `drain` that covers it, and stop instances one at a time.',
+  },
+
   // Schedules
   LOCKD_SCHEDULE_AMBIGUOUS: {
     meaning:

@@ -192,7 +192,7 @@ describe('options', () => {
     ['options that are not an object', ['a', 'shared', () => {}], /an object as its options/],
     ['an unknown mode', ['a', { mode: 'open' }, () => {}], /'exclusive' or 'shared'/],
     ['a signal that is not an AbortSignal', ['a', { signal: 'stop' }, () => {}], /an AbortSignal/],
-    ['a name that is too long for the service', ['a'.repeat(503), () => {}], /at most 512 bytes/],
+    ['a name that is too long for the service', ['a'.repeat(503), () => {}], /at most 502 bytes/],
   ])(
     'locks.request() rejects invalid arguments (%s) with a TypeError that describes the valid input',
     async (_, args, message) => {
@@ -290,7 +290,7 @@ describe('a lost lock', () => {
 
   test('locks.request() rejects with an AbortError if the session expires while no node responds', async () => {
     const { world, cluster, client } = await connected();
-    const running = outcome(client.locks.request('a', never));
+    const running = outcome(client.locks.request('a', ({ signal }) => signal.aborted || never()));
     await world.settle();
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
     await world.advance(15_000);

@@ -106,6 +106,17 @@ describe('gaps', () => {
     expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_GAP .*T04:00.* to .*T08:00/)]);
   });
 
+  test('the warning for a gap of one tick names that tick once', async () => {
+    const { cluster, a, b, schedule, warnings, jumpTo } = await setUp();
+    schedule(a, HOURLY);
+    await cluster.advance('3s');
+    await a.close();
+    await jumpTo('01T05:20');
+    schedule(b, HOURLY);
+    await cluster.advance(100);
+    expect(warnings()).toEqual([expect.stringContaining('did not run its tick 2027-03-01T04:00:00.000Z, because')]);
+  });
+
   test('a run that crashes after its records have expired is listed as failed until a run succeeds', async () => {
     const { cluster, a, starts, schedule } = await setUp();
     schedule(a, '* * * * * *', (tick) => (starts.length === 1 ? untilAborted(tick) : cluster.sleep('5s')));

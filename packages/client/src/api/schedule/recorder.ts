@@ -107,7 +107,7 @@ export class Recorder {
   }
 
   async #run({ scheduledAt: tick, attempt, next }: Extract<Decision, { type: 'run' }>): Promise<boolean> {
-    const { shutdown, times } = this.#schedule;
+    const { shutdown, sections, times } = this.#schedule;
     // `close()` and `maxHold` record their outcome at once, because the function may never return. The first one counts.
     let early: Promise<void> | undefined;
     const interrupt = (): void => {
@@ -143,6 +143,7 @@ export class Recorder {
     if (!hasSucceeded) {
       this.failure = { error, tick, what: 'has failed' };
       fail();
+      if (outcome === 'failed') sections.jobs.results.add(this.#lock, { call: 'schedule', key: iso(tick) });
     } else if (early !== undefined) {
       // Records of one log entry lose their order in a snapshot, and `interrupted` after the end would repeat the tick.
       await early;
@@ -157,6 +158,7 @@ export class Recorder {
       ...(hasSucceeded ? successOf(tick) : { failing: tick, ...errorOf(result) }),
     });
     await ended;
+    sections.jobs.results.recorded(this.#lock);
     await skipped;
     return true;
   }
@@ -167,6 +169,7 @@ export class Recorder {
     if (result.outcome !== 'succeeded') return result;
     const isFinished = this.#info.completions?.some(({ key }) => key === tickKey(tick, { type: 'finished' }));
     if (isFinished !== true) await this.#record(tick, { type: 'finished' });
+    this.#schedule.sections.jobs.results.recorded(this.#lock);
     const key = noteKey({ type: 'ran-now', tick, ms: result.durationMs, ...this.#place });
     this.#replace(
       this.#keysOf((note) => note.type === 'ran-now' && note.tick === tick),

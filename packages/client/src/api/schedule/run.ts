@@ -9,6 +9,7 @@ import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
 import type { CallOptions } from '../options/call-options.ts';
 import type { ScheduleSettings } from '../options/schedule-options.ts';
+import { startWork } from '../unawaited-work.ts';
 
 /** The parts of the client that `schedule` uses. */
 export interface ScheduleParts extends ClientParts {
@@ -60,8 +61,8 @@ export async function runFunction(schedule: Schedule, lock: HeldLock, run: Run):
     if (shutdown.hasBegun) throw closedError('not-applied');
     lock.assertHeld();
     const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt) });
-    value = await sections.jobs.run([], lock, () =>
-      Promise.race([body(tick), abandoned.promise.then(() => hold.signal.throwIfAborted())]),
+    value = await sections.jobs.run({ call: 'schedule', key: tick.scheduledAt.toISOString() }, [], lock, () =>
+      Promise.race([startWork('schedule', body, tick), abandoned.promise.then(() => hold.signal.throwIfAborted())]),
     );
   } catch (thrown) {
     error = thrown;
