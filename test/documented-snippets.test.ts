@@ -31,6 +31,7 @@ declare const locks: import('lockd').EmbeddedClient;
 declare const lock: import('lockd/client').HeldLock;
 declare const isRetryable: typeof import('lockd/fencing').isRetryable;
 declare const admin: any, pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
+declare const db: any, createOrder: any, startConsumer: any;
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;

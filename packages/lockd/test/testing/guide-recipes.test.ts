@@ -1,0 +1,161 @@
+/** Runs the programs and recipes of the guides, as they are printed there. A warning of unprotected work fails a test. */
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { runInNewContext } from 'node:vm';
+import { type LockClient, LockdError } from '@lockd/client';
+import { type TestCluster, testCluster } from 'lockd/testing';
+import { expect, test, vi } from 'vitest';
+
+const GUIDES = new URL('../../../../docs/guides/', import.meta.url);
+const SNIPPETS = readdirSync(GUIDES).flatMap((page) =>
+  [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
+    page,
+    code,
+  })),
+);
+
+/** Runs the snippet that contains `text`, with `globals` for its imports and free variables, and returns `result`. */
+function run<Result>(text: string, globals: object, result = ''): Promise<Result> {
+  const code = SNIPPETS.find((snippet) => snippet.code.includes(text))?.code;
+  if (code === undefined) throw new Error(`no guide has a snippet with ${text}`);
+  const context = { AbortController, AbortSignal, LockdError, once, ...globals };
+  return runInNewContext(`(async () => {${code.replaceAll(/^import .*/gm, '')}\nreturn ${result}})()`, context);
+}
+
+/** A database whose transactions become visible at their commit, which takes time. */
+function database(cluster: TestCluster, rows = new Map<string, unknown>()) {
+  const get = async (key: string) => rows.get(key);
+  async function transaction(action: (tx: object) => Promise<unknown>): Promise<void> {
+    const writes = new Map<string, unknown>();
+    await action({ get, set: writes.set.bind(writes) });
+    await cluster.sleep(100);
+    for (const [key, value] of writes) rows.set(key, value);
+  }
+  return { get, transaction };
+}
+
+const twoClients = async (cluster: TestCluster) => [await cluster.connect(), await cluster.connect()] as const;
+
+/** The complete programs that need nothing but lockd. */
+const PROGRAMS = SNIPPETS.filter(
+  ({ code }) =>
+    /^const \w+ = await (?:embed|connect)\(/m.test(code) &&
+    /^import /m.test(code) &&
+    !/ from '(?!(?:lockd|lockd\/client|node:os|node:timers\/promises)')|^export /m.test(code),
+);
+
+test('the programs of the guides run without a warning', { tags: 'thorough' }, async () => {
+  expect(PROGRAMS.length).toBeGreaterThan(5);
+  const warn = vi.spyOn(process, 'emitWarning');
+  for (const { page, code } of PROGRAMS) {
+    await using cluster = await testCluster();
+    const client = await cluster.connect();
+    const running = run(code, {
+      ...{ embed: () => client, connect: () => client, sleep: (ms: number) => cluster.sleep(ms) },
+      ...{ hostname: () => 'web-1', console: { log() {} }, process: { argv: [], env: {}, once() {} } },
+    }).catch((error: unknown) => {
+      // Some programs wait for a second process until their client closes.
+      if (!(error instanceof LockdError && error.code === 'LOCKD_CLOSED')) throw error;
+    });
+    await Promise.all([running, cluster.advance('70s').then(() => cluster.advanceUntil(client.close()))]);
+    expect([page, warn.mock.calls]).toEqual([page, []]);
+  }
+});
+
+test('the transaction recipe loses no update', async () => {
+  await using cluster = await testCluster();
+  const db = database(cluster, new Map([['balance:7', 0]]));
+  const clients = await twoClients(cluster);
+  await cluster.advanceUntil(Promise.all(clients.map((client) => run('balance:7', { client, db }))));
+  expect(await db.get('balance:7')).toBe(20);
+});
+
+test('the stream recipe holds the lock while it is read, and releases it if the reader stops early', async () => {
+  await using cluster = await testCluster();
+  const db = { rows: () => [1, 2, 3] };
+  const seen: number[] = [];
+  const read = async (client: LockClient): Promise<void> => {
+    for await (const row of await run<AsyncIterable<number>>('exportRows', { client, db }, 'exportRows()')) {
+      seen.push(row);
+      await cluster.sleep(100);
+      if (row === 2) break;
+    }
+  };
+  await cluster.advanceUntil(Promise.all((await twoClients(cluster)).map(read)));
+  expect(seen).toEqual([1, 2, 1, 2]);
+});
+
+test('the migration recipe starts every replica after a migration that outlasts the default wait', async () => {
+  await using cluster = await testCluster();
+  const events: string[] = [];
+  const db = { migrate: () => events.length > 0 || cluster.sleep('35s').then(() => events.push('migrated')) };
+  const server = { listen: () => events.push('listening') };
+  const clients = await twoClients(cluster);
+  await cluster.advanceUntil(Promise.all(clients.map((client) => run('db.migrate', { client, db, server }))));
+  expect(events).toEqual(['migrated', 'listening', 'listening']);
+});
+
+test('the consumer recipe leaves one consumer, also if a term ends while its consumer starts', async () => {
+  await using cluster = await testCluster();
+  const clients = await twoClients(cluster);
+  const consumers = new Set<number>();
+  for (const [index, client] of clients.entries()) {
+    const startConsumer = async () => {
+      await cluster.sleep(500);
+      consumers.add(index);
+      return { stop: () => consumers.delete(index) };
+    };
+    void run('startConsumer', { client, startConsumer });
+  }
+  await cluster.loseLock('orders');
+  await cluster.advance('3s');
+  expect([...consumers]).toEqual([1]);
+  await clients[1].close();
+  await cluster.advance('1s');
+  expect([...consumers]).toEqual([0]);
+});
+
+test('the recipe for a retried request returns the first response, also if its run was not recorded', async () => {
+  await using cluster = await testCluster();
+  const clients = await twoClients(cluster);
+  let count = 0;
+  const globals = { db: database(cluster), createOrder: () => `order ${++count}` };
+  const place = (client: LockClient) => run('placeOrder', { client, ...globals }, "placeOrder('k')");
+  expect(await cluster.advanceUntil(Promise.all(clients.map(place)))).toEqual(['order 1', 'order 1']);
+  expect(await clients[0].resetCompletion('order:k', 'k')).toBe(true);
+  expect(await cluster.advanceUntil(place(clients[1]))).toBe('order 1');
+});
+
+test('the recipe for notifying a holder stops its work when another client waits, and not before', async () => {
+  await using cluster = await testCluster();
+  const [client, other] = await twoClients(cluster);
+  await run('untilWaiter', { client, save: async () => {} });
+  const holding = run('untilWaiter', { client, save: ({ signal }: { signal: AbortSignal }) => once(signal, 'abort') });
+  await cluster.advance('1s');
+  expect(await other.tryLock('upload:7')).toBeUndefined();
+  await cluster.advanceUntil(Promise.all([other.acquire('upload:7', { wait: '1s' }), holding]));
+});
+
+test.each([
+  ['no navigator', {}],
+  ['a read-only navigator.locks', { navigator: Object.create(Object.freeze({ locks: 'native' })) }],
+])('the Web Locks recipe installs the client in a runtime with %s', async (_, globals) => {
+  await using cluster = await testCluster();
+  const client = await cluster.connect();
+  const request = "navigator.locks.request('a', (lock) => lock.token)";
+  expect(await run('defineProperty(navigator', { client, ...globals }, request)).toBeGreaterThan(0);
+});
+
+test('the recipe for a busy lock hides neither the timeout of an inner lock nor an outage', async () => {
+  await using cluster = await testCluster();
+  const [client, other] = await twoClients(cluster);
+  const work = () => client.acquire('ledger', { wait: '1s' });
+  const report = () => cluster.advanceUntil(run('error.lockName', { client, work }));
+  await other.acquire('ledger');
+  await expect(report()).rejects.toMatchObject({ lockName: 'ledger' });
+  await other.acquire('report');
+  await report();
+  await cluster.killLeader();
+  await cluster.killLeader();
+  await expect(report()).rejects.toMatchObject({ cause: { code: 'LOCKD_NO_QUORUM' } });
+});
