@@ -32,7 +32,7 @@ describe('this repository', () => {
     expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
   }, 120_000);
 
-  test('the repository has no to-do comments, machine-specific paths or focused tests', () => {
+  test('the repository has no to-do comments, machine-specific paths, focused tests or replaced methods', () => {
     const leftovers = [...repository].flatMap(([path, text]) => findLeftovers(path, text));
     expect(leftovers.map(({ path, line, what }) => `${path}:${line}: ${what}`)).toEqual([]);
   });
@@ -241,6 +241,17 @@ describe('the architecture rules', () => {
 
 describe('the search for leftovers', () => {
   const kinds = (path: string, text: string): string[] => findLeftovers(path, text).map(({ what }) => what);
+
+  test.each([
+    ['core.onProgress = () => this.#check();', ['replaced method']],
+    ['storage.recover = async (): Promise<void> => {', ['replaced method']],
+    ['socket.onopen = () => send();', []],
+    ['this.#wake = () => resolve();', []],
+    ['  flush: (() => void) | undefined;\nbudget.flush = () => {', []],
+  ])('in production code, the repository check reports %j as %j', (text, expected) => {
+    expect(kinds('packages/lockd/src/a.ts', text)).toEqual(expected);
+    expect(kinds('packages/lockd/test/a.ts', text)).toEqual([]);
+  });
 
   test('the repository check finds to-do comments, machine-specific paths and focused tests', () => {
     expect(kinds('docs/a.md', 'first TODO: write this')).toEqual(['marker']);
