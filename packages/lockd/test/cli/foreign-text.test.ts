@@ -7,10 +7,13 @@ import { WebSocketServer } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
 import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
 import { givenEndpoints } from '../../src/cli/client/target.ts';
+import { history } from '../../src/cli/commands/history.ts';
 import { inspect, list } from '../../src/cli/commands/inspect.ts';
 import { addMember, listMembers } from '../../src/cli/commands/member.ts';
 import { release } from '../../src/cli/commands/release.ts';
+import { listSessions } from '../../src/cli/commands/sessions.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
+import { top } from '../../src/cli/commands/top.ts';
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -174,4 +177,20 @@ describe('the password of an endpoint', () => {
   ])('the error for the invalid endpoint %s does not contain its password or token', (endpoints) => {
     expect(() => givenEndpoints(new Settings({ endpoints }, {}))).toThrow(/^--endpoints(?!.*SECRET)/);
   });
+});
+
+test('JSON output has names and metadata as the application wrote them, not in their wire form', async () => {
+  cluster = await TestNodes.start(1);
+  const { clientUrl: endpoints } = await cluster.leader();
+  const text = 'half\ud83d';
+  const metadata = { [text]: text };
+  await using client = await connect({ endpoints: [endpoints], metadata });
+  await using _lock = await client.acquire(text, { metadata });
+  const settings = new Settings({ endpoints, output: 'json' }, {});
+  for (const command of [top, history, inspect, list, why, () => listSessions(settings)]) {
+    written = '';
+    await command(text, settings);
+    expect(written).toContain(JSON.stringify(metadata).slice(1, -1));
+    expect(written).not.toMatch(/\ufdd0|\\ufdd0/);
+  }
 });

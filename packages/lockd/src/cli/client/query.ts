@@ -5,6 +5,7 @@ import {
   printable,
   withoutSecrets,
 } from '@lockd/client/protocol';
+import { originalTexts } from '../../explain/original-texts.ts';
 import { realClock } from '../../support/clock.ts';
 import { detailsOf, NodeConnection, reasonOf } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
@@ -89,4 +90,9 @@ export function limitOf(settings: Settings, fallback: number, max: number): numb
   const limit = settings.integer('limit') ?? fallback;
   if (limit < 1 || limit > max) throw usage(`--limit ${limit}: expected a number from 1 to ${max}`);
   return limit;
+}
+
+/** Converts all strings and keys of an answer from their wire form to the form in which the application wrote them. */
+export function withOriginalTexts<Answer>(answer: Answer): Answer {
+  return JSON.parse(JSON.stringify(answer), originalTexts) as Answer;
 }

@@ -6,7 +6,6 @@ import {
   type LockHistory,
   metadataWords,
   nameProblem,
-  originalName,
   type PastHold,
   type Period,
   printable,
@@ -15,7 +14,7 @@ import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
-import { limitOf, queryFor } from '../client/query.ts';
+import { limitOf, queryFor, withOriginalTexts } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { localTime, periodOf, zonedTime, zoneText } from '../common/local-time.ts';
 import { print, printError, printJson } from '../common/output.ts';
@@ -73,12 +72,7 @@ export async function history(given: string | undefined, settings: Settings): Pr
     );
   };
   const found = await read(name);
-  const shown = {
-    ...found,
-    name,
-    current: found.current.map(withOriginalTexts),
-    holds: found.holds.map(withOriginalTexts),
-  };
+  const shown = { ...withOriginalTexts(found), name };
   if (settings.isJson) printJson(shown);
   else print(...describeHistory(shown, selection, realClock.wallMs()));
   if (hasHolds(found)) return EXIT.ok;
@@ -92,11 +86,6 @@ export async function history(given: string | undefined, settings: Settings): Pr
   else if (!isPrefix && /[/:._-]$/.test(name))
     printError(`lockd: for all locks whose names start with this, use lockd history --prefix ${shellWord(name)}`);
   return EXIT.ok;
-}
-
-function withOriginalTexts<Hold extends HoldInfo & Pick<PastHold, 'name'>>(hold: Hold): Hold {
-  const { name, key } = hold;
-  return { ...hold, ...(name && { name: originalName(name) }), ...(key && { key: originalName(key) }) };
 }
 
 function hasHolds({ current, holds }: LockHistory): boolean {

@@ -1,7 +1,6 @@
 import {
   LIMITS,
   metadataWords,
-  originalName,
   printable,
   type SessionInfo,
   type SessionList,
@@ -12,7 +11,7 @@ import { ownerText, ownerWords } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { durationText, elapsedText } from '../../support/duration-text.ts';
 import { statementOf } from '../client/admin-client.ts';
-import { limitOf, queryFor } from '../client/query.ts';
+import { limitOf, queryFor, withOriginalTexts } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { MAX_COLUMN_WIDTH, print, printError, printJson, table } from '../common/output.ts';
 import { DEFAULT_ROWS, type Settings, usage } from '../common/settings.ts';
@@ -22,7 +21,7 @@ export async function listSessions(settings: Settings): Promise<number> {
   const limit = limitOf(settings, DEFAULT_ROWS.sessions, LIMITS.maxRowsPerList);
   const query = await queryFor(settings);
   const { sessions, total } = await query<SessionList>((id) => ['sessions', id, limit]);
-  const rows = sessions.map(withOriginalNames);
+  const rows = withOriginalTexts(sessions);
   if (settings.isJson) for (const row of rows) printJson(row);
   else if (rows.length === 0) print('There are no sessions.');
   else print(...table([['CLIENT', 'AGE', 'HELD', 'WAITING', 'OLDEST LOCK', 'STATE', 'SESSION'], ...rows.map(cellsOf)]));
@@ -37,14 +36,16 @@ export async function endSession(given: string, settings: Settings): Promise<num
   if (!/^\s*\d+\s*$/.test(given) || !Number.isSafeInteger(session))
     throw usage(`${printable(given, 'name')} is not a session ID: see the last column of lockd sessions`);
   const query = await queryFor(settings);
-  const info = await query<SessionInfo | null>((id) => ['end-session', id, session, statementOf(settings)]);
+  const info = withOriginalTexts(
+    await query<SessionInfo | null>((id) => ['end-session', id, session, statementOf(settings)]),
+  );
   if (info === null)
     throw new CommandFailure(
       `there is no session ${session}: it may have ended already (see lockd sessions). A keyed lock has no session: use lockd release --force`,
       EXIT.failed,
     );
   const freeInMs = withGrace(info.ttlMs);
-  if (settings.isJson) printJson({ ok: true, ...withOriginalNames(info), freeInMs });
+  if (settings.isJson) printJson({ ok: true, ...info, freeInMs });
   else
     print(
       `${info.ending === undefined ? 'Ending' : 'Already ending'} the session of ${ownerText(info)}: ${info.held} held, ${info.waiting} waiting.`,
@@ -52,10 +53,6 @@ export async function endSession(given: string, settings: Settings): Promise<num
       'The application can open a new session and acquire locks again.',
     );
   return EXIT.ok;
-}
-
-function withOriginalNames(info: SessionInfo): SessionInfo {
-  return { ...info, locks: info.locks.map((lock) => ({ ...lock, name: originalName(lock.name) })) };
 }
 
 function cellsOf(info: SessionInfo): readonly (string | number)[] {

@@ -1,7 +1,6 @@
 import {
   canonicalName,
   LIMITS,
-  originalName,
   printable,
   type StandbyRow,
   TOP_ORDERS,
@@ -11,7 +10,7 @@ import {
 import { ownerText, ownerWords } from '../../explain/owner-text.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { durationText, elapsedText, preciseDurationText } from '../../support/duration-text.ts';
-import { limitOf, queryFor } from '../client/query.ts';
+import { limitOf, queryFor, withOriginalTexts } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson, table } from '../common/output.ts';
 import { DEFAULT_ROWS, type Settings } from '../common/settings.ts';
@@ -35,14 +34,7 @@ export async function top(prefix: string | undefined, settings: Settings): Promi
       (id) => ['top', id, canonicalName(prefix ?? ''), order, limit],
       ({ isStale }) => !isStale,
     );
-    const original = <Row extends StandbyRow>(row: Row): Row => ({ ...row, name: originalName(row.name) });
-    const { names, prefixes, standbys } = report;
-    return {
-      ...report,
-      names: names.map(original),
-      prefixes: prefixes.map(original),
-      ...(standbys && { standbys: standbys.map(original) }),
-    };
+    return withOriginalTexts(report);
   };
   const first = await read();
   const isPattern = prefix?.includes('*') === true && first.names.length + first.prefixes.length === 0;

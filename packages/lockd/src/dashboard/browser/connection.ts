@@ -1,7 +1,6 @@
 import {
   type ClientMessage,
   type ErrorCode,
-  originalName,
   PROTOCOL_VERSION,
   printable,
   REPLY,
@@ -9,6 +8,7 @@ import {
   SUBPROTOCOL_JSON,
   TYPE,
 } from '@lockd/client/protocol';
+import { originalTexts } from '../../explain/original-texts.ts';
 
 const TIMEOUT_MS = 5000;
 const STORAGE_KEY = 'credentials';
@@ -107,7 +107,7 @@ export class Connection {
     };
     socket.onclose = () => this.#close(new RequestError(`${SERVER} cannot be reached`));
     socket.onmessage = (event: MessageEvent<string>) => {
-      for (const reply of JSON.parse(event.data, unescaped) as ServerMessage[]) this.#receive(reply);
+      for (const reply of JSON.parse(event.data, originalTexts) as ServerMessage[]) this.#receive(reply);
     };
     return socket;
   }
@@ -154,13 +154,6 @@ export class Connection {
     clearTimeout(pending?.timer);
     return pending;
   }
-}
-
-/** Converts the strings and keys of a reply from their wire form. */
-function unescaped(_key: string, value: unknown): unknown {
-  if (typeof value === 'string') return originalName(value);
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [originalName(key), item]));
 }
 
 /**
