@@ -29,7 +29,7 @@ export interface ScheduleRun {
   readonly outcome: TickOutcome;
   readonly host: string | null;
   readonly pid: number | null;
-  /** Approximate time of the start. */
+  /** Time of the start. It can be up to 5 s too late, or more after a failover or a recovery. */
   readonly startedAt: number | null;
   /** How long the run took, or has lasted so far. */
   readonly durationMs: number | null;

@@ -4,6 +4,8 @@ import { durationText, elapsedText, preciseDurationText } from '../support/durat
 import type { ScheduleReport, TickReport } from './schedule-report.ts';
 
 const ATTEMPTS_NAMED = 2;
+/** A recorded start is that of the log's next timestamp, up to 5 s later. The rest allows for acquiring the lock. */
+const START_PRECISION_MS = 6000;
 
 /** Formats a time like `in 5 min` or `3 h ago`. */
 export function relativeText(time: number, nowMs: number): string {
@@ -19,7 +21,8 @@ export function runText({ outcome, durationMs }: ScheduleRun): string {
 
 /** Formats the start of a run like `3 h ago`, also if the node's clock is ahead. */
 export function startText({ startedAt, scheduledAt }: ScheduleRun, nowMs: number): string {
-  return relativeText(Math.min(startedAt ?? scheduledAt, nowMs), nowMs);
+  const isLate = startedAt !== null && startedAt - scheduledAt > START_PRECISION_MS;
+  return relativeText(Math.min(isLate ? startedAt : scheduledAt, nowMs), nowMs);
 }
 
 /** Describes an error like `TypeError`, `Error (code ECONNREFUSED)` or `exceeded maxHold`. */
@@ -47,12 +50,16 @@ export function placesOf({ runs }: TickReport): string {
   return `${last}, after ${earlier.length === 1 ? 'an attempt' : 'attempts'} on ${earlier.toReversed().join(' and ')}`;
 }
 
-/** Returns sentences that say whether and where the latest tick took place, and whether any run has failed. */
+/**
+ * Returns sentences that say whether and where the latest tick took place, and whether any run has failed.
+ * `isBesideRow` omits what the schedule's row shows.
+ */
 export function explainSchedule(
   name: string,
   report: ScheduleReport,
   nowMs: number,
   timeText: (wallMs: number) => string,
+  isBesideRow = false,
 ): string[] {
   const {
     ticks,
@@ -64,22 +71,27 @@ export function explainSchedule(
   } = report;
   const when = (time: number): string => `${timeText(time)} (${relativeText(time, nowMs)})`;
   const told = (tick: TickReport): string => `due at ${when(tick.scheduledAt)}, ${outcomeText(tick)}`;
-  const sentences = [`${printable(name, 'name')} is a schedule.`];
+  const sentences = isBesideRow ? [] : [`${printable(name, 'name')} is a schedule.`];
   const latest = ticks.find(({ outcome }) => outcome !== 'skipped');
   if (manualRun !== undefined)
     sentences.push(`A runNow() has been running on ${placesOf(manualRun)} since ${when(manualRun.scheduledAt)}.`);
-  if (latest !== undefined) sentences.push(`Its ${manualRun ? 'previous' : 'latest'} run, ${told(latest)}.`);
-  else if (manualRun === undefined) sentences.push('No run is recorded.');
+  const isInRow =
+    isBesideRow &&
+    manualRun === undefined &&
+    (latest?.error !== undefined || latest?.outcome === 'succeeded' || latest?.outcome === 'running');
+  if (latest !== undefined && !isInRow)
+    sentences.push(`Its ${manualRun ? 'previous' : 'latest'} run, ${told(latest)}.`);
+  if (latest === undefined && manualRun === undefined && !isBesideRow) sentences.push('No run is recorded.');
   if (ticks[0]?.outcome === 'skipped')
     sentences.push(
-      `The ticks after it, up to ${when(ticks[0].scheduledAt)}, were skipped because it was still running.`,
+      `The ticks after ${isInRow ? 'the latest run' : 'it'}, up to ${when(ticks[0].scheduledAt)}, were skipped because it was still running.`,
     );
   sentences.push(...explainState(report, when));
   if (gap !== undefined) {
     const range = gap.first === gap.last ? 'tick due at' : `ticks from ${timeText(gap.first)} to`;
     sentences.push(`No instance ran the ${range} ${when(gap.last)}.`);
   }
-  if (next !== null && next > nowMs) sentences.push(`The next tick is due at ${when(next)}.`);
+  if (next !== null && next > nowMs && !isBesideRow) sentences.push(`The next tick is due at ${when(next)}.`);
   // Prefer the entry in `ticks`, which has the error, and outlasts the records of a frequent job.
   const failure =
     ticks.find(({ error, scheduledAt }) => error && scheduledAt >= (failures[0]?.scheduledAt ?? 0)) ?? failures[0];

@@ -12,6 +12,17 @@ const FULL = { name: 'n3', role: 'follower', reason: 'the disk is full' } as con
 
 test.each<[string, Partial<DashboardStatus>, string, string]>([
   ['all voters are reachable', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
+  [
+    'one machine',
+    {
+      name: 'this-machine',
+      leader: 'this-machine',
+      members: [{ name: 'this-machine', client: null, role: 'voter' }],
+      peers: [],
+    },
+    'Healthy',
+    'another process of the application takes over',
+  ],
   ['a single voter', { leader: 'n1', members: voters(1), peers: [] }, 'Healthy', 'the only voter'],
   ['two voters', { members: voters(2) }, 'Healthy', 'Any failure of a voter may stop'],
   [
@@ -57,7 +68,7 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
   [
     'only a minority is reachable',
     { leader: null, peers: [] },
-    'No leader',
+    'No leader in reach',
     'reaches 1 of 3 voters, and a quorum needs 2',
   ],
   ['a damaged node', { role: 'damaged', reason: 'bad block' }, 'n1 is not serving (damaged)', 'bad block'],

@@ -68,9 +68,16 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
       const { page, screenshot, overflow } = await browser.open(node, { width: 390 });
       await page.getByLabel('Auth token').fill(tokenOf('viewer'));
       await page.getByRole('button', { name: 'Sign in' }).click();
+      await page.getByLabel('Cluster health').waitFor();
+      expect(await page.locator('.bars').count()).toBe(0);
+      await screenshot('quiet-overview');
       await page.getByRole('searchbox').fill(NAME);
       await page.getByText('is not in use').getByRole('link', { name: NAME }).click();
       await page.getByText('1 recorded tick has failed.').waitFor();
+      await page.locator('nav [aria-current]', { hasText: 'Schedules' }).waitFor();
+      const text = await page.locator('main').innerText();
+      expect(text).not.toMatch(/\bfree\b/);
+      expect(text.split(NAME)).toHaveLength(2);
       const outcomes = await page.locator('[data-title=Outcome]').allTextContents();
       expect(outcomes.filter((outcome) => outcome !== 'skipped').slice(-2)).toEqual(['succeeded', 'failed']);
       expect(await page.locator('[data-title=Where]').last().textContent()).toBe(PLACE);

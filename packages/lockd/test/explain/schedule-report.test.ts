@@ -1,7 +1,7 @@
 import { type HolderInfo, noteKey, tickKey } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { rowOf, type ScheduleReport, scheduleOf } from '../../src/explain/schedule-report.ts';
-import { explainSchedule } from '../../src/explain/schedule-text.ts';
+import { explainSchedule, startText } from '../../src/explain/schedule-text.ts';
 import { ScheduleKeys } from '../support/schedule-keys.ts';
 
 const keys = new ScheduleKeys(Date.UTC(2026, 0, 1), 60_000);
@@ -122,4 +122,12 @@ test('the restarts are named as the cause of a tick that never ends', () => {
 
 test('the last error is explained during the next run, although its own records have expired', () => {
   expect(told(reportOf([errorNote(), keys.started(5)], 5))).toMatch(/is running .* latest failure, .* threw TypeError/);
+});
+
+test.each([
+  [5100, '30 s ago'],
+  [20_000, '10 s ago'],
+])('a run whose start is recorded %i ms after a tick of 30 s ago is shown as %s', (startedAt, text) => {
+  const run = { scheduledAt: 0, startedAt, outcome: 'succeeded', host: null, pid: null, durationMs: 1 } as const;
+  expect(startText(run, 30_000)).toBe(text);
 });

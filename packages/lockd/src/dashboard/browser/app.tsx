@@ -39,6 +39,8 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
   const [view, setView] = useState<Polled<unknown>>({});
   const { polled, samples } = useStatus();
   const { data: status, error } = polled;
+  const [isSchedule, setIsSchedule] = useState(false);
+  const tab = route.view !== 'lock' ? route.view : isSchedule ? 'schedules' : 'locks';
   const notice = noticeOf(polled, view);
   const problems = useProblemCount();
   const headline = error === undefined ? status && printable(verdictOf(status).headline) : 'Disconnected';
@@ -61,7 +63,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
           <Logo />
           <nav>
             {TABS.map(([name, title]) => (
-              <a key={name} href={linkTo(name)} aria-current={name.startsWith(route.view) ? 'page' : undefined}>
+              <a key={name} href={linkTo(name)} aria-current={name === tab ? 'page' : undefined}>
                 {title}
                 {name === 'schedules' && <ProblemCount count={problems} />}
               </a>
@@ -101,7 +103,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
           {route.view === 'overview' && status && <Overview status={status} samples={samples} />}
           {route.view === 'locks' && route.text !== '' && <FoundSchedules text={route.text} />}
           {route.view === 'locks' && <LocksView text={route.text} />}
-          {route.view === 'lock' && <LockView key={route.text} name={route.text} />}
+          {route.view === 'lock' && <LockView key={route.text} name={route.text} onLoaded={setIsSchedule} />}
           {route.view === 'schedules' && <SchedulesView text={route.text} />}
           {route.view === 'sessions' && <SessionsView />}
         </ReportFreshness.Provider>

@@ -93,7 +93,11 @@ export function verdictOf(status: DashboardStatus): Verdict {
       reached >= quorum
         ? 'Locks cannot be granted or renewed until an election succeeds.'
         : `${name} reaches ${reached} of ${voters.length} voters, and a quorum needs ${quorum}. Unless the others have a leader, locks cannot be granted or renewed.`;
-    return { tone: 'bad', headline: 'No leader', sentences: [cause, ...notes] };
+    return {
+      tone: 'bad',
+      headline: reached >= quorum ? 'No leader' : 'No leader in reach',
+      sentences: [cause, ...notes],
+    };
   }
   const missing = members.filter((member) => !isReachable(status, member)).map((member) => member.name);
   const withEffect = (effect: string): string[] =>
@@ -105,9 +109,13 @@ export function verdictOf(status: DashboardStatus): Verdict {
     );
   const working = voters.filter((member) => isReachable(status, member) && !isOut(member)).length;
   const spare = working - quorum;
+  const onlyVoter =
+    name === 'this-machine'
+      ? 'If its process exits, another process of the application takes over.'
+      : 'It is the only voter, so the cluster stops if it fails.';
   const tolerance =
     voters.length === 1
-      ? 'It is the only voter, so the cluster stops if it fails.'
+      ? onlyVoter
       : spare > 0
         ? `The cluster tolerates the failure of ${spare} of its ${working} ${working < reached ? 'working ' : missing.length > 0 ? 'reachable ' : ''}voters.`
         : `Any ${working < voters.length ? 'further ' : ''}failure of a voter may stop the cluster.`;

@@ -1,6 +1,6 @@
 import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { chainFrom, explain } from '../../explain/lock-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
@@ -27,6 +27,8 @@ import { loadRow, ScheduleSummary } from './schedules-view.tsx';
 /** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
 
+const STATE_TONES = { held: 'info', reserved: 'warn', awaited: 'warn', free: 'good' } as const;
+
 type Waiter = NameInfo['waiters'][number];
 
 const HOLDERS: readonly Column<HolderInfo>[] = [
@@ -51,8 +53,13 @@ const WAITERS: readonly Column<Waiter>[] = [
   { title: 'Waited', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
 ];
 
-/** One lock: what `lockd why` prints, its holders, its queue and its history. */
-export function LockView({ name }: { readonly name: string }): JSX.Element {
+interface LockViewProps {
+  readonly name: string;
+  readonly onLoaded: (isSchedule: boolean) => void;
+}
+
+/** One lock or schedule: what `lockd why` prints, its holders, its queue and its history. */
+export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
   const polled = useViewData(name, async () => {
     const found = await chainFrom(name, (next) =>
       connection.request<NameInfo>((id) => ['inspect', id, canonicalName(next)]),
@@ -66,7 +73,14 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
   const schedule = info && scheduleOf(info, nowMs);
   const row = listed ?? (schedule?.isForgotten === false ? rowOf(name, schedule, nowMs) : undefined);
   const lastSuccess = row?.lastSuccess ?? null;
-  const runs = schedule === undefined ? [] : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText);
+  const runs =
+    schedule === undefined
+      ? []
+      : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText, row !== undefined);
+  const isSchedule = schedule !== undefined;
+  useEffect(() => onLoaded(isSchedule), [isSchedule]);
+  // The lock of a schedule is free between its runs, whether they succeed or fail.
+  const showsLock = info !== undefined && !(isSchedule && stateOf(info) === 'free');
   return (
     <>
       <section class="card data">
@@ -75,7 +89,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
             <h1>
               <Name name={name} />
             </h1>
-            {info && <StateBadge info={info} />}
+            {showsLock && <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>}
             {info && <KindBadge info={info} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock && <Badge tone="bad">deadlock</Badge>}
@@ -85,7 +99,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
           <Missing polled={polled} />
         ) : (
           <ul class="why" aria-label="Why">
-            {[...runs, ...explain(chain, nowMs, isDeadlock)].map((sentence, at) => (
+            {[...runs, ...(showsLock ? explain(chain, nowMs, isDeadlock) : [])].map((sentence, at) => (
               <li key={at}>{withSoftDetails(printable(sentence))}</li>
             ))}
           </ul>
@@ -115,11 +129,11 @@ function withSoftDetails(sentence: string): (string | JSX.Element)[] {
     .map((part, at) => (at % 2 === 0 ? part : <small key={at}>{part}</small>));
 }
 
-function StateBadge({ info }: { readonly info: NameInfo }): JSX.Element {
+function stateOf(info: NameInfo): keyof typeof STATE_TONES {
   const { holderCount, reservationCount, waiterCount, latchWaiterCount = 0 } = info;
-  if (holderCount > 0) return <Badge tone="info">held</Badge>;
-  if (reservationCount !== undefined) return <Badge tone="warn">reserved</Badge>;
-  return waiterCount + latchWaiterCount > 0 ? <Badge tone="warn">awaited</Badge> : <Badge tone="good">free</Badge>;
+  if (holderCount > 0) return 'held';
+  if (reservationCount !== undefined) return 'reserved';
+  return waiterCount + latchWaiterCount > 0 ? 'awaited' : 'free';
 }
 
 interface RequestsProps<Row> {

@@ -8,8 +8,8 @@ const HEIGHT = 60;
 const BAR_WIDTHS_MS = [2000, 4000, 10_000] as const;
 const TICKS = [0, 1 / 3, 2 / 3, 1];
 
-/** Refused requests and lost locks of all members since the page was opened, as bars over time. */
-export function RefusalsChart({ samples }: { readonly samples: readonly Sample[] }): JSX.Element {
+/** Refused requests and lost locks of all members since the page was opened, as bars over time, if there are any. */
+export function RefusalsChart({ samples }: { readonly samples: readonly Sample[] }): JSX.Element | null {
   const [firstMs, lastMs] = [samples[0]?.atMs ?? 0, samples.at(-1)?.atMs ?? 0];
   const barMs = BAR_WIDTHS_MS.find((ms) => ms * BARS > lastMs - firstMs) ?? BAR_WIDTHS_MS[2];
   const startMs = (Math.floor(lastMs / barMs) + 1 - BARS) * barMs;
@@ -19,7 +19,7 @@ export function RefusalsChart({ samples }: { readonly samples: readonly Sample[]
     bar.refused += refused;
     bar.lost += lost;
   }
-  const isReported = samples.some(({ status }) => status?.lostCount !== undefined);
+  if (bars.every(({ refused, lost }) => refused + lost === 0)) return null;
   const series = (kind: 'refused' | 'lost', title: string): JSX.Element => {
     const peak = Math.max(...bars.map((bar) => bar[kind]));
     return (
@@ -47,19 +47,15 @@ export function RefusalsChart({ samples }: { readonly samples: readonly Sample[]
   };
   return (
     <Card title="Refusals and lost locks" aside={<small>since {clockText(Math.max(firstMs, startMs))}</small>}>
-      {isReported ? (
-        <div class="trouble">
-          {series('refused', 'Refused requests')}
-          {series('lost', 'Lost locks')}
-          <div class="ticks">
-            {TICKS.map((share) => (
-              <small key={share}>{clockText(startMs + share * BARS * barMs)}</small>
-            ))}
-          </div>
+      <div class="trouble">
+        {series('refused', 'Refused requests')}
+        {series('lost', 'Lost locks')}
+        <div class="ticks">
+          {TICKS.map((share) => (
+            <small key={share}>{clockText(startMs + share * BARS * barMs)}</small>
+          ))}
         </div>
-      ) : (
-        <p class="empty">Nodes report these numbers from version 0.4.0 on.</p>
-      )}
+      </div>
     </Card>
   );
 }

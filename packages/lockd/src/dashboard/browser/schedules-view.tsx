@@ -76,6 +76,12 @@ const COLUMNS: readonly Column<ScheduleInfo>[] = [
   },
 ];
 
+/** A schedule's own page has its name and state in the heading, and its ticks in a table. */
+const SUMMARY_COLUMNS: readonly Column<ScheduleInfo>[] = [
+  { title: 'Pattern', cell: ({ pattern }) => <span class="name">{printable(pattern ?? 'unknown')}</span> },
+  ...COLUMNS.slice(2),
+];
+
 function Time({ at, absent }: { readonly at: number | null; readonly absent: string }): JSX.Element {
   if (at === null) return <span class="soft">{absent}</span>;
   return (
@@ -122,7 +128,7 @@ export async function loadRow(name: string): Promise<ScheduleInfo | undefined> {
 export function ScheduleSummary({ row }: { readonly row: ScheduleInfo }): JSX.Element {
   return (
     <Card title="Summary">
-      <Rows page={{ schedules: [row], isMore: false }} empty="" />
+      <Table rows={[row]} columns={SUMMARY_COLUMNS} keyOf={({ name }) => name} empty="" />
     </Card>
   );
 }
