@@ -1,10 +1,12 @@
 // `npm run reference`: writes docs/api from the source. With --check, fails if a page is stale instead.
+
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { apiPages } from '../tools/reference/api.mjs';
 import { errorsPage } from '../tools/reference/errors.mjs';
 import { cliPage, metricsPage } from '../tools/reference/server.mjs';
+import { warningsPage } from '../tools/reference/warnings.mjs';
 import { root } from './lib/root.mjs';
 import { entriesOf } from './package/contents.mjs';
 
@@ -16,6 +18,7 @@ const pages = {
   'cli.md': await cliPage(),
   'metrics.md': await metricsPage(),
   'errors.md': await errorsPage(),
+  'warnings.md': await warningsPage(),
 };
 const folder = join(root, 'docs', 'api');
 for (const [name, blocks] of Object.entries(pages)) {
