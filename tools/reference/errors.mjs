@@ -52,7 +52,7 @@ const DESCRIPTIONS = {
     'Try again: the client opens a new session automatically.',
   ],
   LOCKD_NO_QUORUM: [
-    'The cluster has no quorum or is electing a leader, or no node responded in time.',
+    'The node reaches no quorum, an election is in progress, or no node responded in time.',
     'Try again. [Outages](../guides/connecting.md) describes what an application can do meanwhile, and [Troubleshooting](../operate/troubleshooting.md#nodes) how to find the cause.',
   ],
   LOCKD_OVERLOADED: [

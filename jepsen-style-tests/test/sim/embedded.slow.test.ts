@@ -72,5 +72,5 @@ test('without minVoters, the check that any two of three machines grant fails', 
     );
     failure = result.failure?.message;
   }
-  expect(failure).toMatch(/all machines but one grant.*has no leader/);
+  expect(failure).toMatch(/all machines but one grant.*reaches no leader/);
 }, 240_000);

@@ -170,7 +170,7 @@ export class Operations {
       pending,
       pending.operation?.timeoutAnswer() ??
         (leader === undefined
-          ? refused('no-leader', 'the cluster has no leader: see lockd status')
+          ? refused('no-leader', 'this node reaches no leader: see lockd status')
           : refused('unknown', `${leader} did not answer in time: check the outcome with lockd member list`)),
     );
   }

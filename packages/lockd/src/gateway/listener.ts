@@ -282,7 +282,10 @@ function serverFor(
     },
     answer,
   );
-  server.on('tlsClientError', (error, socket) => tls.onFailure?.(socket.remoteAddress ?? '', error.message));
+  server.on('tlsClientError', (error, socket) => {
+    // Node.js reports a certificate that it has refused as a hang-up, and leaves the cause on the socket.
+    tls.onFailure?.(socket.remoteAddress ?? '', String(socket.authorizationError ?? error.message));
+  });
   return server;
 }
 

@@ -33,18 +33,18 @@ interface Listening {
   readonly clock: Clock;
 }
 
+/** Unlike these errors of OpenSSL, a hang-up, a reset or a timeout also follows a pause or a restart. */
+const CERTIFICATE_FAILURE = /cert|signature|issuer|unknown.ca|invalid.(?:ca|purpose)/i;
+
 /** Logs failed TLS handshakes, because the dialing node does not always receive the reason. */
 function tlsLog(log: Logger, hasSecret: boolean): (address: string, reason: string) => void {
   const peers = new PeerLog(log);
-  return (address, reason) =>
-    peers.logOnce(
-      address,
-      'warn',
-      `TLS handshake with a peer failed: check that ${hasSecret ? 'it has the same secret' : '--peer-tls-ca signed its certificate'}`,
-      {
-        reason,
-      },
-    );
+  const check = hasSecret ? 'it has the same secret' : '--peer-tls-ca signed its certificate';
+  return (address, reason) => {
+    if (CERTIFICATE_FAILURE.test(reason))
+      peers.logOnce(address, 'warn', `TLS handshake with a peer failed: check that ${check}`, { reason });
+    else peers.logOnce(address, 'info', 'TLS handshake with a peer did not finish', { reason });
+  };
 }
 
 function boundOf(

@@ -1,9 +1,12 @@
 import { MIN_FREE_BYTES } from '@lockd/raft/system';
 import type { SeenCopy } from '../peers/peer-links.ts';
 
+/** Precedes all advice to create a new cluster, because a partition looks like a lost quorum from the smaller side. */
+export const PARTITION_CHECK =
+  'Nodes that are unreachable from here may still grant locks: run lockd status on their machines';
+
 /** Advice for a cluster that has lost its quorum. Every other remedy in this file needs a leader. */
-export const QUORUM_LOSS_REMEDY =
-  'If a majority of the voters have permanently lost their data, stop all nodes and bootstrap a new cluster from a surviving data directory or a backup: lockd recover --help';
+export const QUORUM_LOSS_REMEDY: string = `${PARTITION_CHECK}. If a majority of the voters have permanently lost their data, stop all nodes and bootstrap a new cluster from a surviving data directory or a backup: lockd recover --help`;
 
 /** Advice for a node whose log write does not finish. */
 export const STALL_REMEDY = 'Check the disk, and stop no other node until lockd status --check succeeds';

@@ -34,10 +34,11 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
   };
   const socket = directWebSocket(url, () => new WebSocket(url, options));
   socket.on('error', (error) => {
-    const secretProblem = pem !== undefined && 'servername' in pem ? tlsProblem(error.message, '', pem) : undefined;
+    const hasSecret = pem !== undefined && 'servername' in pem;
+    const secretProblem = hasSecret ? tlsProblem(error.message, '', pem) : undefined;
     if (secretProblem !== undefined) error.message = secretProblem;
     else if (pem === undefined) explainMissingTls(error);
-    else explainTlsError(error);
+    else if (!hasSecret) explainTlsError(error);
   });
   return socket;
 }
@@ -71,11 +72,12 @@ function explainTlsError(error: NodeJS.ErrnoException): void {
   if (/wrong version number|packet length too long/i.test(error.message))
     error.message = 'that node does not use TLS for peers: start all nodes with --peer-tls-cert, or none';
   if (error.code === 'ECONNRESET' || error.code === 'EPIPE')
-    error.message += ' (perhaps that node does not accept the certificate of this one)';
+    error.message += ' (that node may have stopped or paused, or may not accept the certificate of this one)';
 }
 
 /** Adds a hint to "socket hang up", which is the error that a plaintext connection gets from a TLS port. */
 function explainMissingTls(error: NodeJS.ErrnoException): void {
   if (error.message === 'socket hang up')
-    error.message += ' (perhaps that node uses TLS for peers: start all nodes with --peer-tls-cert, or none)';
+    error.message +=
+      ' (that node may have stopped or paused. If it uses TLS for peers, start all nodes with --peer-tls-cert, or none)';
 }

@@ -240,7 +240,7 @@ test.skipIf(!canSign)('a node explains the mismatch if it dials a peer and only 
   const pem = new Certificates(authority.sign('n1'), '--peer-tls').current;
   for (const [own, others, message] of [
     [pem, undefined, /^that node does not use TLS for peers/],
-    [undefined, pem, /^socket hang up \(perhaps that node uses TLS/],
+    [undefined, pem, /^socket hang up \(.*If it uses TLS/],
   ] as const) {
     const listener = await Listener.open({
       ...{ address: { host: '127.0.0.1', port: 0 }, what: 'peers', maxPayloadBytes: 1024 },

@@ -1,7 +1,9 @@
 /** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
+
 import { createHash } from 'node:crypto';
 import { thrownText, withGrace } from '@lockd/client/protocol';
 import { keyedReservations, pauseAssumptions, widestCoverage } from '../../backup/pause.ts';
+import { PARTITION_CHECK } from '../../node/remedies.ts';
 import { sleep, within } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import type { RequestFailure } from '../../support/request-connection.ts';
@@ -128,7 +130,10 @@ export class Init {
     const { notify } = this.#environment;
     let done = await this.#reserveAll(this.#environment.startupMs);
     if (done !== undefined) return done;
-    if (replaces === undefined) notify('Assumption: no client still holds a lock from an earlier cluster.');
+    if (replaces === undefined)
+      notify(
+        'Creating a new cluster. If these instances had one before, its locks and `once` records do not carry over.',
+      );
     else await this.#confirm(replaces);
     let waitedMs = 0;
     while (done === undefined) {
@@ -297,7 +302,7 @@ export class Init {
         );
       throw new InitError(
         'initialized',
-        `${belongs}, which has no leader. If a quorum of its voters is lost for good, use --replaces ${cluster.id}. If that instance has a stale data directory, stop it and delete the directory`,
+        `${belongs}, and reaches no leader. ${PARTITION_CHECK}. Only if a quorum of the voters is lost for good, use --replaces ${cluster.id}. If that instance has a stale data directory, stop it and delete the directory`,
       );
     }
     for (const { client, calledBy } of replaces === undefined ? reports : [])

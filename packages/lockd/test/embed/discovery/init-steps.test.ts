@@ -268,7 +268,7 @@ describe('results and errors', () => {
     const world = new World(empty('a'));
     expect(await init(world, {})).toEqual({
       outcome: { clusterId: OLD.id, leader: 'a:7101', already: false },
-      lines: [expect.stringContaining('Assumption')],
+      lines: [expect.stringContaining('Creating a new cluster')],
     });
     expect(world.bootstrap?.args).toEqual({ above: 0 });
   });

@@ -1,4 +1,5 @@
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
+import { PARTITION_CHECK } from '../../../node/remedies.ts';
 import type { Unreachable } from '../../discovery/control-connection.ts';
 import {
   type DiscoveryResult,
@@ -98,7 +99,7 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
       return pending(`the leader of cluster ${result.cluster.id} does not respond${askFailure ?? ' yet'}`);
     case 'leaderless': {
       const isLost = Math.min(result.forMs, situation.leaderlessMs) >= NO_QUORUM_AFTER_MS;
-      return { state: isLost ? 'no-quorum' : 'pending', reason: describeQuorumLoss(result, situation) };
+      return { state: isLost ? 'no-quorum' : 'pending', reason: describeLeaderless(result, situation, isLost) };
     }
   }
 }
@@ -113,22 +114,30 @@ function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): P
   };
 }
 
-function describeQuorumLoss(
+/**
+ * An instance cannot distinguish a lost quorum from a partition that cuts it off from a working majority. So a remedy
+ * that deletes data or creates a cluster follows a check from elsewhere, and is not offered during a mere restart.
+ */
+function describeLeaderless(
   { cluster, rivals }: Extract<DiscoveryResult, { readonly type: 'leaderless' }>,
   { unreachable, outage, dataDir, initCommand }: Situation,
+  isLasting: boolean,
 ): string {
+  const noLeader = `this instance reaches no leader of cluster ${cluster.id}`;
   if (rivals.length > 0) {
     const remedy = dataDir === undefined ? 'restart this instance' : `stop this instance and delete ${dataDir}`;
-    return `this instance belongs to cluster ${cluster.id}, which has no leader. To join cluster ${rivals.join(' or ')} instead, ${remedy}`;
+    return `${noLeader}, to which it belongs. If that cluster runs nowhere else, join cluster ${rivals.join(' or ')} instead: ${remedy}`;
   }
   if (outage?.cause === 'restored')
-    return `cluster ${cluster.id} has no leader, because its only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise recover from the newer log: add that member to --peers if it is missing, and run: ${initCommand} --replaces ${cluster.id}`;
+    return `${noLeader}, whose only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise recover from the newer log: add that member to --peers if it is missing, and run: ${initCommand} --replaces ${cluster.id}`;
   const causes = [
-    `cluster ${cluster.id} has no leader`,
+    noLeader,
     ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),
     ...(outage === undefined ? [] : [`this instance's node is ${outage.role}: ${outage.reason}`]),
   ];
-  return `${causes.join('; ')}. It resumes when a quorum of its voters returns with their data. If they are lost for good, run: ${initCommand} --replaces ${cluster.id}`;
+  const known = `${causes.join('; ')}. It resumes when it reaches a quorum of the voters. ${PARTITION_CHECK}`;
+  if (!isLasting) return known;
+  return `${known}. Replacing a cluster that still runs grants locks twice. Only if a quorum of the voters is lost for good, run: ${initCommand} --replaces ${cluster.id}`;
 }
 
 /** Returns a split-brain warning if both the instance's cluster and another cluster have a leader. */

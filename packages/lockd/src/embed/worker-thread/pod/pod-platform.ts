@@ -314,7 +314,7 @@ class PodPlatform implements Platform {
 
   #found(type: Finding['type'], progress: string, obstacles: readonly Obstacle[] = []): Finding {
     const lost = this.#plan?.lost ?? this.#instance?.report().cluster ?? undefined;
-    const reason = `${lost === undefined ? 'no cluster exists yet' : `cluster ${lost.id} has no leader`}: ${progress}`;
+    const reason = `${lost === undefined ? 'no cluster exists yet' : `this instance reaches no leader of cluster ${lost.id}`}: ${progress}`;
     return { type, reason, blockers: keyOf(obstacles) };
   }
 

@@ -224,7 +224,7 @@ describe('the turn to create a cluster', () => {
     const world = new World(report('a'), voter('b', 6000), voter('c', 6000));
     const { controller } = await startInstance(world);
     await world.pass(3000);
-    expect(controller.report().reason).toContain('cluster old has no leader: unless it elects one soon');
+    expect(controller.report().reason).toContain('reaches no leader of cluster old: unless it elects one soon');
   });
 
   it('ends when the instance stops, which does not count as a deletion', async () => {
@@ -337,7 +337,7 @@ it('each outage warns anew, and the API is left alone with a leader and during a
   await world.pass(2000);
   expect(lists).toBe(0);
   await world.pass(15_000);
-  expect(printed).toEqual([including('no cluster exists yet'), including('cluster old has no leader')]);
+  expect(printed).toEqual([including('no cluster exists yet'), including('reaches no leader of cluster old')]);
 });
 
 it('a pod that cannot watch itself logs that once, and has a warning in its status', async () => {
@@ -524,7 +524,10 @@ describe('the platform of a scripted instance', () => {
     expect((await world.rates(4)).queries).toBe(2);
     world.onList = () => expect.unreachable('no API');
     await world.pass(1000);
-    expect(amended().pod?.finding).toMatchObject({ type: 'failed', reason: including('no leader: the pods cannot') });
+    expect(amended().pod?.finding).toMatchObject({
+      type: 'failed',
+      reason: including('no leader of cluster old: the pods cannot'),
+    });
   });
 
   it.each([
