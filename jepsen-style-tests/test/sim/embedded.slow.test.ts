@@ -47,7 +47,11 @@ test('a partitioned embedded instance gets locks again after its cluster was rep
     for (const pod of others) pod.kill();
     await fleet.pass(5000);
     const newcomer = fleet.start();
-    await fleet.until('advice', 25_000, () => newcomer.reason?.endsWith(`--replaces ${fleet.clusterId}`) === true);
+    await fleet.until(
+      'the outage',
+      25_000,
+      () => newcomer.reason?.includes(`no leader of cluster ${fleet.clusterId}`) === true,
+    );
     survivor.kill();
     await fleet.pass(5000);
     await replaceOn(newcomer);

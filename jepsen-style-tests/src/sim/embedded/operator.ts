@@ -95,7 +95,9 @@ export class Operator {
     if (this.isBusy) return false;
     const isDataLost = volumes.every(({ clusterIds }) => clusterIds.size === 0);
     for (const pod of chance.sample(pods, pods.length)) {
-      const [command, replaces] = /lockd init(?: --replaces ([\w-]+))?/.exec(pod.reason ?? '') ?? [];
+      // This operator is hasty: it replaces a cluster before the outage has lasted long enough for that advice.
+      const outage = /reaches no leader of cluster ([\w-]+)[;.]/.exec(pod.reason ?? '');
+      const [command, replaces] = outage ?? /lockd init(?: --replaces ([\w-]+))?/.exec(pod.reason ?? '') ?? [];
       if (command === undefined) continue;
       // Do not run `lockd init` without `--replaces` on an instance with an empty disk while other disks still have
       // data. If the command reached only empty disks, it would miss the existing cluster and create a second one.

@@ -29,7 +29,7 @@ export interface ScheduleRun {
   readonly outcome: TickOutcome;
   readonly host: string | null;
   readonly pid: number | null;
-  /** Time of the start. It can be up to 5 s too late, or more after a failover or a recovery. */
+  /** Time of the start. It can be up to 5 s too late, or more if the leader has stalled or changed. */
   readonly startedAt: number | null;
   /** How long the run took, or has lasted so far. */
   readonly durationMs: number | null;

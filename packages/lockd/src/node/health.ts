@@ -214,7 +214,7 @@ export class Health implements StatusSource {
     const full = requests.memory.whyFull();
     if (full !== undefined) return conditionOf('table-full', full);
     return driver.status().leader === undefined
-      ? conditionOf('no-leader', this.#isolation() ?? 'no leader is elected')
+      ? conditionOf('no-leader', this.#isolation() ?? 'this node knows of no leader')
       : undefined;
   }
 
@@ -272,8 +272,13 @@ export class Health implements StatusSource {
 
   /** Returns why peers or clients cannot connect, or undefined. */
   #linkProblems(): string | undefined {
-    const { transport, problem } = this.#dependencies;
-    const problems = [problem?.(), this.#wrongAddress(), ...transport.copies().map(describeCopy), ...this.#refusals()];
+    const { transport, problem, kind } = this.#dependencies;
+    const problems = [
+      problem?.(),
+      this.#wrongAddress(),
+      ...transport.copies().map((copy) => describeCopy(copy, kind === 'instance')),
+      ...this.#refusals(),
+    ];
     const known = problems.filter((text) => text !== undefined);
     return known.length === 0 ? undefined : known.join('; ');
   }
@@ -306,7 +311,8 @@ export class Health implements StatusSource {
     const peers = transport.dialingWrongAddress();
     if (peers.length === 0) return undefined;
     const own = addresses.peerAddressOf(configuration.name as NodeId);
-    return `${peers.join(', ')} cannot reach this node at ${own}: check the network and firewalls, or correct this address in the node's own --initial-cluster or --advertise-peer`;
+    const setting = this.#dependencies.kind === 'instance' ? '`advertise`' : '--initial-cluster or --advertise-peer';
+    return `${peers.join(', ')} cannot reach this node at ${own}: check the network and firewalls, or correct this address in the node's own ${setting}`;
   }
 
   /**

@@ -56,9 +56,10 @@ export const BOOTSTRAP_REMEDY =
   'Start the missing members. To bootstrap the cluster as soon as a majority of the members is running, restart one node with --found. Never use --found if the cluster has existed before';
 
 /** Describes a node that has connected with a copy of a member's data directory, and what to do about it. */
-export function describeCopy({ name, client, isOriginalThere }: SeenCopy): string {
+export function describeCopy({ name, client, isOriginalThere }: SeenCopy, isInstance: boolean): string {
   const where = client ?? 'an unknown address';
+  const ifMoved = isInstance ? '' : `, or, if ${name} was moved there, run: lockd member add ${name} --peer HOST:PORT`;
   return isOriginalThere
     ? `a copy of the data directory of ${name} was started at ${where}, and is refused: stop it`
-    : `${name} is unreachable, but a node with its data directory runs at ${where} and is not serving: stop it if it is a copy, or, if ${name} was moved there, run: lockd member add ${name} --peer HOST:PORT`;
+    : `${name} is unreachable, but a node with its data directory runs at ${where} and is not serving: stop it if it is a copy${ifMoved}`;
 }

@@ -234,12 +234,15 @@ export function refusalOf(
   own: Pick<PeerHello, 'name' | 'bootstrapHash' | 'identity'> & {
     /** The current cluster level. A peer that does not support it is refused. */
     readonly requiredLevel: number;
+    /** Whether `embed` runs the node. It has no flags, and manages the members by itself. */
+    readonly isInstance?: boolean | undefined;
   },
   theirs: PeerHello,
   expectedName: string | undefined,
   isMember: (name: string) => boolean,
   hasRemoved: (instanceId: string) => boolean,
 ): { readonly code: string; readonly reason: string } | undefined {
+  const advice = (text: string): string => (own.isInstance === true ? '' : `: ${text}`);
   if (theirs.version !== PEER_PROTOCOL_VERSION) {
     return {
       code: 'another-version',
@@ -249,7 +252,7 @@ export function refusalOf(
   const { software, level } = theirs.software;
   if (level < own.requiredLevel) {
     const remedy =
-      software === VERSION
+      software === VERSION && own.isInstance !== true
         ? `start ${theirs.name} without --cluster-level and LOCKD_CLUSTER_LEVEL`
         : `start a later version on ${theirs.name}`;
     return {
@@ -261,16 +264,19 @@ export function refusalOf(
   if (theirs.name === own.name && theirs.identity.start !== undefined && theirs.identity.start === own.identity.start) {
     return {
       code: 'same-name',
-      reason: `${own.name} has reached itself at the address of another member: check --initial-cluster`,
+      reason: `${own.name} has reached itself at the address of another member${advice('check --initial-cluster')}`,
     };
   }
   if (theirs.name === own.name) {
-    return { code: 'same-name', reason: `both nodes are called ${own.name}: each needs a name of its own (--name)` };
+    return {
+      code: 'same-name',
+      reason: `both nodes are called ${own.name}${advice('each needs a name of its own (--name)')}`,
+    };
   }
   if (expectedName !== undefined && theirs.name !== expectedName) {
     return {
       code: 'wrong-address',
-      reason: `the address of ${expectedName} belongs to ${theirs.name}: check --initial-cluster`,
+      reason: `the address of ${expectedName} belongs to ${theirs.name}${advice('check --initial-cluster')}`,
     };
   }
   const otherCluster = otherClusterOf(own.identity, theirs.identity);
@@ -286,11 +292,11 @@ export function refusalOf(
       : {
           code: 'unknown-node',
           // Operators copy this command, so it must not contain arbitrary text that an unknown node sends as its name.
-          reason: `${printable(theirs.name, 'name')} is not a member of the cluster that ${own.name} knows: ${
+          reason: `${printable(theirs.name, 'name')} is not a member of the cluster that ${own.name} knows${advice(
             isNodeName(theirs.name)
               ? `add it with lockd member add ${theirs.name} --peer HOST:PORT, or check --initial-cluster`
-              : 'this is not a valid node name'
-          }`,
+              : 'this is not a valid node name',
+          )}`,
         };
   }
   // Compare `--initial-cluster` only while the cluster bootstraps. Afterwards, the log defines the members.

@@ -275,7 +275,13 @@ export class PeerLinks {
       return;
     }
     const { name, bootstrapHash } = this.#options;
-    const own = { name, bootstrapHash, identity, requiredLevel: this.#requiredLevel };
+    const own = {
+      name,
+      bootstrapHash,
+      identity,
+      requiredLevel: this.#requiredLevel,
+      isInstance: this.#options.isInstance,
+    };
     const isForeign = otherClusterOf(identity, hello.identity) !== undefined;
     const isInquiry = link.isInbound && hello.to === INQUIRY;
     // If the sender is a node of another cluster that was recovered from a backup, send it a handshake before refusing
@@ -411,9 +417,14 @@ export class PeerLinks {
     link.refuse(code, reason);
   }
 
-  /** Returns the log level of a refusal. Unknown and removed nodes are routine if the autopilot manages all members. */
+  /**
+   * Returns the log level of a refusal. If the autopilot manages all members, unknown and removed nodes are routine, and
+   * so is a new member at the address of one that has lost its disk.
+   */
   #levelOf(code: string): 'info' | 'error' {
-    return this.#options.isInstance === true && (code === 'unknown-node' || code === 'removed') ? 'info' : 'error';
+    return this.#options.isInstance === true && ['unknown-node', 'removed', 'wrong-address'].includes(code)
+      ? 'info'
+      : 'error';
   }
 
   #open(peer: PeerConnection, link: PeerLink, hello: PeerHello): void {

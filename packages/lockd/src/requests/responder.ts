@@ -4,7 +4,7 @@ import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 import type { Refusals } from './refusals.ts';
 
-const NO_LEADER = 'no leader: the cluster has no quorum, or is electing a leader; try again';
+const NO_LEADER = 'no leader: this node reaches no quorum, or an election is in progress; try again';
 
 /** Who sends a request, as far as the node knows. */
 export interface Caller {

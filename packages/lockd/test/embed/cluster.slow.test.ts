@@ -76,9 +76,9 @@ describe('two instances', { timeout: 240_000 }, () => {
 
     await first.close({ handover: 0 });
     const replace = [...command.split(' ').slice(1), '--replaces', clusterId];
-    await reasonOf(second, new RegExp(replace.join(' ')));
+    await reasonOf(second, /reaches no leader/);
     const status = await lockd(['status', ...replace.slice(1, 3)]);
-    expect(status.output).toContain(`--replaces ${clusterId}`);
+    expect(status.output).toContain(`no leader of cluster ${clusterId}`);
     expect(status.output).not.toMatch(/lockd recover|lockd member/);
     expect(await lockd([...replace, '--force', '--pause', '10s'])).toMatchObject({ code: 0 });
     await until('a new session', async () => (await second.cluster.status()).state === 'ready', 30_000);

@@ -223,7 +223,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await Promise.all(lost.map(kill));
     unpublish(...lost.map(({ host }) => host));
     const pods = [survivor, ...(await Promise.all([start(), start()]))];
-    await until('the loss of the leader', async () => (await statusOf(survivor)).reason?.includes('--replaces'));
+    await until('the loss of the leader', async () => (await statusOf(survivor)).reason?.includes('reaches no leader'));
     const replace = ['--replaces', clusterId!, '--force', '--pause'];
     const interrupted = beginInit(...replace, '1h');
     await interrupted.until(
@@ -232,7 +232,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     );
     interrupted.child.kill('SIGKILL');
     await interrupted.ended();
-    expect((await statusOf(survivor)).reason).toContain(`--replaces ${clusterId}`);
+    expect((await statusOf(survivor)).reason).toContain(`no leader of cluster ${clusterId}`);
 
     expect(await init(...replace, '1s')).toEqual({
       code: 0,
@@ -254,7 +254,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
       await Promise.all(lost.map(kill));
       unpublish(...lost.map(({ host }) => host));
       for (const pod of survivors)
-        await until('the loss of the leader', async () => (await statusOf(pod)).reason?.includes('--replaces'));
+        await until('the loss of the leader', async () => (await statusOf(pod)).reason?.includes('reaches no leader'));
       const created = await survivors[caller]!.call<{ clusterId: string }>('replace', clusterId!);
       expect((await statusOf(survivors[caller]!)).clusterId).toBe(created.clusterId);
     },
@@ -439,7 +439,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     unpublish(first.host, second.host);
     const pods = await Promise.all([first, second].map(({ dataDir }) => start({ dataDir })));
     const advice = `--replaces ${clusterId}`;
-    await until('the advice', async () => (await statusOf(pods[0]!)).reason?.includes(advice));
+    await until('the outage', async () =>
+      (await statusOf(pods[0]!)).reason?.includes(`no leader of cluster ${clusterId}`),
+    );
     expect(await init('--force')).toEqual({ code: 1, output: expect.stringContaining(advice) });
     await untilVoters([await start({ dataDir: last.dataDir }), ...pods]);
     await expectGrant(pods[0]!);

@@ -2,10 +2,10 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { freePorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
+import { tlsFromSecret } from '../../src/cli/client/access.ts';
 import { listenForPeers, type Served } from '../../src/node/listeners.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { silentLogger } from '../../src/support/log.ts';
-import { tlsFromSecret } from '../client/access.ts';
 
 const host = '127.0.0.1';
 const secret = 'Zk3vQ8mW1xT7bN5cR2yH9dL4sF6gJ0pA';

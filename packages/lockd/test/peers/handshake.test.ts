@@ -11,7 +11,7 @@ const hello: PeerHello = {
   members: { n2: '127.0.0.1:3' },
   probe: false,
   to: 'n2',
-  software: { software: '1.2.3', level: 2, sinceMs: 7, isEmbedded: false },
+  software: { software: '1.2.3', level: 2, sinceMs: 7, isInstance: false },
 };
 const own = { ...hello, requiredLevel: 1 };
 
@@ -110,4 +110,17 @@ test('a node that dials itself is advised to check --initial-cluster, not to cha
     )?.reason;
   expect(reasonFor(hello)).toMatch(/n1 has reached itself.*check --initial-cluster/);
   expect(reasonFor({ ...hello, identity: { ...hello.identity, start: 'd' } })).toMatch(/a name of its own/);
+});
+
+test.each<[string, PeerHello, string | undefined]>([
+  ['itself', hello, 'n3'],
+  ['a copy', { ...hello, identity: { ...hello.identity, start: 'd' } }, undefined],
+  ['a wiped member', { ...hello, name: 'n4' }, 'n3'],
+  ['an unknown node', { ...hello, name: 'n4' }, undefined],
+])('an embedded node that refuses %s names no flag', (_, theirs, expectedName) => {
+  const never = (): boolean => false;
+  const reasonIf = (isInstance: boolean) =>
+    refusalOf({ ...own, isInstance }, theirs, expectedName, never, never)?.reason;
+  expect(reasonIf(false)).toContain('--');
+  expect(reasonIf(true)).not.toContain('--');
 });

@@ -201,9 +201,11 @@ function whyUnreachable(client: string | null, answer: NodeAnswer | undefined): 
   if (answer === undefined)
     return 'not queried, because its address has no TLS: start it with --advertise-client wss://…';
   // Another node may respond here, because every node that listens on a wildcard address advertises 127.0.0.1.
-  return answer.isReachable
-    ? `${answer.status.name} responds at that address: start this member with --advertise-client set to its own address`
-    : answer.reason;
+  if (!answer.isReachable) return answer.reason;
+  const { name, isInstance } = answer.status;
+  return isInstance === true
+    ? `${name} responds at that address, and may have replaced this member`
+    : `${name} responds at that address: start this member with --advertise-client set to its own address`;
 }
 
 /** Returns the client addresses of the nodes that answer, by cluster. */

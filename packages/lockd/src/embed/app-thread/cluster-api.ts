@@ -4,6 +4,7 @@ import { type Clock, pause } from '../../support/clock.ts';
 import { type Logger } from '../../support/log.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceReference, InstanceStatus, SettledState } from './shared-instance.ts';
+import { NO_SESSION } from './shared-instance.ts';
 
 const POLL_MS = 50;
 /** A problem that lasts this long causes a process warning. A normal failover or election is much shorter. */
@@ -103,15 +104,25 @@ export function clusterOf(
     cancelWarning?.();
     cancelWarning = undefined;
   };
-  const warnUnlessReady = async (): Promise<void> => {
+  const warnUnlessReady = async (isRetry = false): Promise<void> => {
+    const own = cancelWarning;
     const { state, reason, node } = await status();
+    // The status of a frozen host arrives when it resumes, and the client may have recovered by then.
+    if (cancelWarning !== own || isClosing()) return;
     // The client may be connected to a working leader although the local instance is not ready. The warning must not
     // claim then that the process cannot get locks.
     const isServed =
       node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
     if (state === 'ready') recovered();
-    else if (!isClosing())
+    else if (reason !== NO_SESSION)
       warn('LOCKD_NOT_READY', `this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`);
+    // The node is ready, so the session normally opens at once.
+    else if (!isRetry) cancelWarning = clock.after(WARN_AFTER_MS, () => void warnUnlessReady(true));
+    else
+      warn(
+        'LOCKD_NOT_READY',
+        'this process cannot get locks: its instance is ready, but no session opens. Check lockd status for refused clients',
+      );
   };
   const troubled = (): void => {
     cancelWarning ??= clock.after(WARN_AFTER_MS, () => void warnUnlessReady());

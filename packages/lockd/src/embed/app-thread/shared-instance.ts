@@ -3,6 +3,9 @@ import { ConfigurationError } from '../../config/config.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
 
+/** The `reason` of a status in which nothing else is wrong. */
+export const NO_SESSION = 'the client has no session yet';
+
 /**
  * The result of `cluster.settled()`: `'ready'` if this process can get locks, `'uninitialized'` if `lockd init` has not
  * run yet, and `'no-quorum'` if the cluster has had no leader for 30 s.

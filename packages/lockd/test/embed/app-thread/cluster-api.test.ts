@@ -108,3 +108,14 @@ test.each(['the timer', 'settled()'])(
     expect([await warningsAfter(9999), await warningsAfter(1)]).toMatchObject([[], { length: 1 }]);
   },
 );
+
+test.each([
+  [true, []],
+  [false, [expect.stringContaining('Check lockd status')]],
+])('a client whose instance is ready again has 10 s more to open its session (opens: %s)', async (opens, warnings) => {
+  const { client, warningsAfter } = start({ reason: 'the client has no session yet' });
+  client.emit('disconnected');
+  expect(await warningsAfter(10_000)).toEqual([]);
+  if (opens) client.emit('opened');
+  expect(await warningsAfter(10_000)).toEqual(warnings);
+});

@@ -27,6 +27,7 @@ import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } f
 import { HostElection, isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
+import { NO_SESSION } from '../shared-instance.ts';
 import { startMarker } from '../start-marker.ts';
 import { type ReplicaWarning, replicaWarnings, warnOfOtherApplication } from './local-checks.ts';
 
@@ -149,7 +150,7 @@ export class ThisMachine implements Instance {
       node = await this.#nodeStatus(client);
       problem = refusalOf(node);
       if (node.isReady !== true) problem ??= node.reason ?? 'the node is starting';
-      if (client.session === 0) problem ??= 'the client has no session yet';
+      if (client.session === 0) problem ??= NO_SESSION;
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       const remedy = frozenRemedy(this.#settings);

@@ -29,6 +29,7 @@ import { isDeniedByPermissionModel } from '../../thread-bridge/permission-model.
 import { isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
+import { NO_SESSION } from '../shared-instance.ts';
 import type { Election, HostedInstance, Machine } from './machine.ts';
 import {
   awaitsHandover,
@@ -124,7 +125,7 @@ export class Clustered implements Instance {
     let node: NodeStatus | null = null;
     const asksLeader = typeof report?.leader === 'string' && (report.state === 'ready' || !isStateOnly);
     try {
-      if (client.session === 0) problem ??= 'the client has no session yet';
+      if (client.session === 0) problem ??= NO_SESSION;
       else if (asksLeader) node = await client.status({ timeout: RESPONSE_MS });
     } catch (error) {
       problem ??= (error as Error).message;

@@ -415,7 +415,7 @@ describe('copied data directories', () => {
     fleet.listed.clear();
     const restored = await fleet.start('a', backup);
     await fleet.time.pass(5000, () => restored.report().log?.isServing === true);
-    expect(restored.report()).toMatchObject({ leader: null, reason: including('its only voter does not start') });
+    expect(restored.report()).toMatchObject({ leader: null, reason: including('whose only voter does not start') });
     expect([restored.changes, b.changes]).toEqual([[], ['create']]);
   });
 });
