@@ -1,3 +1,5 @@
+import { warnOnce } from './warn.ts';
+
 type Unit =
   | 'ms'
   | 's'
@@ -54,4 +56,23 @@ export function durationMs(value: unknown, plainMs?: number): number | undefined
   // Digits after the 15th are floating-point error, which must not round up: 1.1 * 3_600_000 is 3960000.0000000005.
   const ms = Number.isInteger(sum) ? sum : Math.ceil(Number(sum.toPrecision(15)));
   return Number.isSafeInteger(ms) ? ms : undefined;
+}
+
+/** A leading `M` that no seconds follow: in `1H30M` and `1M30S`, it plainly means minutes. */
+const LEADING_M = /^\s*(\d+\.?\d*|\.\d+)\s*M\s*(?:$|[\d.]+\s*[dDhH])/;
+/** Nobody means months for these settings. */
+const TIMEOUTS = /wait|timeout|ttl|drain/i;
+
+/** Warns if the duration `value` of the setting `what` probably means months, as `1M` does in systemd and Day.js. */
+export function warnOfMonths(value: unknown, what: string): void {
+  if (typeof value !== 'string' || !value.includes('M') || TIMEOUTS.test(what)) return;
+  const count = Number(LEADING_M.exec(value)?.[1]);
+  if (!((count > 0 && count <= 12) || [18, 24, 36].includes(count))) return;
+  const plural = count === 1 ? '' : 's';
+  const cure = what === '@every' ? "'@monthly' or a cron pattern" : 'a number of days, such as 7d,';
+  warnOnce(
+    'LOCKD_AMBIGUOUS_DURATION',
+    `${what} reads ${count}M as ${count} minute${plural}, not ${count} month${plural}: write ${count}m for minutes, or ${cure} for a longer time`,
+    what,
+  );
 }

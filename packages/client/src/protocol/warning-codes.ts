@@ -9,6 +9,10 @@ export const WARNINGS = {
       'A call has a mistake that does not make it fail: an unknown option or event, a suspicious `key`, a guard outside a transaction, a dropped lock object, or a listener that throws.',
     cure: 'Change the call that the message names.',
   },
+  LOCKD_AMBIGUOUS_DURATION: {
+    meaning: 'A duration or an `@every` pattern has a capital M, as in `1M`. That means minutes, not months.',
+    cure: 'Write `1m` for a minute. For longer times, use days, or a pattern such as `@monthly`.',
+  },
   LOCKD_LOST: {
     meaning: 'A lock was lost, and no call could report it. Another holder may have run at the same time.',
     cure: 'Use `withLock` and its `signal`, and fence the writes. `onReleaseError` replaces this warning.',

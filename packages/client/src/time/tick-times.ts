@@ -1,6 +1,6 @@
 /** Turns the pattern and the time zone of a schedule into its ticks. */
 import { invalid } from '../errors/errors.ts';
-import { durationMs, LIMITS } from '../protocol/index.ts';
+import { durationMs, LIMITS, warnOfMonths } from '../protocol/index.ts';
 import { CronTimes } from './cron-times.ts';
 
 export type TickTimes = Pick<CronTimes, 'text' | 'ambiguity' | 'next' | 'latest'>;
@@ -17,6 +17,7 @@ export function tickTimesOf(pattern: string, timeZone: string, nowMs: number): T
   const zone = cached(zones, timeZone, () => checkTimeZone(timeZone));
   // The listing shows an interval with ` UTC`, and people copy that.
   const [, interval] = /^@every(.*?)(?: UTC)?$/is.exec(pattern.trim()) ?? [];
+  warnOfMonths(interval, '@every');
   if (interval !== undefined) return intervalTimes(pattern, durationMs(interval) ?? 0, zone);
   return cached(patterns, `${zone} ${pattern}`, () => new CronTimes(pattern, zone, nowMs));
 }

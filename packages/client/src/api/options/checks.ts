@@ -1,7 +1,8 @@
 /** Argument validation. Every failure is a LOCKD_INVALID error that describes the valid input. */
+
 import { invalid } from '../../errors/errors.ts';
 import { canonicalMetadata } from '../../errors/shown.ts';
-import { canonicalName, DURATION_UNITS, durationMs, LIMITS, nameProblem } from '../../protocol/index.ts';
+import { canonicalName, DURATION_UNITS, durationMs, LIMITS, nameProblem, warnOfMonths } from '../../protocol/index.ts';
 
 /** Returns the canonical form of a name or key, or throws LOCKD_INVALID. `what` names the argument in the error. */
 export function checkName(name: unknown, what = 'a name'): string {
@@ -47,6 +48,7 @@ export function checkDuration(
   if (ms > maxMs && maxMs % DAY_MS === 0)
     throw invalid(`${what} must be at most ${daysText(maxMs)} (${maxMs} ms)${orElse}, not ${shown(value)}${advice}`);
   if (ms < minMs || ms > maxMs) throw invalid(`${what} must be from ${minMs} to ${maxMs} ms${orElse}, not ${ms}`);
+  warnOfMonths(value, what);
   return ms;
 }
 
