@@ -130,11 +130,16 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
   test('the page of a failed job has the facts of its row, and its error', async () => {
     const { page, screenshot, overflow } = await open('schedules');
     const row = page.getByRole('row', { name: 'billing/invoices' });
-    const facts = await row.textContent();
-    expect(facts).toContain('DatabaseError (code 57P03)');
+    const factsIn = (within: typeof row) =>
+      within
+        .locator('[data-title="Latest run"], [data-title="Last success"], [data-title="Next tick"]')
+        .allTextContents();
+    await row.waitFor();
+    const facts = await factsIn(row);
+    expect(facts[0]).toContain('DatabaseError (code 57P03)');
     await row.getByRole('link').click();
-    await page.getByText('threw DatabaseError (code 57P03) on web-1').waitFor();
-    expect(await row.textContent()).toBe(facts);
+    await page.getByText('It is listed as failed').waitFor();
+    expect(await factsIn(page.locator('main'))).toEqual(facts);
     expect(await page.locator('[data-title=Outcome]').count()).toBe(20);
     await screenshot('schedule-failed');
     await page.setViewportSize({ width: 340, height: 800 });
