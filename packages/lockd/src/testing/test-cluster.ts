@@ -1,5 +1,5 @@
 import { type ConnectOptions, connect, type Duration, type LockClient, LockdError } from '@lockd/client';
-import { DURATION_UNITS, durationMs, type LockHistory, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { DURATION_UNITS, durationMs, type LockHistory, SUBPROTOCOL_MSGPACK, warn } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
@@ -87,7 +87,7 @@ export class TestCluster {
   readonly #stallWarning: StallWarning = new StallWarning(
     realClock,
     () => this.#findStallCause(),
-    (message) => process.emitWarning(message, { type: 'LockdWarning' }),
+    (message) => warn('LOCKD_TEST_CLOCK_STALLED', message),
   );
 
   private constructor(seed: number, clusterLevel?: number, hasHistory = false) {

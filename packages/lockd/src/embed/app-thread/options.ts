@@ -2,12 +2,12 @@ import { isIP } from 'node:net';
 import { isAbsolute, resolve } from 'node:path';
 import type { ConnectOptions } from '@lockd/client';
 import { type OuterCall, readSecrets } from '@lockd/client/node';
-import { hostProblem, printableJson, withoutQuotes } from '@lockd/client/protocol';
+import { hostProblem, printableJson, warn, withoutQuotes } from '@lockd/client/protocol';
 import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
 import type { EmbeddedOptions } from '../../node/environment.ts';
-import { LOG_LEVELS, type Logger, warn } from '../../support/log.ts';
+import { LOG_LEVELS, type Logger } from '../../support/log.ts';
 import { adaptLogger } from '../../support/log-adapter.ts';
 import { type Peers, parseAddress, parsePeers, THIS_MACHINE } from '../discovery/peers.ts';
 import { defaultDataDir } from './directory.ts';
@@ -208,7 +208,8 @@ function isSessionOption(name: string): boolean {
       `embed has no option \`${name}\`: use \`peers\` and \`secret\`, or call connect to use a standalone cluster`,
     );
   const probably = meantIn(PROBABLY_MEANT);
-  if (probably !== undefined) warn(`embed has no option \`${name}\`, and ignores it: did you mean \`${probably}\`?`);
+  if (probably !== undefined)
+    warn('LOCKD_IGNORED_OPTION', `embed has no option \`${name}\`, and ignores it: did you mean \`${probably}\`?`);
   return probably === undefined;
 }
 
@@ -296,6 +297,7 @@ function parseDataDir(given: unknown): string | undefined {
   const absolute = resolve(path);
   if (!isAbsolute(path))
     warn(
+      'LOCKD_DATA_DIR_PATH',
       `\`dataDir\` ${printableJson(path)} is relative, so a process with another working directory, as under cron or systemd, does not find its locks and \`once\` records. Use the absolute path ${absolute}`,
     );
   return absolute;

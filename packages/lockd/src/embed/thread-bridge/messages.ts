@@ -1,5 +1,7 @@
 /** The protocol between the application's thread and the thread of a server, which is a node or an embedded instance. */
+
 import type { NodeStatus } from '@lockd/client/protocol';
+import { type WarningCode } from '@lockd/client/protocol';
 import type { NodeConfiguration } from '../../config/settings.ts';
 import type { NodeMode } from '../../node/lock-node.ts';
 import type { Silence } from '../../storage/heartbeat.ts';
@@ -75,5 +77,5 @@ export type MessageFromServer =
   | { readonly type: 'discover' }
   | { readonly type: 'log'; readonly level: LogLevel; readonly message: string; readonly fields: LogFields | undefined }
   /** A process warning. Only the application's thread has its listeners and flags. */
-  | { readonly type: 'warning'; readonly message: string }
+  | { readonly type: 'warning'; readonly code: WarningCode; readonly message: string }
   | { readonly type: 'fatal'; readonly reason: string };

@@ -49,7 +49,9 @@ function discover(): Promise<Discovered> {
 async function open(server: ServerDescription): Promise<Server> {
   if (server.type === 'instance' && server.pod !== undefined) {
     const { startPodServer } = await import('../worker-thread/pod/pod-server.ts');
-    return startPodServer(server.configuration, server.pod, log, (message) => post({ type: 'warning', message }));
+    return startPodServer(server.configuration, server.pod, log, (code, message) =>
+      post({ type: 'warning', code, message }),
+    );
   }
   if (server.type === 'instance') {
     const { Controller } = await import('../worker-thread/member/controller.ts');
@@ -87,8 +89,8 @@ async function open(server: ServerDescription): Promise<Server> {
 }
 
 /** Ends the thread, because a graceful shutdown would write to another host's log. */
-function abandon(_code: WarningCode, message: string): never {
-  post({ type: 'warning', message });
+function abandon(code: WarningCode, message: string): never {
+  post({ type: 'warning', code, message });
   throw new Error(message);
 }
 
@@ -100,7 +102,7 @@ function guardDirectory(dataDir: string, silence: Silence): Promise<() => void> 
   };
   const onWriteFailure = (error: Error): void => {
     const message = `cannot write the file heartbeat in ${dataDir} (${error.message}), so a second container could grant the same locks: run one container only`;
-    post({ type: 'warning', message });
+    post({ type: 'warning', code: 'LOCKD_HEARTBEAT_FILE', message });
   };
   const file = heartbeatFile(dataDir);
   return keptAlive(startHeartbeat({ ...silence, file, clock: realClock, id: randomUUID(), onLost, onWriteFailure }));

@@ -85,7 +85,7 @@ test('log lines and warnings reach the application, and so does the first fatal 
   const warnings = processWarnings();
   for (const fields of [undefined, { a: 1 }]) worker.send({ type: 'log', level: 'error', message: 'line', fields });
   for (const reason of ['first', 'second']) worker.send({ type: 'fatal', reason });
-  worker.send({ type: 'warning', message: 'data was lost' });
+  worker.send({ type: 'warning', code: 'LOCKD_NEW_CLUSTER', message: 'data was lost' });
   expect([...events, ...warnings]).toEqual([['line'], ['line', { a: 1 }], 'first', 'data was lost']);
 });
 

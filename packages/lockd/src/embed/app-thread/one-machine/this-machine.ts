@@ -8,6 +8,7 @@ import {
   webSocketTransport,
 } from '@lockd/client';
 import { DIRECT, EMBEDDING } from '@lockd/client/node';
+import { warn } from '@lockd/client/protocol';
 import { instanceWarnings } from '../../../explain/conditions.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
@@ -18,7 +19,6 @@ import { lastHostName } from '../../../storage/local-machine.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, keptAlive, within } from '../../../support/clock.ts';
 import { isListening } from '../../../support/listening.ts';
-import { warn } from '../../../support/log.ts';
 import { askNode, type NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
 import type { NodeThread } from '../../thread-bridge/node-thread.ts';
@@ -109,7 +109,7 @@ export class ThisMachine implements Instance {
       throw explained(new NodeStartError('data-directory', message, error), settings);
     }
     const instance = new ThisMachine(settings, identity, clock);
-    for (const { message, code } of instance.#warnings) warn(message, code);
+    for (const { message, code } of instance.#warnings) warn(code, message);
     try {
       // An open port is not enough, because another program may listen on it. Starting the node then reports the
       // conflict.
@@ -136,10 +136,14 @@ export class ThisMachine implements Instance {
     this.#identity = { ...this.#identity, clusterId };
     try {
       warn(
+        'LOCKD_CLUSTER_ID',
         `${replaceClusterId(this.#settings.dataDir, clusterId)} was missing or wrong, and was restored from the log`,
       );
     } catch (error) {
-      warn(`cannot restore the cluster ID in ${this.#settings.dataDir}: ${(error as Error).message}`);
+      warn(
+        'LOCKD_CLUSTER_ID',
+        `cannot restore the cluster ID in ${this.#settings.dataDir}: ${(error as Error).message}`,
+      );
     }
   }
 

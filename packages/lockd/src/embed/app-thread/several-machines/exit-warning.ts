@@ -25,6 +25,8 @@ export function warnAtExit(isVoteAbandoned: () => boolean): () => void {
 
 function onExit(): void {
   if (Reflect.get(process, 'noProcessWarnings') === true || process.env['NODE_NO_WARNINGS'] === '1') return;
+  const flags = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
+  if (new RegExp(`--disable-warning[= ]+"?(?:${CODE}|LockdWarning)\\b`).test(flags)) return;
   // Write synchronously: `process.emitWarning` needs the event loop, which has stopped, and so may `process.stderr`.
   if ([...checks].some((check) => check()))
     writeSync(STDERR, `(node:${process.pid}) [${CODE}] LockdWarning: ${MESSAGE}\n`);

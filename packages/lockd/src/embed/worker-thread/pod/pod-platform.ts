@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { type WarningCode } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { type Clock, sleep } from '../../../support/clock.ts';
 import type { Logger } from '../../../support/log.ts';
@@ -72,7 +73,7 @@ export interface PodEnvironment {
   /** Returns the largest `sessionTtl` of the pod's clients. */
   readonly sessionTtlMs: () => number;
   /** Emits a process warning in the application's thread. */
-  readonly warn: (message: string) => void;
+  readonly warn: (code: WarningCode, message: string) => void;
 }
 
 /**
@@ -134,7 +135,7 @@ class PodPlatform implements Platform {
     this.#random = random;
     this.#initCommand = environment.initCommand;
     this.#list = new PodList(api, self.selector, clock);
-    this.#warnings = new PodWarnings(clock, (message) => this.#warn(message));
+    this.#warnings = new PodWarnings(clock, (code, message) => this.#warn(code, message));
     this.#checkAtMs = clock.nowMs() + TIMING.firstCheckMs;
     this.#dependencies = {
       clock,
@@ -241,9 +242,9 @@ class PodPlatform implements Platform {
     return this.#finding?.reason ?? (isAdviceWrong ? `no cluster exists yet: ${CREATING}` : reason);
   }
 
-  #warn(message: string): void {
+  #warn(code: WarningCode, message: string): void {
     this.#log.warn(message);
-    this.#pod.warn(message);
+    this.#pod.warn(code, message);
   }
 
   async #leaveWithPod(instance: Instance): Promise<void> {
@@ -263,7 +264,7 @@ class PodPlatform implements Platform {
     const dependencies = { api, self, clock: this.#clock, random: this.#random, onProblem, onRead };
     if (!(await watchOwnPod(dependencies, this.#stopping.signal))) return;
     onRead(DELETED);
-    this.#warn(`this instance is stopping, because ${DELETED}`);
+    this.#warn('LOCKD_POD_DELETED', `this instance is stopping, because ${DELETED}`);
     await instance.retire(DELETED, TIMING.deletedMs);
   }
 

@@ -1,3 +1,4 @@
+import { type WarningCode } from '@lockd/client/protocol';
 import { type Clock, isoTime } from '../../../support/clock.ts';
 import type { ClusterRecord, Finding } from '../../discovery/protocol.ts';
 
@@ -10,13 +11,13 @@ const MAX_REMEMBERED = 256;
 /** Warns once of each automatic creation or replacement of the cluster, and of each set of pods that prevents one. */
 export class PodWarnings {
   readonly #clock: Pick<Clock, 'nowMs' | 'wallMs'>;
-  readonly #warn: (message: string) => void;
+  readonly #warn: (code: WarningCode, message: string) => void;
   /** The sets of blocking pods of which this outage has warned. */
   readonly #warned = new Set<string>();
   #blocked: { readonly blockers: string | undefined; readonly sinceMs: number } | undefined;
   #clusterId: string | undefined;
 
-  constructor(clock: Pick<Clock, 'nowMs' | 'wallMs'>, warn: (message: string) => void) {
+  constructor(clock: Pick<Clock, 'nowMs' | 'wallMs'>, warn: (code: WarningCode, message: string) => void) {
     this.#clock = clock;
     this.#warn = warn;
   }
@@ -24,7 +25,7 @@ export class PodWarnings {
   onCluster(cluster: ClusterRecord | null): void {
     if (cluster === null || cluster.id === this.#clusterId) return;
     this.#clusterId = cluster.id;
-    for (const loss of this.lossesOf(cluster)) this.#warn(loss);
+    for (const loss of this.lossesOf(cluster)) this.#warn('LOCKD_NEW_CLUSTER', loss);
   }
 
   /** Call it with the result of each check of the pods, and with undefined when the outage has ended. */
@@ -36,7 +37,7 @@ export class PodWarnings {
       this.#blocked = { blockers, sinceMs: nowMs };
     if (blockers === undefined || this.#warned.has(blockers) || nowMs - this.#blocked.sinceMs < LASTING_MS) return;
     this.#warned.add(blockers);
-    this.#warn(reason);
+    this.#warn('LOCKD_RECOVERY_BLOCKED', reason);
   }
 
   /** States what may have been lost, if the instances have lately created this cluster by themselves. */

@@ -27,7 +27,7 @@ async function startInstance(world: World, more: Partial<PodApi> = {}) {
     identity: SELF,
     clientOf,
     sessionTtlMs: () => 6000,
-    warn: (message) => printed.push(message),
+    warn: (_, message) => printed.push(message),
   });
   void controller.run();
   onTestFinished(() => controller.stop());
