@@ -96,7 +96,14 @@ const areas: readonly Area[] = [
   },
   {
     path: 'packages/lockd/src/testing/',
-    workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/raft/testing', '@lockd/client', '@lockd/client/protocol'],
+    workspace: [
+      '@lockd/raft',
+      '@lockd/raft/node',
+      '@lockd/raft/testing',
+      '@lockd/client',
+      '@lockd/client/protocol',
+      '@lockd/client/node',
+    ],
     external: 'any',
   },
   {

@@ -1,5 +1,5 @@
 import type { Clock } from '../time/clock.ts';
-import type { InContext, KeepContext } from '../time/context.ts';
+import { type KeepContext, keptContext } from '../time/context.ts';
 import { nodeModule } from '../time/node-module.ts';
 import type { HeldLock } from './held-lock.ts';
 
@@ -15,7 +15,7 @@ interface Holding {
 }
 
 interface AsyncHooks {
-  readonly AsyncLocalStorage: { new (): AsyncStorage; readonly snapshot?: KeepContext };
+  readonly AsyncLocalStorage: new () => AsyncStorage;
 }
 
 interface AsyncStorage {
@@ -39,17 +39,9 @@ let sharedStorage: AsyncStorage | undefined;
 let sectionCount = 0;
 
 function storageIfAny(): AsyncStorage | undefined {
-  const hooks = hooksIfAny();
+  const hooks = nodeModule<AsyncHooks>('node:async_hooks');
   if (hooks !== undefined) sharedStorage ??= new hooks.AsyncLocalStorage();
   return sharedStorage;
-}
-
-function hooksIfAny(): AsyncHooks | undefined {
-  return nodeModule('node:async_hooks');
-}
-
-function keptContext(): InContext {
-  return hooksIfAny()?.AsyncLocalStorage.snapshot?.() ?? ((action) => action());
 }
 
 /**

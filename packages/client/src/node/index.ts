@@ -3,6 +3,7 @@
 export type { EmbedHooks } from '../api/lock-client.ts';
 export { OUTER_CALL, type OuterCall } from '../api/options/option-names.ts';
 export { DIRECT, EMBEDDING, type Embedding, MAY_MOVE } from '../connection/transport.ts';
+export { keptContext } from '../time/context.ts';
 export { directRequest, directSocket, directWebSocket } from './direct.ts';
 export { addressesOf } from './dns.ts';
 export { readSecrets, type SecretTls, secretTls, takesSecretVariable, withSecureContext } from './secret.ts';

@@ -4,6 +4,7 @@ import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { warn } from '../support/log.ts';
 import { adaptLogger } from '../support/log-adapter.ts';
+import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
@@ -32,6 +33,7 @@ export async function createNode(
   const { log, onFatal, thread } = options ?? {};
   const given = { log: log && adaptLogger(log), onFatal, thread };
   warnOfMistakes(configuration, given);
+  refuseJsdom();
   // The node is imported only now, because most processes that call `embed` host none.
   try {
     return await (given.thread === 'caller'

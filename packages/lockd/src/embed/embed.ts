@@ -1,8 +1,7 @@
-import { AsyncResource } from 'node:async_hooks';
 import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CloseOptions, type ConnectOptions, connect, type Duration, type LockClient } from '@lockd/client';
-import { type EmbedHooks, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
+import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
@@ -16,6 +15,7 @@ import { ThisMachine } from './app-thread/one-machine/this-machine.ts';
 import { OpenConnections } from './app-thread/open-connections.ts';
 import { EMBED_CALL, type EmbedOptions, type InstanceSettings, parseOptions } from './app-thread/options.ts';
 import { type Instance, type InstanceReference, referenceInstance } from './app-thread/shared-instance.ts';
+import { checkTestEnvironment, clientClock, diagnosingFakeTimers } from './app-thread/test-runners.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
 
 export interface EmbeddedCloseOptions extends CloseOptions {
@@ -57,6 +57,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   try {
     const { settings: given, session } = parseOptions(options);
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
+    await checkTestEnvironment();
     const settings = { ...given, dataDir: await makeDirectory(await chooseDirectory(given), given) };
     if (settings.peers.type === 'kubernetes')
       (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
@@ -128,7 +129,7 @@ async function connectTo(
   const bound = session.onDisconnect === 'release' ? new OpenConnections(instance.target.transport) : undefined;
   // If `close` is called inside a `withLock` callback, it resolves before that callback ends. Outside the callback's
   // async context it does wait, so that the node runs until the lock is released.
-  const outsideBodies = AsyncResource.bind((call: () => Promise<void>) => call());
+  const outsideBodies = keptContext();
   let isClosing = false;
   const close: EmbedHooks['close'] = async (given, closeClient) => {
     const [options, handoverMs] = splitCloseOptions(given);
@@ -154,8 +155,8 @@ async function connectTo(
     close,
     onSchedule: (job) => warnOfDuplicateSchedule(job, session.prefix ?? '', instance),
   };
-  const { transport } = bound ?? instance.target;
-  const own = { ...instance.target, transport, [OUTER_CALL]: { ...EMBED_CALL, hooks } };
+  const transport = diagnosingFakeTimers((bound ?? instance.target).transport);
+  const own = { ...instance.target, transport, [OUTER_CALL]: { ...EMBED_CALL, hooks, realClock: clientClock() } };
   const client = await connect({ ...session, background: session.background ?? true, ...own });
   if (bound !== undefined) {
     const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;

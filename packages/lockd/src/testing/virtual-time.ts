@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks';
+import { keptContext } from '@lockd/client/node';
 import { type Scheduled, World } from '@lockd/raft/testing';
 
 /** A caller that waits for time to pass. */
@@ -25,7 +25,7 @@ export class VirtualTime extends World {
    * Events run in their own async context. Otherwise they would inherit the context of the first caller, which may be
    * inside a `withLock` callback.
    */
-  readonly #context = new AsyncResource('LockdVirtualTime');
+  readonly #inContext = keptContext();
 
   override at(atUs: number, run: () => void): Scheduled {
     const scheduled = super.at(atUs, run);
@@ -58,7 +58,7 @@ export class VirtualTime extends World {
     if (this.#isGoing) return;
     this.#isGoing = true;
     this.onMove();
-    void this.#context.runInAsyncScope(() => this.#run());
+    void this.#inContext(() => this.#run());
   }
 
   async #run(): Promise<void> {

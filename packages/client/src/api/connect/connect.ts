@@ -113,7 +113,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       onListenerError: asLastResort(options.onListenerError ?? warnOfListenerError),
     },
     {
-      clock: holding.outside(options.clock ?? realClock),
+      clock: holding.outside(options.clock ?? outer?.realClock ?? realClock),
       random: options.random ?? realRandom,
       transport,
       keepContext: holding.keepContext,

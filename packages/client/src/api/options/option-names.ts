@@ -1,7 +1,9 @@
 /** Detects unknown options. Many come from other lock libraries, and would otherwise be ignored silently. */
+
 import { invalid } from '../../errors/errors.ts';
 import { warnOnce } from '../../errors/warnings.ts';
 import { durationMs } from '../../protocol/index.ts';
+import type { Clock } from '../../time/clock.ts';
 import { shown } from './checks.ts';
 
 /** The type of a known option. Options of kind `any` are validated where they are used. */
@@ -16,6 +18,8 @@ export interface OuterCall {
   readonly name: string;
   readonly added?: readonly string[];
   readonly removed?: readonly string[];
+  /** The default of `clock`. Unlike that option, it does not indicate a simulation. */
+  readonly realClock?: Clock;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { ManualClock } from '@lockd/raft/testing';
 import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { HostElection } from '../../../src/embed/app-thread/host-election.ts';
 import type { StartMarker } from '../../../src/embed/app-thread/start-marker.ts';
 import { awaitSilence, startHeartbeat } from '../../../src/storage/heartbeat.ts';
@@ -125,9 +125,6 @@ test.each([
   ['only the heartbeat, and stalls that it covers', false, 2400],
   ['only the heartbeat, and long stalls', false, 15_000],
 ])('containers that are killed and stalled elect one host, with %s', async (_, isLocal, maxStallMs) => {
-  // A killed container never ends its wait, and must not keep the test's process alive.
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  onTestFinished(() => void vi.useRealTimers());
   const startTimes = fc.array(startTime, { minLength: 2, maxLength: 5 });
   await fc.assert(
     fc.asyncProperty(startTimes, faults(maxStallMs), async (times, steps) => {

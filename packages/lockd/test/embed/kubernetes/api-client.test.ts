@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { ServerResponse } from 'node:http';
-import { createServer } from 'node:https';
+import http, { type ServerResponse } from 'node:http';
+import https, { createServer } from 'node:https';
 import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -15,6 +15,7 @@ import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
 import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
 import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { replaceBuiltin } from '../helpers.ts';
 import { CLAIMS, mount } from './examples.ts';
 
 const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
@@ -89,6 +90,15 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(requests.map(({ query }) => [query['labelSelector'], query['continue'], query['resourceVersion']])).toEqual(
       [undefined, 'one', 'two'].map((next) => ['app in (a,b)', next, undefined]),
     );
+  });
+
+  it("the Kubernetes client bypasses the application's HTTP mocks and agents", async () => {
+    const { api } = await serve(page([object('a')]));
+    const refuse = (): never => expect.fail('intercepted');
+    for (const module of [http, https]) replaceBuiltin(module, 'request', refuse);
+    replaceBuiltin(http, 'ClientRequest', new Proxy(http.ClientRequest, { construct: refuse }));
+    replaceBuiltin(https.Agent.prototype, 'createConnection', refuse);
+    expect(names(await api.list({}))).toEqual(['a']);
   });
 
   it('the Kubernetes client restarts a pod list from the first page if its continue token has expired', async () => {

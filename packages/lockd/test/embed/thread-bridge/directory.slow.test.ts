@@ -1,9 +1,11 @@
+import { createHook } from 'node:async_hooks';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { LockdProcess, lockd } from '@lockd/testkit';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
+import { STOP_MS } from '../../../src/embed/thread-bridge/server-thread.ts';
 import type { NodeConfiguration } from '../../../src/index.ts';
 import { isOpenToAll } from '../../../src/storage/data-directory.ts';
 import { builtPackage, configurations, PACKAGE } from '../../support/embedded.ts';
@@ -89,12 +91,18 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     cleanups.push(remove);
     const [member] = members as [NodeConfiguration];
     const node = await createNode(member);
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-    cleanups.push(() => vi.useRealTimers());
-    await node.stop();
+    // Fake timers do not reach lockd, so collect its real ones. A cleared timer has no callback.
+    const timers: { readonly _onTimeout?: (() => void) | null }[] = [];
+    const hook = createHook({
+      init(_id, _type, _trigger, resource) {
+        if (Reflect.get(resource, '_idleTimeout') === STOP_MS) timers.push(resource);
+      },
+    }).enable();
+    await node.stop().finally(() => hook.disable());
     const next = await createNode(member);
     cleanups.push(() => next.stop());
-    vi.advanceTimersByTime(60_000);
+    expect(timers).not.toEqual([]);
+    for (const { _onTimeout: fire } of timers) fire?.();
     // On systems that cannot list a process's open files, only this set keeps a second node from using the directory.
     const claimed = Reflect.get(globalThis, Symbol.for('lockd.claimed-directories')) as ReadonlySet<string>;
     expect(claimed.size).toBe(1);

@@ -240,6 +240,18 @@ describe('status', () => {
     expect((await status).reason).toMatch(reason);
   });
 
+  test('reports a failed handshake with its own error, and sends it past a mock of http.request', async () => {
+    const { start, listen, dial, calls, clock } = await machine();
+    const mock = vi.spyOn(process.getBuiltinModule('node:http'), 'request');
+    await listen();
+    const instance = await start();
+    dial(instance);
+    await until('the handshake to fail', () => calls.length > 0);
+    clock.advance(2000);
+    expect(instance.target.transport.diagnose?.()).toMatch(/^cannot connect .*(hang up|ECONNRESET|EPIPE)/);
+    expect(mock).not.toHaveBeenCalled();
+  });
+
   test.each([
     [true, 'it is frozen'],
     [false, 'it runs in another container'],
