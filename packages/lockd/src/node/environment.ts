@@ -30,7 +30,7 @@ export type ServiceConfiguration = Pick<
 >;
 
 /** The options of `embed()` that its node reads. They are copied to the node's thread. `undefined` is the default. */
-export interface EmbeddedOptions {
+export interface EmbedNodeSettings {
   /** `machine` or `zone/machine`. The autopilot spreads the voters over failure domains. Default: unknown. */
   readonly failureDomain: string | undefined;
   /** It applies while this node is the leader. Default 1. */
@@ -38,7 +38,7 @@ export interface EmbeddedOptions {
 }
 
 /** A node's external dependencies: time, randomness, storage and network. */
-export interface ServiceEnvironment extends Partial<EmbeddedOptions> {
+export interface ServiceEnvironment extends Partial<EmbedNodeSettings> {
   readonly log: Logger;
   readonly clock: Clock;
   readonly random: Random;

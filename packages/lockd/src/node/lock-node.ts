@@ -30,7 +30,7 @@ import { openUptime, type Uptime } from '../storage/uptime.ts';
 import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
-import type { EmbeddedOptions } from './environment.ts';
+import type { EmbedNodeSettings } from './environment.ts';
 import { fileConditions } from './file-conditions.ts';
 import { listenForClients, listenForPeers, refuseSharedPort } from './listeners.ts';
 import { NodeService } from './node-service.ts';
@@ -43,7 +43,7 @@ export interface NodeMode {
    * cluster ID. It also listens on a socket in its data directory.
    */
   readonly singleNode?: { readonly clusterId: string } | undefined;
-  readonly options?: EmbeddedOptions | undefined;
+  readonly options?: EmbedNodeSettings | undefined;
 }
 
 export interface NodeEnvironment extends NodeMode {

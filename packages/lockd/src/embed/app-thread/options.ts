@@ -6,7 +6,7 @@ import { hostProblem, printableJson, warn, withoutQuotes } from '@lockd/client/p
 import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
-import type { EmbeddedOptions } from '../../node/environment.ts';
+import type { EmbedNodeSettings } from '../../node/environment.ts';
 import { LOG_LEVELS, type Logger } from '../../support/log.ts';
 import { adaptLogger } from '../../support/log-adapter.ts';
 import { type Peers, parseAddress, parsePeers, THIS_MACHINE } from '../discovery/peers.ts';
@@ -142,7 +142,7 @@ export interface InstanceSettings {
   readonly port: number;
   /** Undefined if none was given, and for `'this-machine'`. */
   readonly advertise: HostPort | undefined;
-  readonly node: EmbeddedOptions;
+  readonly node: EmbedNodeSettings;
   readonly log: Logger | undefined;
 }
 

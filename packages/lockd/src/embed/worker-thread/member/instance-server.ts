@@ -8,7 +8,7 @@ import { lockDirectory } from '@lockd/raft/node';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET, splitHostPort } from '../../../config/addresses.ts';
 import { ListenError, type Listener } from '../../../gateway/listener.ts';
 import { FIRST_INDEX_MIN } from '../../../lock-table/commands/levels.ts';
-import type { EmbeddedOptions } from '../../../node/environment.ts';
+import type { EmbedNodeSettings } from '../../../node/environment.ts';
 import { listenForClients, listenForPeers, refuseSharedPort, type Served } from '../../../node/listeners.ts';
 import { tableBudgetBytes } from '../../../node/table-budget.ts';
 import { dialPeer } from '../../../peers/dial.ts';
@@ -37,7 +37,7 @@ export interface InstanceConfiguration {
   readonly address: HostPort;
   /** The address at which other instances and clients reach the client port. Default: `address`. */
   readonly advertise?: HostPort | undefined;
-  readonly node: EmbeddedOptions;
+  readonly node: EmbedNodeSettings;
   readonly secrets: readonly string[];
   /** The `lockd init` command for these instances, for use in messages. */
   readonly initCommand: string;
