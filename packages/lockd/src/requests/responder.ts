@@ -45,11 +45,11 @@ export abstract class Responder {
   requestCount = 0;
   attachCount = 0;
   readonly refusals: ResponderNode['refusals'];
-  readonly #whyNotServing: ResponderNode['whyNotServing'];
+  readonly whyNotServing: ResponderNode['whyNotServing'];
 
   constructor(node: ResponderNode) {
     this.refusals = node.refusals;
-    this.#whyNotServing = node.whyNotServing;
+    this.whyNotServing = node.whyNotServing;
   }
 
   /** Whether the client is gone. Messages to it are then dropped. */
@@ -80,7 +80,7 @@ export abstract class Responder {
 
   /** Refuses a request because this node knows no leader. */
   sendNoLeader(session: number, number: number): void {
-    this.sendError(session, number, 'LOCKD_NO_QUORUM', this.#whyNotServing?.() ?? NO_LEADER, 'not-applied', true);
+    this.sendError(session, number, 'LOCKD_NO_QUORUM', this.whyNotServing?.() ?? NO_LEADER, 'not-applied', true);
   }
 
   /** Sends an error, either for a request of the connection (`session` is 0) or for an operation of a session. */
