@@ -1,5 +1,12 @@
 import { type ConnectOptions, connect, type Duration, type LockClient, LockdError } from '@lockd/client';
-import { DURATION_UNITS, durationMs, type LockHistory, SUBPROTOCOL_MSGPACK, warn } from '@lockd/client/protocol';
+import {
+  DURATION_UNITS,
+  durationMs,
+  type LockHistory,
+  SUBPROTOCOL_MSGPACK,
+  warn,
+  warnOfMonths,
+} from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
@@ -366,6 +373,7 @@ export function testCluster(options: TestClusterOptions = {}): Promise<TestClust
 }
 
 function millisecondsOf(duration: Duration): number {
+  warnOfMonths(duration, 'the test cluster');
   const ms = durationMs(duration);
   if (ms === undefined)
     throw invalid(`a duration must be a number of milliseconds, or a string with units (${DURATION_UNITS})`);

@@ -54,7 +54,7 @@ const reasonOf = (client: EmbeddedClient, pattern: RegExp): Promise<InstanceStat
   });
 
 describe('two instances', { timeout: 240_000 }, () => {
-  test('embedded instances report the lockd init command to run, before the first start and after a lost quorum, and recover without a restart', async () => {
+  test('embedded instances report the lockd init command before the first start, and recover from a lost quorum without a restart', async () => {
     const first = await embed(0, { sessionTtl: '8s' });
     await reasonOf(first, /no cluster exists/);
     const command = `lockd init --peers 127.0.0.1:${port},127.0.0.1:${port + 1}`;

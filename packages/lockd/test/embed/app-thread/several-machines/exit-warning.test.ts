@@ -15,6 +15,10 @@ test('one warning is printed at exit if any instance abandons its vote, unless w
   const [first, second, third] = [warnAtExit(() => true), warnAtExit(() => true), warnAtExit(() => false)];
   first();
   expect([exit(), exit('1')]).toEqual([[[2, including('The vote was not handed over')]], []]);
+  expect(exit()).toEqual([[2, including('[LOCKD_EXIT_WITHOUT_LEAVE] LockdWarning')]]);
+  vi.stubEnv('NODE_OPTIONS', '--disable-warning=LOCKD_EXIT_WITHOUT_LEAVE');
+  expect(exit()).toEqual([]);
+  vi.stubEnv('NODE_OPTIONS', '');
   second();
   expect(exit()).toEqual([]);
   third();
