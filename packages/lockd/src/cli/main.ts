@@ -55,7 +55,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     if (parseOperands !== undefined) command.allowExcessArguments().allowUnknownOption(operands === undefined);
     if (load === undefined) continue;
     command.action(async () => {
-      settings = settingsOf(command, declaration);
+      settings = settingsOf(command, declaration, argv);
       const values: readonly unknown[] = parseOperands?.(command.args, operands, settings) ?? command.processedArgs;
       const handler = (await load()) as (...values: unknown[]) => Promise<number>;
       exitCode = await handler(...values, settings);
@@ -107,11 +107,11 @@ function addFlag(command: Command, flag: Flag): void {
   }
 }
 
-function settingsOf(command: Command, { name, flags }: AnyCommand): Settings {
+function settingsOf(command: Command, { name, flags }: AnyCommand, argv: readonly string[]): Settings {
   // A group that is a command itself, such as `sessions`, parses the flags that come before its subcommand.
   const values = { ...command.parent?.opts(), ...command.opts<Record<string, unknown>>() };
   const given = Object.fromEntries(command.options.map((option) => [option.name(), values[option.attributeName()]]));
-  const settings = new Settings(given, withoutLockVariables(process.env), FILE_KEYS, flags);
+  const settings = new Settings(given, withoutLockVariables(process.env), FILE_KEYS, flags, argv);
   // `lockd start` writes these warnings to the node's log instead.
   if (name !== 'start')
     for (const { variable, meant } of settings.misspelt)

@@ -5,13 +5,14 @@ import { printError } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { accessOf } from './access.ts';
 import { queryFor } from './query.ts';
-import { endpointsOf, givenEndpoints, peersOf } from './target.ts';
+import { endpointsOf, givenEndpoints, peersOf, usesDefaultEndpoints } from './target.ts';
 
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */
 export async function connectFor(settings: Settings, more: Partial<ConnectOptions> = {}): Promise<LockClient> {
   const { credentials, credentialsFile, clusterId, tls, headers, agent } = accessOf(settings);
   const type = peersOf(settings)?.peers.type;
-  const endpoints = type === 'list' ? await endpointsOf(settings) : givenEndpoints(settings);
+  const endpoints =
+    type === 'list' || usesDefaultEndpoints(settings) ? await endpointsOf(settings) : givenEndpoints(settings);
   try {
     return await connect({
       endpoints: type === 'kubernetes' ? endpointsFrom(() => endpointsOf(settings)) : endpoints,

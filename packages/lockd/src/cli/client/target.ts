@@ -10,6 +10,7 @@ import { realClock } from '../../support/clock.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
 import { DEFAULT_ENDPOINTS, type Settings, usage } from '../common/settings.ts';
+import { noteRefusedDefaults } from './default-endpoints.ts';
 
 const OTHER_ACCESS = ['credentials', 'credentials-file', 'tls-ca', 'tls-cert', 'tls-key'];
 
@@ -28,6 +29,10 @@ export function peersOf(settings: Settings): { readonly peers: Peers; readonly p
     throw usage("--peers needs the application's secret: set LOCKD_SECRET");
   }
   return parsePeers(given, settings.text('port'), { peers: '--peers', port: '--port' });
+}
+
+export function usesDefaultEndpoints(settings: Settings): boolean {
+  return (settings.text('endpoints') ?? peersOf(settings)) === undefined;
 }
 
 /** Returns the unparsed shared secret if it applies to this command's connection, and otherwise undefined. */
@@ -111,6 +116,7 @@ export function givenEndpoints(settings: Settings): readonly string[] {
 
 /** Resolves to the endpoints as WebSocket URLs. Rejects with a {@link CommandFailure}. */
 export async function endpointsOf(settings: Settings): Promise<readonly string[]> {
+  if (usesDefaultEndpoints(settings)) await noteRefusedDefaults(settings);
   const given = peersOf(settings);
   const resolving =
     given?.peers.type === 'kubernetes' || given?.peers.type === 'list'

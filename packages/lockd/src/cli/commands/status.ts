@@ -16,7 +16,7 @@ import {
   type StatusRow,
   statusExitCode,
 } from '../client/cluster-status.ts';
-import { endpointsOf, peersOf } from '../client/target.ts';
+import { endpointsOf, peersOf, usesDefaultEndpoints } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { accessWarnings, describeUsage } from './status-access.ts';
@@ -25,7 +25,7 @@ const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS V
 
 /** `lockd status [--check]` */
 export async function showStatus(settings: Settings): Promise<number> {
-  const areDefaults = (settings.text('endpoints') ?? peersOf(settings)) === undefined;
+  const areDefaults = usesDefaultEndpoints(settings);
   const status = await clusterStatus(await endpointsOf(settings), accessOf(settings), realClock, areDefaults);
   // Import on demand, because only --check needs the SDK, which is slow to load.
   const { check, exitCode } = settings.flag('check')

@@ -34,6 +34,8 @@ export class Settings implements FlagReader {
   /** Whether `--output json` is set. */
   readonly isJson: boolean;
   readonly misspelt: readonly MisspeltVariable[];
+  /** The whole command line, for messages that suggest another. */
+  readonly words: readonly string[];
   readonly #declared: readonly Flag[];
   readonly #flags: Readonly<Record<string, unknown>>;
   readonly #environment: NodeJS.ProcessEnv;
@@ -49,7 +51,9 @@ export class Settings implements FlagReader {
     environment: NodeJS.ProcessEnv,
     known?: ReadonlySet<string>,
     declared: readonly Flag[] = [],
+    words: readonly string[] = [],
   ) {
+    this.words = words;
     this.#declared = declared;
     this.#flags = flags;
     this.#environment = environment;
