@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, test, vi } from 'vitest';
+import { COMMANDS as STUBS } from '../packages/lockd/src/cli/command-table.ts';
 import { main } from '../packages/lockd/src/cli/main.ts';
 import { codeSpansOf, pages, snippetsOf } from './documentation/pages.ts';
 import { commandsOf } from './documentation/shell.ts';
@@ -81,6 +82,31 @@ test.each([...pages])(
       if (problem !== undefined) problems.push(`${command.join(' ')}: ${problem}`);
     }
     expect(problems).toEqual([]);
+  },
+);
+
+async function helpOf(...words: string[]): Promise<string> {
+  const printed: string[] = [];
+  vi.spyOn(process.stdout, 'write').mockImplementation((text) => printed.push(String(text)) > 0);
+  await main([...words, '--help']);
+  return printed.join('');
+}
+
+test('lockd --help lists every command under a task, and names --peers', async () => {
+  const help = await helpOf();
+  expect(help).toMatch(/^Back up and recover:\n {2}backup /m);
+  expect(help).not.toMatch(/^Commands:/m);
+  expect(help).toContain('--peers this-machine');
+});
+
+test.each(STUBS.map(({ name }) => name))(
+  'the help of lockd %s has an example that the parser accepts',
+  async (name) => {
+    const help = (await helpOf(...name.split(' '))).replaceAll(/\\\n +/g, '');
+    // Several spaces separate an example from its explanation.
+    const examples = [...help.matchAll(/^ {2}(lockd .*?)(?: {2}|$)/gm)].map(([, line]) => line as string);
+    expect(examples.filter((line) => line.startsWith(`lockd ${name} `))).not.toEqual([]);
+    for (const [, ...args] of examples.flatMap(commandsOf)) expect([args, await main(args)]).toEqual([args, 0]);
   },
 );
 

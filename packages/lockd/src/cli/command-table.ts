@@ -8,16 +8,28 @@ import { CLUSTER_FLAGS, DEFAULTS, NODE_FLAGS } from '../config/settings.ts';
 import { EXIT_CODES_HELP } from './common/exit-codes.ts';
 import { DEFAULT_ENDPOINTS, DEFAULT_ROWS, OUTPUTS, type Settings, TIME_FORMS, usage } from './common/settings.ts';
 
+/** The headings of `lockd --help`. */
+const TASKS = {
+  start: 'Start a cluster:',
+  monitor: 'Monitor:',
+  jobs: 'Run jobs:',
+  locks: 'Investigate and release locks:',
+  administer: 'Administer a cluster:',
+  recover: 'Back up and recover:',
+} as const;
+
 export interface CommandDeclaration<Arguments extends readonly string[] = readonly string[], Handler = never> {
   /** A subcommand, such as `member add`, comes after the entry of its group. */
   readonly name: string;
+  /** One of `TASKS`. A subcommand has none. */
+  readonly task?: string;
   readonly summary: string;
   /** Positional arguments. Each is `<REQUIRED>` or `[OPTIONAL]`, optionally followed by a space and its help text. */
   readonly arguments?: Arguments;
   readonly flags?: readonly Flag[];
   /** Replaces the generated usage line. */
   readonly usage?: string;
-  /** Printed after the flags in the help. */
+  /** Printed after the flags in the help. Includes an example. */
   readonly details?: string;
   /**
    * For a command that runs another program: returns the handler's arguments. `words` are the arguments before the
@@ -109,6 +121,7 @@ const CONNECTION = [
 export const COMMANDS: readonly AnyCommand[] = [
   command({
     name: 'start',
+    task: TASKS.start,
     summary: 'run one node in the foreground',
     flags: [...NODE_FLAGS, OUTPUT, logLevel('info'), LOG_FORMAT, CONFIG],
     details: `
@@ -123,6 +136,7 @@ ${EXIT_CODES_HELP}`,
   }),
   command({
     name: 'cluster',
+    task: TASKS.start,
     summary: 'run a local cluster for development, one process per node',
     flags: [
       flag('--nodes <N>', 'number of nodes', { default: '3' }),
@@ -138,10 +152,14 @@ ${EXIT_CODES_HELP}`,
       LOG_FORMAT,
       CONFIG,
     ],
+    details: `
+Example:
+  lockd cluster --nodes 5 --data-dir ./data`,
     load: async () => (await import('./commands/cluster.ts')).cluster,
   }),
   command({
     name: 'init',
+    task: TASKS.start,
     summary: 'create the cluster of an application that calls embed(); run it only once',
     flags: [
       flag(
@@ -159,22 +177,30 @@ ${EXIT_CODES_HELP}`,
       CONFIG,
     ],
     details: `
+Example:
+  lockd init --peers 10.0.0.1,10.0.0.2,10.0.0.3
+
 Run it by hand, when all instances are running. Never put it in startup code or a
 deploy script: if discovery misses a running cluster, two clusters grant the same locks.`,
     load: async () => (await import('./commands/init.ts')).init,
   }),
   command({
     name: 'status',
+    task: TASKS.monitor,
     summary: 'show the leader and the state of every member',
     flags: [
       flag('--check', 'exit with code 0 only if it is safe to stop one node, whichever it is; for rolling restarts'),
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd status --peers this-machine`,
     load: async () => (await import('./commands/status.ts')).showStatus,
   }),
   {
     name: 'run',
+    task: TASKS.jobs,
     summary: 'run a command while holding a lock, like flock(1)',
     usage: 'NAME [options] -- COMMAND [ARGUMENTS…]',
     arguments: ['[NAME] name of the lock; if it starts with -, write: lockd run -- -NAME -- COMMAND'],
@@ -227,34 +253,51 @@ ${EXIT_CODES_HELP}`,
   },
   command({
     name: 'inspect',
+    task: TASKS.locks,
     summary: 'show the holders, waiters and completed keys of a lock',
     arguments: ['<NAME>'],
     flags: [...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd inspect invoice:7`,
     load: async () => (await import('./commands/inspect.ts')).inspect,
   }),
   command({
     name: 'why',
+    task: TASKS.locks,
     summary: 'explain what blocks a lock, or show the runs of a schedule',
     arguments: ['<NAME>'],
     flags: [...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd why nightly --peers this-machine`,
     load: async () => (await import('./commands/why.ts')).why,
   }),
   command({
     name: 'watch',
+    task: TASKS.locks,
     summary: 'print the state of a lock whenever it changes',
     arguments: ['<NAME>'],
     flags: [...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd watch invoice:7 --output json`,
     load: async () => (await import('./commands/watch.ts')).watch,
   }),
   command({
     name: 'ls',
+    task: TASKS.locks,
     summary: 'list locks in use',
     arguments: ['[PREFIX]'],
     flags: [...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd ls billing/`,
     load: async () => (await import('./commands/inspect.ts')).list,
   }),
   command({
     name: 'schedules',
+    task: TASKS.jobs,
     summary: 'list scheduled jobs with their state and latest run, problems first',
     arguments: ['[PREFIX]'],
     flags: [
@@ -265,6 +308,9 @@ ${EXIT_CODES_HELP}`,
       OUTPUT,
     ],
     details: `
+Example:
+  lockd schedules --check --peers this-machine
+
 States, of which the first that matches applies:
   stuck     a later tick is due, and a run without maxHold has lasted an hour,
             or a tick has kept restarting for longer than an hour and maxHold
@@ -278,10 +324,14 @@ States, of which the first that matches applies:
     summary: 'hide a schedule that was removed or renamed, until it next starts or runs',
     arguments: ['<NAME>'],
     flags: [JSON_OUTPUT, ...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd schedules forget old-report`,
     load: async () => (await import('./commands/schedules.ts')).forgetSchedule,
   }),
   command({
     name: 'top',
+    task: TASKS.monitor,
     summary: 'show the locks and prefixes with the most waiting or grants in the last minute',
     arguments: ['[PREFIX]'],
     flags: [
@@ -291,10 +341,14 @@ States, of which the first that matches applies:
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd top billing/ --once`,
     load: async () => (await import('./commands/top.ts')).top,
   }),
   command({
     name: 'dashboard',
+    task: TASKS.monitor,
     summary: 'serve the read-only dashboard on this machine, also for an embedded cluster',
     flags: [
       flag('--listen-port <PORT>', 'port of the page, on 127.0.0.1', { ...FLAG_ONLY, default: 'a free port' }),
@@ -311,6 +365,7 @@ The command prints the address of the page, and a key that the page asks for.`,
   }),
   command({
     name: 'history',
+    task: TASKS.locks,
     summary: 'show past holders of a lock that held it for long, made others wait, or lost it',
     arguments: ['[NAME] name of the lock; with --prefix, a prefix of lock names'],
     flags: [
@@ -335,8 +390,12 @@ Examples:
   }),
   command({
     name: 'sessions',
+    task: TASKS.locks,
     summary: 'list the sessions that hold the most locks, or end one',
     flags: [rowLimit(DEFAULT_ROWS.sessions), ...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd sessions --limit 5`,
     load: async () => (await import('./commands/sessions.ts')).listSessions,
   }),
   command({
@@ -344,10 +403,14 @@ Examples:
     summary: 'stop renewing a session; its locks are released when its client gives them up, or when its TTL expires',
     arguments: ['<ID>'],
     flags: [REASON, ...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd sessions end 42 --reason 'frozen worker'`,
     load: async () => (await import('./commands/sessions.ts')).endSession,
   }),
   command({
     name: 'release',
+    task: TASKS.locks,
     summary: 'take a lock or a permit from its holder by force',
     arguments: ['<NAME>'],
     flags: [
@@ -367,10 +430,14 @@ Examples:
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd release invoice:7 --force --reason 'frozen worker'`,
     load: async () => (await import('./commands/release.ts')).release,
   }),
   command({
     name: 'reset',
+    task: TASKS.jobs,
     summary: 'let a completed job run again, or reset a latch',
     arguments: ['<NAME>'],
     flags: [
@@ -380,10 +447,14 @@ Examples:
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd reset nightly --key 2026-01-31`,
     load: async () => (await import('./commands/reset.ts')).reset,
   }),
   command({
     name: 'credential',
+    task: TASKS.administer,
     summary: 'generate an auth token, and its entry for the access file',
     arguments: ['<NAME> name of the credential in refusals and in the audit log'],
     flags: [
@@ -405,15 +476,20 @@ Examples:
   }),
   command({
     name: 'finish-upgrade',
+    task: TASKS.administer,
     summary: 'enable the features of a new version once all members run it; prevents rollback',
     flags: [...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd finish-upgrade --endpoints 10.0.0.1:7101`,
     load: async () => (await import('./commands/member.ts')).finishUpgrade,
   }),
   command({
     name: 'member',
+    task: TASKS.administer,
     summary: 'list or change the members of the cluster',
     details: `
-To add a node:
+Example for adding a node:
   lockd member add n4 --peer 10.0.0.4:7201
   lockd start --name n4 --join n1=10.0.0.1:7201,n2=10.0.0.2:7201 --data-dir …      (on its machine)
   lockd member promote n4 --wait
@@ -425,6 +501,9 @@ If a node's data is lost or corrupt, start it with an empty data directory, then
     name: 'member list',
     summary: 'list the members with their addresses and replication progress',
     flags: [...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd member list --endpoints 10.0.0.1:7101`,
     load: async () => (await import('./commands/member.ts')).listMembers,
   }),
   command({
@@ -438,6 +517,9 @@ If a node's data is lost or corrupt, start it with an empty data directory, then
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd member add n4 --peer 10.0.0.4:7201`,
     load: async () => (await import('./commands/member.ts')).addMember,
   }),
   command({
@@ -451,6 +533,9 @@ If a node's data is lost or corrupt, start it with an empty data directory, then
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd member promote n4 --wait`,
     load: async () => (await import('./commands/member.ts')).promoteMember,
   }),
   command({
@@ -458,6 +543,9 @@ If a node's data is lost or corrupt, start it with an empty data directory, then
     summary: 'remove a member, even if it is the leader or unreachable',
     arguments: ['<NAME>'],
     flags: [MEMBER_FORCE, REASON, ...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd member remove n2`,
     load: async () => (await import('./commands/member.ts')).removeMember,
   }),
   command({
@@ -474,17 +562,25 @@ If a node's data is lost or corrupt, start it with an empty data directory, then
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd member replace n3`,
     load: async () => (await import('./commands/member.ts')).replaceMember,
   }),
   command({
     name: 'transfer-leader',
+    task: TASKS.administer,
     summary: 'transfer leadership to NAME, or to the voter with the most up-to-date log',
     arguments: ['[NAME]'],
     flags: [REASON, ...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd transfer-leader n2`,
     load: async () => (await import('./commands/member.ts')).transferLeader,
   }),
   command({
     name: 'backup',
+    task: TASKS.recover,
     summary: 'write the state of a running cluster to a file',
     arguments: ['[FILE] backup file, or - for stdout'],
     flags: [
@@ -493,10 +589,14 @@ If a node's data is lost or corrupt, start it with an empty data directory, then
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Example:
+  lockd backup locks.backup`,
     load: async () => (await import('./commands/backup.ts')).backup,
   }),
   command({
     name: 'recover',
+    task: TASKS.recover,
     summary: 'bootstrap a new cluster from a backup, or from the data of one surviving node',
     arguments: ['<SOURCE> a backup file, or the data directory of a stopped node'],
     flags: [
@@ -526,8 +626,12 @@ Held locks are not restored. Every new fencing token is larger than every old on
   }),
   command({
     name: 'verify',
+    task: TASKS.recover,
     summary: "check a stopped node's data directory for corruption",
     flags: [flag('--data-dir <DIR>', 'data directory to check'), OUTPUT, CONFIG],
+    details: `
+Example:
+  lockd verify --data-dir /var/lib/lockd`,
     load: async () => (await import('./commands/verify.ts')).verify,
   }),
 ];

@@ -13,6 +13,7 @@ const DETAILS = `
 Examples:
   lockd cluster                                       run three nodes on this machine
   lockd status                                        show the leader and the members
+  lockd schedules --peers this-machine                list the jobs of an application that calls embed()
   lockd run nightly -- ./report.sh                    run a command while holding a lock
 ${EXIT_CODES_HELP}
 
@@ -40,7 +41,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   let exitCode: number = EXIT.ok;
   let settings: Settings | undefined;
   const program = new Command('lockd')
-    .description('Raft-replicated locks, semaphores and leader election.')
+    .description('Raft-replicated locks, semaphores, leader election and job scheduling.')
     .version(VERSION)
     .exitOverride()
     .enablePositionalOptions()
@@ -61,6 +62,7 @@ export async function main(argv: readonly string[]): Promise<number> {
       exitCode = await handler(...values, settings);
     });
   }
+  program.commandsGroup('Get help:').helpCommand('help [COMMAND]', 'show the flags of a command, and an example');
   try {
     await program.parseAsync(words, { from: 'user' });
     // This may be the exit code of the other program.
@@ -77,6 +79,7 @@ function addCommand(program: Command, declaration: AnyCommand): Command {
   const [first = '', subcommand] = declaration.name.split(' ');
   const group = program.commands.find((command) => command.name() === first) ?? program;
   const command = group.command(subcommand ?? first).description(declaration.summary);
+  if (declaration.task !== undefined) command.helpGroup(declaration.task);
   if (declaration.usage !== undefined) command.usage(declaration.usage);
   if (declaration.details !== undefined) command.addHelpText('after', declaration.details);
   for (const argument of declaration.arguments ?? []) {
