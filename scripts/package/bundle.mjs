@@ -13,9 +13,9 @@ const shim = (name) => join(root, 'scripts', 'package', 'shims', name);
 
 /**
  * Makes `dist/{esm,cjs,browser,prebuilds}` in `folder`, for one of `publicPackages`. Resolves to the files that were
- * bundled.
+ * bundled. `buildId` goes into the name of each file that a running process loads later: see installation.ts.
  */
-export async function bundle(description, folder) {
+export async function bundle(description, folder, buildId) {
   const entries = entriesOf(description);
   const dist = join(folder, 'dist');
   for (const part of ['esm', 'cjs', 'browser', 'prebuilds']) rmSync(join(dist, part), { recursive: true, force: true });
@@ -37,23 +37,30 @@ export async function bundle(description, folder) {
     outdir: join(dist, 'esm'),
     format: 'esm',
     splitting: true,
-    define: { 'import.meta.resolve': 'resolveBundled' },
+    define: { 'import.meta.resolve': 'resolveBundled', LOCKD_BUILD: JSON.stringify(buildId) },
     inject: [shim('module.mjs')],
   };
   const results = await Promise.all([
     build({
       ...asModules,
       // `fs` and `crypto` stay imports, so that the stubs in an application's tests do not reach lockd.
-      plugins: [embedOutsideWebpack, fewChunks, importedBuiltins(/^node:(http|net)$/), ...forNode.plugins],
+      plugins: [
+        embedOutsideWebpack,
+        fewChunks,
+        ownFiles(buildId),
+        importedBuiltins(/^node:(http|net)$/),
+        ...forNode.plugins,
+      ],
       entryPoints: { ...entries, ...description.programs },
+      chunkNames: `[name]-[hash]-${buildId}`,
     }),
     // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
     // slow down short scripts.
     ...Object.entries(description.threads ?? {}).map(([name, file]) =>
       build({
         ...asModules,
-        entryPoints: { [name]: file },
-        chunkNames: `${name}-[hash]`,
+        entryPoints: { [`${name}-${buildId}`]: file },
+        chunkNames: `${name}-[hash]-${buildId}`,
         plugins: [
           importedBuiltins(/^node:(child_process|console|crypto|dns|fs|http|net|v8|zlib)$/),
           ...forNode.plugins,
@@ -67,7 +74,8 @@ export async function bundle(description, folder) {
       stdin: { contents: lazily(entries), resolveDir: root, sourcefile: 'all.js' },
       outfile: join(dist, 'cjs', 'all.cjs'),
       format: 'cjs',
-      define: { 'import.meta.url': 'moduleUrl', 'import.meta.resolve': 'resolveBundled' },
+      plugins: [ownFiles(buildId), ...forNode.plugins],
+      define: { ...asModules.define, 'import.meta.url': 'moduleUrl' },
       inject: [shim('module-cjs.mjs')],
     }),
     build({
@@ -126,6 +134,21 @@ const fewChunks = {
     }));
   },
 };
+
+/** Makes the application's thread start only the worker of its own build, and check its files before it loads a chunk. */
+const ownFiles = (buildId) => ({
+  name: 'own-files',
+  setup({ onLoad, initialOptions }) {
+    const installation = join(root, 'packages/lockd/src/embed/thread-bridge/installation.ts');
+    onLoad({ filter: /[/\\]lockd[/\\]src[/\\]embed[/\\].*\.ts$/, namespace: 'file' }, ({ path }) => {
+      const text = readFileSync(path, 'utf8').replace(/(new Worker\(new URL\('[^']+)\.js'/, `$1-${buildId}.js'`);
+      const checked = text.replaceAll(/\bimport\('([^']+\.ts)'\)/g, "loadChunk('$1', () => $&)");
+      const hasChunks = initialOptions.splitting === true && checked !== text;
+      const contents = hasChunks ? `${checked}import { loadChunk } from ${JSON.stringify(installation)};` : text;
+      return { contents, loader: 'ts' };
+    });
+  },
+});
 
 function lazily(entries) {
   const getters = Object.entries(entries).map(
@@ -191,18 +214,17 @@ const nativeLevel = {
     onLoad({ filter: /[/\\]classic-level[/\\]binding\.js$/ }, () => ({
       contents: `module.exports = require(${JSON.stringify(shim('level-binding.mjs'))}).loadBinding(require('prebuilds').prebuilds);`,
     }));
-    // `loadLevelDb` only keeps the addon loaded, and needs none of the library around it.
-    onResolve({ filter: /^level$/ }, ({ importer }) =>
-      importer === join(root, 'packages/raft/src/log/system.ts')
-        ? { path: createRequire(import.meta.url).resolve('classic-level/binding.js') }
-        : undefined,
-    );
-    onResolve({ filter: /^prebuilds$/ }, ({ resolveDir }) => ({
-      path: 'prebuilds',
-      namespace: 'prebuilds',
-      pluginData: join(resolveDir, 'prebuilds'),
+    // `loadLevelDb` needs only the addon. Unlike an import, a call that has failed can be repeated. It gets its
+    // own copy of the loader, because a shared one would become a file of its own.
+    onLoad({ filter: /[/\\]raft[/\\]src[/\\]log[/\\]system\.ts$/ }, ({ path }) => ({
+      loader: 'ts',
+      contents: `${readFileSync(path, 'utf8').replace("await import('level')", 'loadBinding(prebuilds)')}
+        import { loadBinding } from ${JSON.stringify(`${shim('level-binding.mjs')}?copy`)};
+        import { prebuilds } from 'prebuilds?copy';`,
     }));
-    onLoad({ filter: /./, namespace: 'prebuilds' }, ({ pluginData: folder }) => {
+    onResolve({ filter: /^prebuilds\b/ }, ({ path }) => ({ path, namespace: 'prebuilds' }));
+    onLoad({ filter: /./, namespace: 'prebuilds' }, () => {
+      const folder = join(dirname(createRequire(import.meta.url).resolve('classic-level/binding.js')), 'prebuilds');
       const files = readdirSync(folder, { recursive: true })
         .map((file) => String(file).replaceAll('\\', '/'))
         .filter((file) => file.endsWith('.node'));

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
 import { bundle } from './bundle.mjs';
 import { publicPackages } from './contents.mjs';
@@ -26,7 +26,7 @@ export async function prepareRoot() {
 export async function prepareCommand() {
   const folder = join(root, '.tsbuild', 'command');
   await unlessMade(join(folder, '.prepared'), async () => {
-    await bundle(publicPackages[0], folder);
+    await bundle(publicPackages[0], folder, buildId());
     writeCommand(folder);
   });
   return join(folder, 'bin', 'lockd.js');
@@ -51,18 +51,22 @@ function writeCommand(folder) {
 
 /** Makes the `dist` of a package in `folder`, from its sources and the compiled declarations. */
 export async function prepare(description, folder) {
-  const files = await bundle(description, folder);
+  const files = await bundle(description, folder, buildId());
   writeDeclarations(description, folder);
   const packages = bundledPackages(files, readJson('package.json').devDependencies);
   writeFileSync(join(folder, 'dist', 'THIRD-PARTY-LICENSES'), licensesOf(packages));
   writeFileSync(join(folder, 'dist', 'sbom.cdx.json'), sbomOf(readJson(description.folder, 'package.json'), packages));
 }
 
+/** Differs between two builds of one version, but not between two installs of one commit from git. */
+const buildId = () => stateOfSources().slice(0, 10);
+
 function stateOfSources() {
   const below = (folder) =>
     readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
-      .map((entry) => join(entry.parentPath ?? entry.path, entry.name));
+      .map((entry) => join(entry.parentPath ?? entry.path, entry.name))
+      .sort();
   const packages = readdirSync(join(root, 'packages')).map((name) => join('packages', name));
   const hash = createHash('sha256');
   for (const file of [
@@ -71,7 +75,7 @@ function stateOfSources() {
     ...packages.map((folder) => join(root, folder, 'package.json')),
     ...[...packages.map((folder) => join(folder, 'src')), 'packages/lockd/bin', 'scripts/package'].flatMap(below),
   ]) {
-    hash.update(`${file}\n`).update(readFileSync(file));
+    hash.update(`${relative(root, file)}\n`).update(readFileSync(file));
   }
   return hash.digest('hex');
 }

@@ -9,11 +9,12 @@ import { PACKAGE } from './support/embedded.ts';
 const STATIC_IMPORTS = /(?:from|import)\s*"(\.\/[\w-]+\.js)"/g;
 const ALL_IMPORTS = /(?:from|import\(?)\s*"(\.\/[\w-]+\.js)"/g;
 const textOf = (file: string): string => readFileSync(new URL(file, PACKAGE), 'utf8');
+const WORKER = readdirSync(new URL('.', PACKAGE)).find((name) => /^server-worker-\w+\.js$/.test(name));
 
 test.each([
   ['index.js', 5, STATIC_IMPORTS],
   ['client.js', 5, STATIC_IMPORTS],
-  ['server-worker.js', 25, ALL_IMPORTS],
+  [WORKER, 25, ALL_IMPORTS],
 ])('the built %s loads at most %i files, because each file slows the start of a script', (entry, most, imports) => {
   const files = new Set([`./${entry}`]);
   for (const file of files) for (const [, path] of textOf(file).matchAll(imports)) files.add(path as string);

@@ -1,5 +1,5 @@
 // Loads LevelDB's native addon in a published package, also after the application has been bundled and moved.
-import { existsSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /**
@@ -22,6 +22,10 @@ export function loadBinding(prebuilds) {
     .filter((file) => existsSync(file));
   let cause;
   for (const file of files) {
+    if (file.includes('prebuilds') && isTruncated(file))
+      throw new Error(
+        `lockd's LevelDB binary ${file} is incomplete: unless an install is running, install lockd again`,
+      );
     try {
       return load(file);
     } catch (error) {
@@ -39,6 +43,23 @@ export function loadBinding(prebuilds) {
       ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external (in Next.js: serverExternalPackages), and deploy all of node_modules/lockd`
       : 'lockd has no LevelDB binary for this platform: install the package "classic-level" beside it, which compiles one';
   throw new Error(message, { cause });
+}
+
+/**
+ * Whether an ELF file ends before its last part, the section headers, as while a package manager writes it. Loading it
+ * would kill the process with SIGBUS.
+ */
+function isTruncated(file) {
+  const header = Buffer.alloc(64);
+  const descriptor = openSync(file, 'r');
+  try {
+    if (readSync(descriptor, header, 0, header.length, 0) < header.length) return true;
+    const is64Bit = header[4] === 2;
+    const sectionsAt = header.readUInt32LE(is64Bit ? 0x28 : 0x20);
+    return header.toString('latin1', 1, 4) === 'ELF' && fstatSync(descriptor).size < sectionsAt;
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 /**

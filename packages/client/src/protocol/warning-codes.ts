@@ -103,6 +103,11 @@ export const WARNINGS = {
     meaning: 'An embedded instance has not been ready for 10 seconds.',
     cure: 'Follow the message. `cluster.status()` has the current reason.',
   },
+  LOCKD_RESTART_NEEDED: {
+    meaning:
+      'No process hosts the node, and this one cannot: a deploy has removed its lockd files or its working directory.',
+    cure: 'Restart the process.',
+  },
 
   // One machine
   LOCKD_SHARED_PORT: {

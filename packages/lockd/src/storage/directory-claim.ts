@@ -1,4 +1,4 @@
-import { claimDirectory, loadLevelDb, StorageError } from '@lockd/raft/system';
+import { claimDirectory, StorageError } from '@lockd/raft/system';
 import { dataDirectoryError, logDirectory, makeDataDirectory } from './data-directory.ts';
 
 /**
@@ -6,7 +6,6 @@ import { dataDirectoryError, logDirectory, makeDataDirectory } from './data-dire
  * with a {@link NodeStartError} if another node of this process uses the directory.
  */
 export async function claimDataDirectory(dataDir: string): Promise<() => void> {
-  await loadLevelDb();
   await makeDataDirectory(dataDir);
   return claimDirectory(logDirectory(dataDir)).catch((error: unknown) => {
     throw error instanceof StorageError ? dataDirectoryError(dataDir, error) : error;

@@ -1,5 +1,7 @@
+import { warn } from '@lockd/client/protocol';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { type Clock, keptAlive, sleep } from '../../support/clock.ts';
+import { installationError } from '../thread-bridge/installation.ts';
 import type { StartMarker } from './start-marker.ts';
 
 /** Interval at which a waiting process reads the marker. */
@@ -12,6 +14,8 @@ const PROBE_MS = 1000;
 const TOUCH_MS = 500;
 /** A process starts the server at most once in this time. */
 const RETRY_MS = 1000;
+/** A process that has lost its files warns if no other has taken over after this time. */
+const NO_HOST_MS = 3000;
 
 export interface HostElectionDependencies<Server> {
   readonly marker: StartMarker;
@@ -37,6 +41,7 @@ export class HostElection<Server> {
   #retryAtMs = Number.NEGATIVE_INFINITY;
   /** The version of another process's marker, and when this process first saw it. */
   #other: { readonly version: string; readonly sinceMs: number } | undefined;
+  #warnAtMs: number | undefined;
   #isStopped = false;
 
   constructor(dependencies: HostElectionDependencies<Server>) {
@@ -72,6 +77,7 @@ export class HostElection<Server> {
     }
     this.#other = undefined;
     this.#failure = undefined;
+    this.#warnAtMs = undefined;
   }
 
   /** Gives up the role of host, and returns the server for the caller to stop. */
@@ -93,8 +99,10 @@ export class HostElection<Server> {
     try {
       checkDirectory?.();
       const found = this.#readMarker();
+      if (found === 'live') return false;
+      this.#checkInstallation();
       if (found === 'abandoned') marker.remove();
-      if (found === 'live' || !marker.create()) return false;
+      if (!marker.create()) return false;
       this.#other = undefined;
       const stopTouching = this.#keepTouching();
       try {
@@ -112,6 +120,19 @@ export class HostElection<Server> {
       throw error;
     }
     return true;
+  }
+
+  /** Throws if this process has lost its files. It then takes no marker, which would delay a process that can host. */
+  #checkInstallation(): void {
+    const error = installationError();
+    if (error === undefined) return;
+    const nowMs = this.#dependencies.clock.nowMs();
+    this.#warnAtMs ??= nowMs + NO_HOST_MS;
+    if (nowMs >= this.#warnAtMs) {
+      this.#warnAtMs = Number.POSITIVE_INFINITY;
+      warn('LOCKD_RESTART_NEEDED', `no other process has taken over, and ${error.message}`);
+    }
+    throw error;
   }
 
   async #start(): Promise<void> {

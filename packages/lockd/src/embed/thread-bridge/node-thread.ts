@@ -5,6 +5,7 @@ import { releaseClaim } from '../../storage/host-claim.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { atExit } from '../../support/at-exit.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
+import { loadOwnAddon } from './installation.ts';
 import { localTransport } from './local-transport.ts';
 import type { ThreadMode } from './messages.ts';
 import { ServerThread, STOP_MS } from './server-thread.ts';
@@ -25,6 +26,7 @@ export async function startNodeThread(
   } catch (error) {
     throw new NodeStartError('configuration', (error as Error).message, error);
   }
+  await loadOwnAddon();
   const { name, dataDir, electionTimeoutMs = DEFAULTS.electionTimeoutMs } = configuration;
   // Claim the directory in the application's thread. Two worker threads that open it at once would not detect each
   // other.

@@ -5,6 +5,7 @@ import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
 import { realClock, within } from '../../support/clock.ts';
 import { type Logger, warn } from '../../support/log.ts';
 import type { Discover } from '../discovery/prober.ts';
+import { installationError } from './installation.ts';
 import {
   CHECKED,
   type MessageFromServer,
@@ -201,7 +202,8 @@ export class ServerThread<Type extends keyof Servers> {
     const reason = `the ${type}'s thread has crashed: ${crash?.message ?? 'unknown cause'}`;
     if (this.#pending.has(START_ID)) {
       const isMissing = crash?.code === 'MODULE_NOT_FOUND' || crash?.code === 'ERR_MODULE_NOT_FOUND';
-      this.#terminate(new NodeStartError('configuration', isMissing ? missingWorker(this.#server) : reason, crash));
+      const message = isMissing ? missingWorker(this.#server) : reason;
+      this.#terminate(installationError(crash) ?? new NodeStartError('configuration', message, crash));
       return;
     }
     this.#terminate();

@@ -21,7 +21,7 @@ import { type Clock, keptAlive, within } from '../../../support/clock.ts';
 import { isListening } from '../../../support/listening.ts';
 import { askNode, type NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
-import type { NodeThread } from '../../thread-bridge/node-thread.ts';
+import { type NodeThread, startNodeThread } from '../../thread-bridge/node-thread.ts';
 import { containerMountOf } from '../container.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
 import { HostElection, isDirectoryLocked } from '../host-election.ts';
@@ -323,8 +323,6 @@ export class ThisMachine implements Instance {
   async #startNode(): Promise<NodeThread> {
     const { dataDir, port, log } = this.#settings;
     const { token, clusterId } = this.#identity;
-    // Only the hosting process loads the node.
-    const { startNodeThread } = await import('../../thread-bridge/node-thread.ts');
     const configuration = {
       name: NODE_NAME,
       dataDir,

@@ -7,6 +7,7 @@ import { dialControl } from '../../discovery/dial.ts';
 import { readDirectoryId } from '../../discovery/directory-id.ts';
 import { type Resolver, realResolver } from '../../discovery/locate.ts';
 import type { Registration, Report } from '../../discovery/protocol.ts';
+import { loadOwnAddon } from '../../thread-bridge/installation.ts';
 import { openPort } from '../../thread-bridge/local-transport.ts';
 import { ServerThread, type ServerThreadOptions } from '../../thread-bridge/server-thread.ts';
 import type { InstanceConfiguration } from '../../worker-thread/member/instance-server.ts';
@@ -61,6 +62,7 @@ export function realMachine(settings: InstanceSettings): Machine {
     dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()),
     election: (start) => new HostElection({ marker: startMarker(dataDir, realClock), clock: realClock, start }),
     async startInstance(configuration, options) {
+      await loadOwnAddon();
       const thread = await ServerThread.start({ type: 'instance', configuration, pod: pod?.configuration }, options);
       return {
         connect(handler) {
