@@ -1,6 +1,5 @@
 import { closedError, invalid, LockdError } from '../errors/errors.ts';
-import { type HolderInfo, LIMITS } from '../protocol/index.ts';
-import { warnOnce } from '../protocol/warn.ts';
+import { type HolderInfo, LIMITS, warnOnce } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
 import { lossBehind } from './critical-sections.ts';

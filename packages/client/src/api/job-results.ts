@@ -1,4 +1,4 @@
-import { warn } from '../protocol/warn.ts';
+import { warn } from '../protocol/index.ts';
 import type { HeldLock } from './held-lock.ts';
 
 const MAX_JOBS_SHOWN = 10;
@@ -13,8 +13,10 @@ export interface JobRun {
 export class JobResults {
   readonly #unrecorded = new Map<HeldLock, JobRun>();
   #stage: 'open' | 'closing' | 'closed' | 'reported' = 'open';
+  #isForced = false;
 
   add(lock: HeldLock, run: JobRun): void {
+    if (this.#isForced) return;
     this.#unrecorded.set(lock, run);
     if (this.#stage === 'closed') this.report();
   }
@@ -34,6 +36,11 @@ export class JobResults {
 
   beginClose(): void {
     this.#stage = 'closing';
+  }
+
+  /** Ignores the jobs that are still running, because the application has given them up with `force`. */
+  force(): void {
+    this.#isForced = true;
   }
 
   /** Called when the client has stopped. Returns whether it has emitted a warning. */

@@ -172,6 +172,7 @@ export class Shutdown {
   #finish(now: Instant): void {
     this.#endStage();
     this.#stage = 'closing';
+    if (this.#isForced) this.#sections.jobs.results.force();
     const spentMs = now.monotonicMs - this.#stoppedAtMs;
     void this.#core.close(Math.max(1, this.#core.releaseTimeoutMs - spentMs)).then(() => this.#resolve());
   }

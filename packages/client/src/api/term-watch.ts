@@ -1,4 +1,4 @@
-import { warnOnce } from '../protocol/warn.ts';
+import { warnOnce } from '../protocol/index.ts';
 import { HeldLock } from './held-lock.ts';
 
 /** Enough microtasks to return through a few async functions. No timer or I/O can complete within them. */
@@ -39,14 +39,14 @@ export class TermWatch {
     if (this.#signal !== undefined) return signal;
     this.#signal = signal;
     const inherited = (key: string): unknown => Reflect.get(Object.getPrototypeOf(signal), key, signal);
-    const method = (key: string, onCall: (listener: unknown) => void): void => {
+    const method = (key: string, onCall: (listener: unknown, options: unknown) => void): void => {
       const value = (...args: unknown[]): unknown => {
-        onCall(args[1]);
+        onCall(args[1], args[2]);
         return Reflect.apply(inherited(key) as () => unknown, signal, args);
       };
       Object.defineProperty(signal, key, { value, configurable: true, writable: true });
     };
-    method('addEventListener', (listener) => this.#onListener(listener));
+    method('addEventListener', (listener, options) => this.#onListener(listener, options));
     method('removeEventListener', (listener) => this.#newListeners.delete(listener));
     method('throwIfAborted', () => this.#onCheck());
     const get = (): unknown => {
@@ -56,8 +56,9 @@ export class TermWatch {
     return Object.defineProperty(signal, 'aborted', { get, configurable: true });
   }
 
-  #onListener(listener: unknown): void {
+  #onListener(listener: unknown, options: unknown): void {
     if (this.#hasResigned) return this.#warn();
+    if (isOfFetch(listener, options)) return;
     this.#newListeners.add(listener);
     void afterMoment(() => this.#newListeners.delete(listener));
   }
@@ -78,6 +79,11 @@ export class TermWatch {
       'leader returned',
     );
   }
+}
+
+/** Recognizes the listener of Node's `fetch`, which can finish without I/O: under a mock, or with a `data:` URL. */
+function isOfFetch(listener: unknown, options: unknown): boolean {
+  return typeof listener === 'function' && listener.name === 'abort' && Reflect.get(Object(options), 'once') === true;
 }
 
 async function afterMoment(action: () => void): Promise<void> {

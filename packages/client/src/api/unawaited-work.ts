@@ -2,7 +2,7 @@
  * Warns of work that outlives the function which a lock protects. Every call that takes such a function starts it with
  * `startWork`, and passes its awaited result to `checkResult`. The checks never throw, and are silent when in doubt.
  */
-import { warnOnce } from '../protocol/warn.ts';
+import { warnOnce } from '../protocol/index.ts';
 
 /** The calls that run a function under a lock. */
 export type WorkCall =

@@ -1,7 +1,6 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError, type LockLost } from '../errors/errors.ts';
-import { canonicalName, LIMITS, type NameInfo, utf8ByteLength } from '../protocol/index.ts';
-import { warnOnce } from '../protocol/warn.ts';
+import { canonicalName, LIMITS, type NameInfo, utf8ByteLength, warnOnce } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
 import { askUntilAnswered } from './endless-wait.ts';

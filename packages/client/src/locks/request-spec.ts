@@ -109,8 +109,10 @@ export function waitTimeoutError(
   blocker: Blocker | undefined,
   silence?: string,
 ): LockdError {
-  const because = silence ?? blocker?.description;
-  const message = `${missing(spec)} within ${spec.waitMs} ms${because === undefined ? '' : `: ${because}`}. ${WAIT_ADVICE}`;
+  const because = blocker?.description === undefined ? '' : `: ${blocker.description}`;
+  // A longer wait is no cure for an outage.
+  const ending = silence === undefined ? `${because}. ${WAIT_ADVICE}` : ` (\`wait\`): ${silence}`;
+  const message = `${missing(spec)} within ${spec.waitMs} ms${ending}`;
   const cause = silence === undefined ? undefined : noResponseError(spec, outcome, silence);
   return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: blocker ?? null, cause });
 }

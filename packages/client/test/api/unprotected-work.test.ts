@@ -121,6 +121,7 @@ describe('a leader', () => {
 
   test.each<[string, Lead]>([
     ['adds an abort listener', ({ signal }) => signal.addEventListener('abort', nothing)],
+    ['starts a timer with its signal', ({ signal }) => void delay(1, undefined, { signal })],
     ['sets onabort', ({ signal }) => void Object.assign(signal, { onabort: nothing })],
     ['awaits only the start of a consumer', consume],
     ['does not await the start of a consumer', (term, sleep) => void consume(term, sleep)],
@@ -150,6 +151,7 @@ describe('a leader', () => {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => void server.close());
     for (const job of [
+      (signal: AbortSignal) => fetch('data:,ok', { signal }),
       (signal: AbortSignal) => delay(1, undefined, { signal }),
       (signal: AbortSignal) => fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, { signal }),
     ]) {

@@ -347,7 +347,7 @@ describe('finding the leader', () => {
     await world.advance(2000);
     expect(acquiring.error).toMatchObject({
       code: 'LOCKD_WAIT_TIMEOUT',
-      message: expect.stringMatching(/not granted within 2000 ms: .*this is cluster b, not a/),
+      message: expect.stringMatching(/not granted within 2000 ms \(`wait`\): .*this is cluster b, not a/),
     });
   });
 });
