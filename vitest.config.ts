@@ -56,7 +56,7 @@ export default defineConfig({
   ssr: { resolve: { conditions } },
   test: {
     globalSetup: ['./test/setup/print-seed.mjs', './test/setup/web-pages.mjs'],
-    setupFiles: ['./test/setup/fast-check-seed.mjs'],
+    setupFiles: ['./test/setup/fast-check-seed.mjs', './test/setup/unprotected-work.mjs'],
     // Files of one process must not see each other's stubs.
     restoreMocks: true,
     unstubEnvs: true,

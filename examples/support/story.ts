@@ -19,6 +19,7 @@ export function expectStory(main: URL, args: () => readonly string[] = () => [])
       timeout: 230_000,
     });
     expect(stdout + stderr).toContain('As promised.');
+    expect(stderr).not.toMatch(/\[LOCKD_(?:UNAWAITED_WORK|LEADER_\w+|WEB_LOCK_LOST|RESULT_UNRECORDED)\]/);
     expect(status).toBe(0);
   }, 240_000);
 }

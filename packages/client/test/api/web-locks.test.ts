@@ -10,6 +10,8 @@ const A = 'web-locks:a';
 const B = 'web-locks:b';
 
 const never = (): Promise<never> => new Promise(() => {});
+const untilLost = ({ signal }: WebLock): Promise<unknown> =>
+  new Promise((resolve) => signal.addEventListener('abort', resolve));
 
 /** Code written for browsers. The compiler checks that `client.locks` is a `LockManager`. */
 async function writtenForBrowsers(locks: LockManager): Promise<unknown[]> {
@@ -290,7 +292,7 @@ describe('a lost lock', () => {
 
   test('locks.request() rejects with an AbortError if the session expires while no node responds', async () => {
     const { world, cluster, client } = await connected();
-    const running = outcome(client.locks.request('a', ({ signal }) => signal.aborted || never()));
+    const running = outcome(client.locks.request('a', untilLost));
     await world.settle();
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
     await world.advance(15_000);
@@ -387,7 +389,7 @@ describe('leaving a browser page', () => {
 
   test('a page that enters the back/forward cache loses its locks, but its client stays usable', async () => {
     const { cluster, client, world, leave } = await page();
-    const held = outcome(client.locks.request('a', never));
+    const held = outcome(client.locks.request('a', untilLost));
     await world.settle();
     leave(true);
     expect(cluster.sent('close')).toHaveLength(1);

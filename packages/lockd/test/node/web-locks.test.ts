@@ -24,7 +24,7 @@ test('Web Locks: readers and writers share one queue, and a steal overtakes it a
     client.locks
       .request('page', { mode: 'shared' }, (lock) => {
         tokens.push(lock.token);
-        return new Promise(() => {});
+        return new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
       })
       .catch((error: unknown) => error);
   const holders = [hold(mine), hold(theirs)];

@@ -57,7 +57,10 @@ test('the programs of the guides run without a warning', { tags: 'thorough' }, a
       // Some programs wait for a second process until their client closes.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CLOSED')) throw error;
     });
-    await Promise.all([running, cluster.advance('70s').then(() => cluster.advanceUntil(client.close()))]);
+    await Promise.all([
+      running,
+      cluster.advance(code.includes('.schedule(') ? '70s' : '10s').then(() => cluster.advanceUntil(client.close())),
+    ]);
     expect([page, warn.mock.calls]).toEqual([page, []]);
   }
 });

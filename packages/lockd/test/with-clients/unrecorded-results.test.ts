@@ -25,13 +25,17 @@ describe.each<[string, Start]>([
     ['it ends after the drain', '60s', { drain: '1s' }],
     ['the drain ends by force', '60s', { drain: '6s', force: true }],
     ['the session expires first', '2s', { drain: '6s' }],
-  ])('without a quorum warns that the job may run again, if %s', async (_when, sessionTtl, options) => {
-    const { cluster, client, cutOff, warnings } = await running(sessionTtl);
-    cutOff(client);
-    expect(await cluster.advanceUntil(client.close(options).then(warnings))).toEqual([
-      expect.stringMatching(/^LOCKD_RESULT_UNRECORDED .* "job" \(.*may run again/),
-    ]);
-  });
+  ])(
+    'without a quorum warns that the job may run again, if %s',
+    { tags: 'thorough' },
+    async (_when, sessionTtl, options) => {
+      const { cluster, client, cutOff, warnings } = await running(sessionTtl);
+      cutOff(client);
+      expect(await cluster.advanceUntil(client.close(options).then(warnings))).toEqual([
+        expect.stringMatching(/^LOCKD_RESULT_UNRECORDED .* "job" \(.*may run again/),
+      ]);
+    },
+  );
 
   test('does not warn with a drain and a quorum, even across a failover', async () => {
     const { cluster, client, warnings } = await running('60s');

@@ -1,0 +1,39 @@
+/**
+ * Fails a test if it, or a child process whose stderr it reads, causes a warning of unprotected work. The tests, the
+ * examples and the manual's programs are correct programs, so such a warning is a false alarm. A test that provokes one
+ * on purpose mocks `process.emitWarning`.
+ */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { afterAll, afterEach, expect } from 'vitest';
+
+const MISTAKES = /\[LOCKD_(?:UNAWAITED_WORK|LEADER_RETURNED)\].*/g;
+const EFFECTS_OF_FAULTS = /\[LOCKD_(?:LEADER_RESTARTS|WEB_LOCK_LOST|RESULT_UNRECORDED)\].*/g;
+/** These tests inject faults at random, after which the warnings of their effects are true. */
+const WITH_FAULTS = /\.slow\.test\.|[\\/]sim[\\/]/;
+
+const seen = [];
+
+function scan(text) {
+  seen.push(...(text.match(MISTAKES) ?? []));
+  if (!WITH_FAULTS.test(expect.getState().testPath ?? '')) seen.push(...(text.match(EFFECTS_OF_FAULTS) ?? []));
+}
+
+const onWarning = ({ code, message }) => scan(`[${code}] ${message}`);
+const onChild = ({ process: child }) =>
+  child.once('spawn', () => {
+    const { stderr } = child;
+    // A listener on a paused stream would take the data from a test that reads it later.
+    if (stderr?.readableFlowing) stderr.on('data', (chunk) => scan(String(chunk)));
+  });
+
+process.on('warning', onWarning);
+subscribe('child_process', onChild);
+
+afterEach(() => {
+  if (seen.length > 0) throw new Error(`unexpected warnings:\n${seen.splice(0).join('\n')}`);
+});
+
+afterAll(() => {
+  process.off('warning', onWarning);
+  unsubscribe('child_process', onChild);
+});
