@@ -43,9 +43,3 @@ export function scheduleWarner(name: string): WarnOfSchedule {
     warn(code, `the schedule ${JSON.stringify(name)} ${predicate}`);
   };
 }
-
-function warnOfMistake(message: string, kind?: string): void {
-  warnOnce('LOCKD_INVALID', message, kind);
-}
-
-export { warnOfMistake as warnOnce };

@@ -19,7 +19,7 @@ export const WARNINGS = {
   },
   LOCKD_NO_QUORUM: {
     meaning: 'A client that connects in the background has no session after `connectTimeout`. It keeps trying.',
-    cure: 'Run `lockd doctor` with the same endpoints.',
+    cure: 'Run `lockd status` with the same endpoints or peers. With `embed`, expect this warning until `lockd init` has created the cluster.',
   },
   LOCKD_UNHANDLED_ERROR: {
     meaning: 'A schedule without `onError` has failed, or an `onError` function has thrown.',

@@ -1,8 +1,8 @@
+import { warn } from '@lockd/client/protocol';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
-import { warn } from '../support/log.ts';
 import { adaptLogger } from '../support/log-adapter.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
@@ -80,10 +80,10 @@ async function startInCallersThread(
 /** Warns about unknown options, which have no effect, and about a data directory whose name is probably a mistake. */
 function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingOptions): void {
   if (thread !== undefined && thread !== 'own' && thread !== 'caller')
-    warn("`thread` must be 'own' or 'caller': using 'own'");
+    warn('LOCKD_IGNORED_OPTION', "`thread` must be 'own' or 'caller': using 'own'");
   const problem =
     typeof configuration?.dataDir === 'string' ? newPathProblem(configuration.dataDir, 'directory') : undefined;
-  if (problem !== undefined) warn(`\`dataDir\` ${problem}`);
+  if (problem !== undefined) warn('LOCKD_DATA_DIR_PATH', `\`dataDir\` ${problem}`);
   for (const given of Object.keys(configuration ?? {})) {
     if (Object.hasOwn(NODE_SETTINGS, given)) continue;
     const isNear = (setting: string): boolean => setting.toLowerCase().startsWith(given.toLowerCase());
@@ -93,6 +93,6 @@ function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingO
       : meant === undefined
         ? ''
         : `: did you mean \`${meant}\`?`;
-    warn(`\`createNode\` has no setting \`${given}\`${hint}`);
+    warn('LOCKD_IGNORED_OPTION', `\`createNode\` has no setting \`${given}\`${hint}`);
   }
 }

@@ -2,10 +2,11 @@ import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CloseOptions, type ConnectOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
+import { warn } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
-import { type Logger, warn } from '../support/log.ts';
+import { type Logger } from '../support/log.ts';
 import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './app-thread/cluster-api.ts';
 import { unwritableRemedy } from './app-thread/directory.ts';
 import { warnOfDuplicateSchedule } from './app-thread/duplicate-schedules.ts';
@@ -93,7 +94,7 @@ async function chooseDirectory(settings: InstanceSettings): Promise<string> {
     return settings.dataDir;
   }
   const { dataDir, warning } = directoryOfPort(settings.port, settings.dataDir, 'update');
-  if (warning !== undefined) warn(warning);
+  if (warning !== undefined) warn('LOCKD_SEVERAL_DATA_DIRS', warning);
   return dataDir;
 }
 

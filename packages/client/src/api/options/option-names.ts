@@ -1,8 +1,7 @@
 /** Detects unknown options. Many come from other lock libraries, and would otherwise be ignored silently. */
 
 import { invalid } from '../../errors/errors.ts';
-import { warnOnce } from '../../errors/warnings.ts';
-import { durationMs } from '../../protocol/index.ts';
+import { durationMs, warnOnce } from '../../protocol/index.ts';
 import type { Clock } from '../../time/clock.ts';
 import { shown } from './checks.ts';
 
@@ -82,7 +81,7 @@ export function checkNames(
         ? `\`${name}\` must be true${kind === 'flag' ? ' or false' : ", false or a duration like '30s'"}, not ${shown(value)}`
         : `${what} has no option \`${name}\`${suggestion(name, offered)}`;
     if (isStrict) throw invalid(message);
-    warnOnce(`${message}${message.endsWith('?') ? '' : '.'} It is ignored`);
+    warnOnce('LOCKD_INVALID', `${message}${message.endsWith('?') ? '' : '.'} It is ignored`);
   }
 }
 
