@@ -32,6 +32,15 @@ describe('this repository', () => {
     expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
   }, 120_000);
 
+  test('only one function emits warnings, so that each has a declared code', () => {
+    const emitters = [...modules].filter(
+      ([path, text]) =>
+        /^packages\/(client|lockd|raft)\/src\//.test(path) &&
+        /^(?!\s*(\/?\*|\/\/)).*(emitWarning|console\??\.warn)/m.test(text),
+    );
+    expect(emitters.map(([path]) => path)).toEqual(['packages/client/src/protocol/warn.ts']);
+  });
+
   test('the repository has no to-do comments, machine-specific paths, focused tests or replaced methods', () => {
     const leftovers = [...repository].flatMap(([path, text]) => findLeftovers(path, text));
     expect(leftovers.map(({ path, line, what }) => `${path}:${line}: ${what}`)).toEqual([]);

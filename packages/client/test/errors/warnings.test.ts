@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test, vi } from 'vitest';
 import { warnOfError, warnOfListenerError } from '../../src/errors/warnings.ts';
-import { thrownText } from '../../src/protocol/index.ts';
+import { thrownText, warnOnce } from '../../src/protocol/index.ts';
 
 const refused = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' });
 const cyclic = new Error('again');
@@ -71,4 +71,14 @@ test('the text of an endless or huge value is bounded', () => {
 test('the short text of an error adds the cause, unless the message has it', () => {
   expect(thrownText(new Error('failed', { cause: refused }))).toBe('failed (cause: connection refused)');
   expect(thrownText(new Error('a: connection refused', { cause: refused }))).toBe('a: connection refused');
+});
+
+test('a warning appears once for each kind, and many kinds of one code do not hide another code', () => {
+  const emitted = vi
+    .spyOn(process, 'emitWarning')
+    .mockImplementation(() => {})
+    .mockClear();
+  for (let kind = 0; kind < 200; kind++) warnOnce('LOCKD_POD_DELETED', String(kind));
+  for (const name of ['a', 'b']) warnOnce('LOCKD_SHARED_PORT', name, 'kind');
+  expect(emitted.mock.calls.slice(100)).toEqual([['a', { type: 'LockdWarning', code: 'LOCKD_SHARED_PORT' }]]);
 });

@@ -44,11 +44,6 @@ export function auditLoggerOf(log: Logger): Logger {
   return auditLoggers.get(log) ?? log;
 }
 
-/** Emits a process warning, for mistakes that the application should see even without a logger. */
-export function warn(message: string, code?: string): void {
-  process.emitWarning(printable(message), { type: 'LockdWarning', ...(code !== undefined && { code }) });
-}
-
 /**
  * Creates a logger that writes one line per entry, as text or JSON, and drops entries below `options.level`.
  *

@@ -1,9 +1,9 @@
 import { type MessagePort, type ResourceLimits, Worker } from 'node:worker_threads';
-import { thrownText } from '@lockd/client/protocol';
+import { thrownText, warn } from '@lockd/client/protocol';
 import { withoutPreloads } from '@lockd/raft/system';
 import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
 import { realClock, within } from '../../support/clock.ts';
-import { type Logger, warn } from '../../support/log.ts';
+import type { Logger } from '../../support/log.ts';
 import type { Discover } from '../discovery/prober.ts';
 import { installationError } from './installation.ts';
 import {
@@ -178,7 +178,7 @@ export class ServerThread<Type extends keyof Servers> {
         else this.#options.log?.[message.level](message.message, message.fields);
         break;
       case 'warning':
-        warn(message.message);
+        warn(message.code, message.message);
         break;
       case 'fatal':
         this.#reportFatal(message.reason);
