@@ -6,6 +6,7 @@ import {
   parseSettings,
   settingIn,
   variableName,
+  warnOfMonths,
 } from '@lockd/client/protocol';
 import type { TokenSettings } from '../../config/config.ts';
 import { type Flag, type FlagReader, SOURCES, type Source } from '../../config/flag.ts';
@@ -141,6 +142,7 @@ export class Settings implements FlagReader {
   duration(name: string, unit: 'seconds' | 'milliseconds' = 'seconds'): number | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
+    warnOfMonths(text, `--${name}`);
     const ms = durationMs(text, unit === 'seconds' ? 1000 : 1);
     if (ms === undefined)
       throw usage(`--${name} ${text}: expected ${unit}, or a duration with units (${DURATION_UNITS})`);
