@@ -68,7 +68,7 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
         ? `${status.leader} is the leader in term ${status.term}.`
         : reachable === 0
           ? `No node returned its status; see the NOTE column. ${advice}.`
-          : reachable * 2 > status.nodes.length
+          : !mayHideQuorum(status)
             ? 'No leader: locks cannot be granted or renewed.'
             : 'The reachable nodes know of no leader. The unreachable nodes may have one.';
   const sentences = [
@@ -81,6 +81,13 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
     ...warningsOf(status).map((warning) => `Warning: ${warning}.`),
   ].filter((sentence) => sentence !== undefined);
   return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence)), ...describeUsage(status)].join('\n')}\n`;
+}
+
+/** Whether the unreachable nodes could have a leader. Reachable nodes without a vote are no evidence against that. */
+function mayHideQuorum({ nodes }: ClusterStatus): boolean {
+  const missing = nodes.filter(({ reachable }) => !reachable).length;
+  const voting = nodes.filter(({ role }) => role !== null && !['learner', 'client', 'joining'].includes(role)).length;
+  return missing > 0 && missing >= voting;
 }
 
 /**

@@ -149,3 +149,13 @@ test('if all endpoints use wss://, the CLI does not contact discovered members w
   expect(named.filter(allowedBeside(['wss://lockd.example']))).toEqual(['wss://n2.example']);
   expect(named.filter(allowedBeside(['wss://lockd.example', 'ws://127.0.0.1:7101']))).toEqual(named);
 });
+
+test('lockd status does not conclude from a majority of learners that the cluster has no leader', async () => {
+  const ports = await freePorts(3);
+  const members = ports.map(
+    (port, at): Member => ({ name: `n${at}`, client: `ws://127.0.0.1:${port}`, role: at === 2 ? 'voter' : 'learner' }),
+  );
+  for (const [at, port] of ports.slice(0, 2).entries()) await fakeNode(`n${at}`, port, members, null, 'learner');
+  const status = await clusterStatus([`ws://127.0.0.1:${ports[0]}`], ANYBODY, realClock);
+  expect(describeStatus(status)).toMatch(/unreachable nodes may have one/);
+});
