@@ -76,7 +76,9 @@ const LONGEST_WAIT = '168h';
  */
 export class TestCluster {
   readonly #seed: number;
-  readonly #time: VirtualTime = new VirtualTime();
+  readonly #time: VirtualTime = new VirtualTime(() => {
+    if (this.#isStarted) this.#stallWarning.moved();
+  });
   readonly #internet: Internet;
   readonly #nodes: readonly ClusterNode[];
   /** The simulated process in which all clients run. */
@@ -85,6 +87,7 @@ export class TestCluster {
   readonly #clients = new Map<LockClient, { readonly host: string; readonly offset: { ms: number } }>();
   /** The clocks that all clients share, before their offsets. */
   readonly #clock: ClientClock;
+  #isStarted = false;
   #connects = 0;
   /** An internal client that steals locks for `loseLock`, and holds them for `delayGrant`. */
   #rival: Promise<LockClient> | undefined;
@@ -120,7 +123,7 @@ export class TestCluster {
     if (startMs !== undefined) await cluster.setDate(startMs);
     // Attach the test's fake timers only now, so that the first election does not advance them.
     cluster.#time.passElsewhere = advanceTimers;
-    cluster.#time.onMove = () => cluster.#stallWarning.moved();
+    cluster.#isStarted = true;
     return cluster;
   }
 

@@ -18,7 +18,7 @@ export class VirtualTime extends World {
   /** Advances the test's fake timers. Called for each virtual millisecond, before the events at its end run. */
   passElsewhere: ((ms: number) => unknown) | undefined;
   /** Called when the clock stops being idle, because an event is due or a caller advances the time. */
-  onMove: () => void = () => {};
+  readonly onMove: () => void;
   readonly #waiters = new Set<Waiter>();
   #isGoing = false;
   /**
@@ -26,6 +26,11 @@ export class VirtualTime extends World {
    * inside a `withLock` callback.
    */
   readonly #inContext = keptContext();
+
+  constructor(onMove: () => void = () => {}) {
+    super();
+    this.onMove = onMove;
+  }
 
   override at(atUs: number, run: () => void): Scheduled {
     const scheduled = super.at(atUs, run);
