@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { LockdProcess, lockd } from '@lockd/testkit';
 import { afterEach, describe, expect, test } from 'vitest';
-import { STOP_MS } from '../../../src/embed/thread-bridge/server-thread.ts';
 import type { NodeConfiguration } from '../../../src/index.ts';
 import { isOpenToAll } from '../../../src/storage/data-directory.ts';
 import { builtPackage, configurations, PACKAGE } from '../../support/embedded.ts';
@@ -94,11 +93,13 @@ describe('the data directory of a node (built package)', { timeout: 240_000 }, (
     // Fake timers do not reach lockd, so collect its real ones. A cleared timer has no callback.
     const timers: { readonly _onTimeout?: (() => void) | null }[] = [];
     const hook = createHook({
-      init(_id, _type, _trigger, resource) {
-        if (Reflect.get(resource, '_idleTimeout') === STOP_MS) timers.push(resource);
+      init(_id, type, _trigger, resource) {
+        if (type === 'Timeout') timers.push(resource);
       },
     }).enable();
-    await node.stop().finally(() => hook.disable());
+    const stopped = node.stop();
+    hook.disable();
+    await stopped;
     const next = await createNode(member);
     cleanups.push(() => next.stop());
     expect(timers).not.toEqual([]);
