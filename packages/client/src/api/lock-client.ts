@@ -60,6 +60,8 @@ const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
 
 /** What `embed()` adds to its client. */
 export interface EmbedHooks {
+  /** See `Hello.life`. */
+  readonly life: string | undefined;
   onSchedule(job: ScheduledJob): void;
   /** Closes the client with `closeClient`, and releases the embedded instance. */
   close(options: CloseOptions | undefined, closeClient: (options?: CloseOptions) => Promise<void>): Promise<void>;

@@ -51,6 +51,7 @@ export interface ConnectorOptions {
   readonly credentials: string | null;
   readonly clientName: string;
   readonly identity: Hello['identity'];
+  readonly life?: Hello['life'];
   /** Resolves to the current endpoints, at least one. Undefined if they never change. */
   readonly resolveEndpoints: (() => Promise<readonly string[]>) | undefined;
 }
@@ -418,6 +419,7 @@ export class Connector implements LinkOwner {
     return {
       version: PROTOCOL_VERSION,
       client: this.#options.clientName,
+      ...(this.#options.life && { life: this.#options.life }),
       ...(this.#options.identity && { identity: this.#options.identity }),
       credentials: this.#options.credentials,
       // Send the cluster ID that nodes have reported, never the configured one. A node would reject a wrong configured

@@ -67,6 +67,8 @@ export interface Hello {
   readonly client: string;
   /** The client's process, which is shown with the sessions of this connection. Needs cluster level 3. */
   readonly identity?: Omit<Identity, 'address' | 'credential'> | undefined;
+  /** For `onCrash: 'release'`: how the node of `'this-machine'` can check that the client's process has ended. */
+  readonly life?: string | undefined;
   /** The auth token, if the server requires one. */
   readonly credentials?: string | null;
   /**

@@ -20,6 +20,7 @@ import { LOCK_ORDERS, SCHEDULE_ORDERS, SCHEDULE_STATES, SESSION_ORDERS } from '.
 import { MAX_CREDENTIALS_LENGTH } from './tokens.ts';
 
 const MAX_NONCE_LENGTH = 64;
+const MAX_LIFE_LENGTH = 512;
 const MAX_TEXT_LENGTH = 256;
 const MAX_HANDLES_PER_OPTION = 1024;
 const MODES = ['exclusive', 'shared'] as const;
@@ -35,6 +36,7 @@ export function parseHello(value: unknown): Hello {
     version: uint(hello['version'], 'hello.version'),
     client: isAbsent(hello['client']) ? 'unknown' : text(hello['client'], 'hello.client', MAX_TEXT_LENGTH),
     ...(isAbsent(hello['identity']) ? undefined : { identity: parseIdentity(hello['identity']) }),
+    ...(isAbsent(hello['life']) ? undefined : { life: text(hello['life'], 'hello.life', MAX_LIFE_LENGTH) }),
     credentials: isAbsent(hello['credentials'])
       ? null
       : text(hello['credentials'], 'hello.credentials', MAX_CREDENTIALS_LENGTH),

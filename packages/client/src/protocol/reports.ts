@@ -151,6 +151,8 @@ export interface PastHold extends HoldInfo {
    * for lost locks omits it. Never set for a lock of Redlock. Absent before 0.5.0.
    */
   readonly isKeyExpiry?: true;
+  /** For `session-expired`: set if `onCrash: 'release'` has proved that the process had ended. */
+  readonly isCrash?: true;
   /**
    * The number of requests that were waiting when this holder's lock ended, and how long the first of them had waited.
    */

@@ -138,6 +138,11 @@ export const WARNINGS = {
     meaning: 'File locks on the data directory may not reach other containers.',
     cure: 'Use a local file system, or run one container only.',
   },
+  LOCKD_NO_CRASH_PROOF: {
+    meaning:
+      "`onCrash: 'release'` cannot prove that a process has ended, so its locks stay held until its session expires.",
+    cure: "Use `peers: 'this-machine'` with Node.js, a local file system, and lockd 0.7 or later in every process. Or remove the option.",
+  },
   LOCKD_DIRECTORY_TAKEN: {
     meaning:
       'The hosting process has stopped its node, because another process hosts the same data directory, or its files were overwritten.',

@@ -106,6 +106,7 @@ export class History {
    */
   readonly #periods = new WeakMap<LockRequest, { readonly index: number; readonly isSequel: boolean }>();
   readonly #expired = new WeakSet<Session>();
+  readonly #crashed = new WeakSet<Session>();
   #span: OpenSpan | undefined;
   /** When the rate limit last dropped a record other than a key expiry. */
   #lockDroppedAt = -1;
@@ -137,6 +138,11 @@ export class History {
     const cause = request.mode === MODE.shared ? 'upgraded' : 'downgraded';
     for (const part of partsOf(request))
       this.#periods.set(part, { index: table.index, isSequel: times.isLive && this.#consider(part, cause) });
+  }
+
+  /** The log has the same entry for a proved crash as for a timeout. */
+  sessionCrashed(session: Session): void {
+    this.#crashed.add(session);
   }
 
   sessionExpiring(session: Session): void {
@@ -221,6 +227,7 @@ export class History {
       until,
       cause,
       ...(isExpiry && { isKeyExpiry: true }),
+      ...(cause === 'session-expired' && this.#crashed.has(part.session) && { isCrash: true }),
       waiters: (queue?.count ?? 0) - (stealer === undefined ? 0 : 1),
       waitedMs,
       ...(force && forceOf(force, stealer)),

@@ -2,8 +2,9 @@ import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CloseOptions, type ConnectOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
-import { warn } from '@lockd/client/protocol';
+import { warn, warnOnce } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
+import { type Life, openLife } from '../storage/life.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger } from '../support/log.ts';
@@ -55,16 +56,19 @@ export type EmbeddedClient = LockClient & {
  */
 export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   let reference: InstanceReference | undefined;
+  let life: Life | undefined;
   try {
-    const { settings: given, session } = parseOptions(options);
+    const { settings: given, session, releasesOnCrash } = parseOptions(options);
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
     await checkTestEnvironment();
     const settings = { ...given, dataDir: await makeDirectory(await chooseDirectory(given), given) };
     if (settings.peers.type === 'kubernetes')
       (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
     reference = await referenceInstance(settings, () => startInstance(settings));
-    return await connectTo(reference, session, settings.log);
+    life = releasesOnCrash ? await lifeFor(settings, reference.instance) : undefined;
+    return await connectTo(reference, session, settings.log, life);
   } catch (error) {
+    life?.close();
     await reference?.release();
     if (isDeniedByPermissionModel(error)) throw permissionModelError(error);
     throw error instanceof ConfigurationError ? new NodeStartError('configuration', error.message, error) : error;
@@ -80,6 +84,19 @@ async function startInstance(settings: InstanceSettings): Promise<Instance> {
     import('./app-thread/several-machines/machine.ts'),
   ]);
   return Clustered.start(settings, peers, realMachine(settings));
+}
+
+/** Warns where `onCrash: 'release'` has no effect. */
+async function lifeFor({ peers, dataDir }: InstanceSettings, { hostVersion }: Instance): Promise<Life | undefined> {
+  const warnOfTtl = (why: string): undefined => {
+    const message = `onCrash: 'release' has no effect ${why}. If this process crashes, its locks stay held until its session expires`;
+    warnOnce('LOCKD_NO_CRASH_PROOF', message);
+  };
+  if (peers.type !== 'this-machine') return warnOfTtl("unless `peers` is 'this-machine'");
+  const life = await openLife(dataDir).catch((error: Error) => warnOfTtl(`here: ${error.message}`));
+  if (life !== undefined && /^0\.[0-6]\./.test(hostVersion ?? ''))
+    warnOfTtl(`until the process with lockd ${hostVersion} that hosts the node is upgraded`);
+  return life;
 }
 
 /**
@@ -125,6 +142,7 @@ async function connectTo(
   reference: InstanceReference,
   session: ConnectOptions,
   log: Logger | undefined,
+  life: Life | undefined,
 ): Promise<EmbeddedClient> {
   const { instance } = reference;
   const bound = session.onDisconnect === 'release' ? new OpenConnections(instance.target.transport) : undefined;
@@ -147,12 +165,14 @@ async function connectTo(
         reference.beginRelease(handoverMs);
       }
       isClosed = true;
+      life?.close();
       return reference.release();
     });
     await endOfTurn();
     if (isClosed) await released;
   };
   const hooks: EmbedHooks = {
+    life: life?.text,
     close,
     onSchedule: (job) => warnOfDuplicateSchedule(job, session.prefix ?? '', instance),
   };

@@ -273,7 +273,7 @@ export class Gateway {
       else this.#refuse(connection, this.#authenticator.certificateProblem(connection.caller) ?? NO_CREDENTIALS);
       return;
     }
-    connection.caller = { ...caller, identity: hello.identity };
+    connection.caller = { ...caller, identity: hello.identity, life: hello.life };
     if (connection.isOverflow) {
       // `onlyLeader` means that the client intends to open sessions, so reject it. Operators may connect beyond the
       // limit.

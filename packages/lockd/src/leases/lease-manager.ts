@@ -374,6 +374,11 @@ export class LeaseManager {
 
   // Expiries.
 
+  /** When the session expires unless it is renewed. Undefined if this node has not started its deadline. */
+  expiryOf(session: number): number | undefined {
+    return this.#sessions.get(session)?.expiresMs;
+  }
+
   /** Time at which `due` must be called, on the same clock. Undefined if there is nothing to wait for. */
   nextDeadlineMs(): number | undefined {
     if (this.#term === undefined || this.#isTransferring) return undefined;

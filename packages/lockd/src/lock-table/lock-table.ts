@@ -489,6 +489,11 @@ export class LockTable {
     return this.#state.ownerOf(owner)?.identity ?? [];
   }
 
+  /** Returns a session, also one that has ended and is not removed yet. The caller must not change it. */
+  sessionOf(id: number): Session | undefined {
+    return this.#state.sessions.get(id);
+  }
+
   /** Returns the metadata of a session or keyed lock, as a flat list of keys and values. */
   metadataOf(owner: number): readonly string[] {
     return this.#state.ownerOf(owner)?.metadata ?? [];

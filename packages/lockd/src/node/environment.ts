@@ -4,6 +4,7 @@ import type { DriverOptions, LogStorage, StateMachine } from '@lockd/raft/node';
 import type { NodeConfiguration } from '../config/settings.ts';
 import type { HistoryStore } from '../diagnostics/history-lines.ts';
 import type { ClientTokens } from '../gateway/credentials.ts';
+import type { CrashProbe } from '../leases/crash-watch.ts';
 import type { Machine } from '../leases/serving-record.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { AccessFile } from '../security/access-file.ts';
@@ -86,6 +87,8 @@ export interface ServiceEnvironment extends Partial<EmbedNodeSettings> {
    * cluster. Default: downtime does not count toward leases.
    */
   readonly machine?: Machine | undefined;
+  /** Serves clients with `onCrash: 'release'`. Only for a permanent single-node cluster. Default: their TTL applies. */
+  readonly crashProbe?: CrashProbe | undefined;
   /**
    * Overrides the response to `status` requests, so that an embedded instance can add its own state. Default: the
    * node's own status.

@@ -11,6 +11,7 @@ import { checkConfiguration, type NodeConfiguration } from '../config/settings.t
 import { HistoryFiles } from '../diagnostics/history-files.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { ListenError, type Listener } from '../gateway/listener.ts';
+import type { CrashProbe } from '../leases/crash-watch.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { dialPeer } from '../peers/dial.ts';
 import { AccessFile } from '../security/access-file.ts';
@@ -53,6 +54,8 @@ export interface NodeEnvironment extends NodeMode {
   readonly random?: Random | undefined;
   /** Whether the node runs inside an application. Default false. */
   readonly isEmbedded?: boolean | undefined;
+  /** Lets a single node serve clients with `onCrash: 'release'`. */
+  readonly crashProbe?: CrashProbe | undefined;
   /** Called if another process has taken a single node's data directory. It must end the node's thread. */
   readonly onDisplaced?: (() => void) | undefined;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
@@ -147,6 +150,7 @@ export class LockNode {
       isEmbedded: environment.isEmbedded,
       isSingleNode: singleNode !== undefined,
       machine: singleNode && uptime && localMachine(configuration.dataDir, singleNode.clusterId, uptime),
+      crashProbe: environment.crashProbe,
       upgradedSince: (start) => upgradedSince(configuration.dataDir, LATEST_LEVEL, start, clock.wallMs()),
       onFatal: (reason) => environment.onFatal?.(reason),
     });

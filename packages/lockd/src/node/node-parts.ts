@@ -12,6 +12,7 @@ import { Activity } from '../diagnostics/activity.ts';
 import { ClusterHistory } from '../diagnostics/cluster-history.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { Gateway } from '../gateway/gateway.ts';
+import { CrashWatch } from '../leases/crash-watch.ts';
 import { Downtime } from '../leases/downtime.ts';
 import { LeaseDriver } from '../leases/lease-driver.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../leases/lease-manager.ts';
@@ -195,6 +196,7 @@ interface Serving {
   readonly leaseDriver: LeaseDriver;
   /** Counts the node's downtime toward lease expiry. Undefined unless the environment has a `machine`. */
   readonly downtime: Downtime | undefined;
+  readonly crashWatch: CrashWatch | undefined;
   readonly health: Health;
   readonly activity: Activity;
   readonly histories: ClusterHistory;
@@ -203,7 +205,7 @@ interface Serving {
 
 function createServing(configuration: ServiceConfiguration, consensus: Consensus, maintenance: Maintenance): Serving {
   const { self, clock, log, metrics, driver, transport, table, sink, software, environment } = consensus;
-  const { machine, accessFile, nextFamily } = environment;
+  const { machine, crashProbe: probe, accessFile, nextFamily } = environment;
   const activity = new Activity({
     ...consensus,
     store: environment.historyStore,
@@ -212,13 +214,16 @@ function createServing(configuration: ServiceConfiguration, consensus: Consensus
   });
   const histories = new ClusterHistory({ self, clock, own: activity.history, peers: transport });
   const downtime = machine && new Downtime({ ...consensus, machine });
+  const crashWatch =
+    probe && new CrashWatch({ ...consensus, probe, onCrash: (session) => activity.history.sessionCrashed(session) });
   const status: StatusSource = { status: environment.status ?? ((members) => health.status(members)) };
   const requests = new Requests({
     ...consensus,
     accessFile,
     health: status,
     operations: maintenance.operations,
-    mustWait: () => maintenance.levels.isAboutToRaise() || downtime?.isCatchingUp === true,
+    mustWait: () =>
+      maintenance.levels.isAboutToRaise() || downtime?.isCatchingUp === true || crashWatch?.isDelaying === true,
     reports: {
       top: (prefix, order, limit, isVisible) => activity.hotNames.report(prefix, order, limit, isVisible),
       history: (members, query) => histories.collect(members, query),
@@ -258,9 +263,10 @@ function createServing(configuration: ServiceConfiguration, consensus: Consensus
   sink.sessions = requests.sessions;
   sink.keyed = requests.keyed;
   sink.activity = activity;
+  sink.crashWatch = crashWatch;
   sink.timings = lockTimings;
   const leaseDriver = new LeaseDriver({ ...consensus, route: requests.route });
-  return { gateway, requests, leaseDriver, downtime, health, activity, histories, lockTimings };
+  return { gateway, requests, leaseDriver, downtime, crashWatch, health, activity, histories, lockTimings };
 }
 
 function declareServingMetrics({ metrics, clock, environment }: Consensus, requests: Requests, health: Health): void {

@@ -16,6 +16,7 @@ export interface Caller {
   readonly client?: string | undefined;
   /** What the client reports about its process, from its hello. */
   readonly identity?: Hello['identity'];
+  readonly life?: Hello['life'];
   /** Name of the client's auth token: the setting or the file that contains it. */
   readonly token?: string | undefined;
   /** The client's entry in the access file. Without one, an authenticated client has all rights. */

@@ -391,7 +391,12 @@ export class Sessions {
 
   #identityOf({ caller }: Responder): readonly string[] {
     if (this.#dependencies.table.level < IDENTITY_LEVEL) return [];
-    return flatIdentity({ ...caller.identity, address: caller.address, credential: caller.credential?.name });
+    return flatIdentity({
+      ...caller.identity,
+      address: caller.address,
+      credential: caller.credential?.name,
+      life: caller.life,
+    });
   }
 
   /**

@@ -15,7 +15,7 @@ const TEMPORARY_NAME = /^socket\.[\da-f]{12}$/;
 /** Some versions of Node.js silently truncate a longer path. */
 const MAX_PATH_BYTES = 107;
 /** Root may host for the directory's owner. The directory's mode and the auth token keep other users out. */
-const WRITABLE_BY_ALL = 0o666;
+export const WRITABLE_BY_ALL = 0o666;
 const DENIED =
   "the socket's mode or a security policy denies access. With SELinux, give all containers that share the directory the same label";
 const DIAL_CAUSES: Readonly<Record<string, string>> = {
@@ -129,8 +129,8 @@ export function directoryAgent(dataDir: string): Agent | undefined {
 }
 
 /** Needs no timeout, because Linux accepts or refuses such a connection at once. */
-function dial(dataDir: string): Promise<Socket> {
-  return withShortPath(dataDir, NAME, async (path) => {
+export function dial(directory: string, name: string = NAME): Promise<Socket> {
+  return withShortPath(directory, name, async (path) => {
     const stream = directSocket(() => connect({ path }));
     await once(stream, 'connect');
     return stream;
@@ -142,12 +142,18 @@ async function withShortPath<Result>(
   name: string,
   use: (path: string) => Promise<Result>,
 ): Promise<Result> {
-  const path = join(directory, name);
-  if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return use(path);
-  const descriptor = openSync(directory, 'r');
+  const { path, release } = shortPath(directory, name);
   try {
-    return await use(`/proc/self/fd/${descriptor}/${name}`);
+    return await use(path);
   } finally {
-    closeSync(descriptor);
+    release();
   }
+}
+
+/** Returns a path that fits into a socket address, and is valid until `release`. Throws file system errors. */
+export function shortPath(directory: string, name: string): { readonly path: string; readonly release: () => void } {
+  const path = join(directory, name);
+  if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return { path, release() {} };
+  const descriptor = openSync(directory, 'r');
+  return { path: `/proc/self/fd/${descriptor}/${name}`, release: () => closeSync(descriptor) };
 }

@@ -16,7 +16,7 @@ export function localMachine(dataDir: string, clusterId: string, uptime: Uptime)
   const path = join(dataDir, RECORD_FILE);
   return {
     home: () => `${hostname()} ${clusterId} ${fileIdentity(join(logDirectory(dataDir), 'identity'))}`,
-    bootId: readText(LINUX_BOOT_ID)?.trim() ?? '',
+    bootId: bootId(),
     uptimeMs: () => uptime.readMs(),
     uptimeResolutionMs: uptime.resolutionMs,
     readRecord: () => readText(path),
@@ -38,6 +38,11 @@ export function localMachine(dataDir: string, clusterId: string, uptime: Uptime)
       }
     },
   };
+}
+
+/** Identifies the current boot. Empty if the system has no such ID. */
+export function bootId(): string {
+  return readText(LINUX_BOOT_ID)?.trim() ?? '';
 }
 
 /** Returns the host name of the last node that has served from `dataDir`. In Docker, that is its container's ID. */

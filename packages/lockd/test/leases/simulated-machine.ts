@@ -3,6 +3,7 @@ import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess, World } from '@lockd/raft/testing';
 import type { HistoryStore } from '../../src/diagnostics/history-lines.ts';
+import type { CrashProbe } from '../../src/leases/crash-watch.ts';
 import type { Machine } from '../../src/leases/serving-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
@@ -38,6 +39,7 @@ export class SimulatedMachine {
   /** Content of the file with the serving record. */
   record: string | undefined;
   historyStore: HistoryStore | undefined;
+  crashProbeOf: ((host: SimulatedProcess) => CrashProbe) | undefined;
   canWrite = true;
   canRemove = true;
   /** Called whenever a serving node has applied entries. */
@@ -123,6 +125,7 @@ export class SimulatedMachine {
         pid: 0,
         historyStore: this.historyStore,
         machine: isOld ? undefined : this.#asMachine(),
+        crashProbe: isOld ? undefined : this.crashProbeOf?.(process),
         onFatal: (reason) => this.world.fail(new Error(reason)),
         observe: (stateMachine, table) => {
           host.table = table;
@@ -145,6 +148,7 @@ export class SimulatedMachine {
     process: SimulatedProcess,
     sessionTtl: number,
     onMessage: (message: readonly unknown[], isSent: boolean) => void = () => {},
+    life?: string,
   ): Promise<LockClient> {
     const sockets = simulatedTransport(this.#internet, partyOf(process), [SUBPROTOCOL_JSON]);
     const show = (frame: unknown, isSent: boolean): void => {
@@ -164,7 +168,7 @@ export class SimulatedMachine {
           close: () => connection.close(),
           send(frame) {
             show(frame, true);
-            connection.send(frame);
+            connection.send(life ? String(frame).replace('["hello",{', `$&"life":"${life}",`) : frame);
           },
         };
       },

@@ -104,6 +104,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       clientName: shortened(canonicalName(String(clientName)), MAX_CLIENT_NAME_LENGTH),
       // A custom `clock` indicates a simulation, which must not depend on the real host name or process ID.
       identity: options.identity === false || options.clock !== undefined ? undefined : ownIdentity(),
+      life: outer?.hooks?.life,
       connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
       hasDefaultConnectTimeout: options.connectTimeout === undefined,
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),

@@ -182,7 +182,8 @@ function holdText(hold: HoldInfo & Pick<PastHold, 'name'>, end: string, endMs: n
 function causeText(hold: PastHold): string {
   const { cause, takenBy, ending, forcedBy, isCompleted, waiters, waitedMs } = hold;
   const general = Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : cause;
-  const known = hold.isKeyExpiry === true ? 'the Redis key expired' : general;
+  const known =
+    hold.isKeyExpiry === true ? 'the Redis key expired' : hold.isCrash === true ? 'lost: the process crashed' : general;
   const what = hold.isOtherNameStolen === true ? 'lost: another lock of the same request was taken by force' : known;
   const statement = metadataWords(ending ?? ({ ...forcedBy } as Record<string, string>)).join(', ');
   const who = takenBy !== undefined ? ` by ${ownerText(takenBy)}` : statement === '' ? '' : ` (${statement})`;

@@ -1,15 +1,21 @@
 import { LockdError, type NameInfo } from '@lockd/client';
+import { canonicalName, type LockHistory } from '@lockd/client/protocol';
+import { THIS_MACHINE } from '../../embed/discovery/peers.ts';
 import { chainFrom, explain, isCycle } from '../../explain/lock-text.ts';
+import { ownerText } from '../../explain/owner-text.ts';
 import { type ScheduleReport, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule, placesOf, ticksToList } from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { withClient } from '../client/connection.ts';
+import { queryFor } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { zonedTime } from '../common/local-time.ts';
 import { print, printError, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 import { prefixedNames, suggestionOf } from './prefixed-names.ts';
+
+const RECENT_MS = 3_600_000;
 
 /** `lockd why NAME`: explains what blocks a lock, and how the runs of a schedule have ended. */
 export async function why(name: string, settings: Settings): Promise<number> {
@@ -27,12 +33,26 @@ export async function why(name: string, settings: Settings): Promise<number> {
   const schedule = names[0] && scheduleOf(names[0], nowMs);
   const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, zonedTime);
   const sentences = [...runs, ...explain(names, nowMs, isDeadlock)];
+  if (settings.text('peers') === THIS_MACHINE) sentences.push(...(await latestExpiry(name, nowMs, settings)));
   const suggestions = names.every(isUnused) ? await prefixedNames(name, settings) : [];
   if (suggestions.length > 0) sentences.push(suggestionOf(suggestions));
   if (settings.isJson)
     printJson({ name, sentences, isCycle: isCycle(names), isDeadlock, names, schedule, suggestions });
   else print(...sentences, ...(schedule === undefined ? [] : tickLines(schedule)));
   return EXIT.ok;
+}
+
+/** Tells a proved crash from a timeout. Only the history records that, and only `'this-machine'` has both. */
+async function latestExpiry(name: string, nowMs: number, settings: Settings): Promise<string[]> {
+  const query = await queryFor(settings, { feature: 'the history', version: '0.4.0' });
+  const fields = [canonicalName(name), nowMs - RECENT_MS, null, 1, false, true] as const;
+  const found = await query<LockHistory>((id) => ['search-history', id, ...fields]).catch((error: Error) =>
+    printError(`lockd: recent losses of the lock are not shown: ${error.message}`),
+  );
+  const hold = found?.holds[0];
+  if (hold?.cause !== 'session-expired') return [];
+  const cause = hold.isCrash === true ? "its process crashed (onCrash: 'release')" : 'its session timed out';
+  return [`At ${zonedTime(hold.until)}, ${ownerText(hold)} lost the lock, because ${cause}.`];
 }
 
 function isUnused(info: NameInfo): boolean {

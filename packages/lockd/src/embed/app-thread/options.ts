@@ -43,6 +43,7 @@ const MEANT = {
 const PROBABLY_MEANT = {
   advertise: /^(adverti[sz]e\w*|(public|external|announced?)(host|address|ip|port))$/,
   failureDomain: /^((failure|fault)(domain|zone)s?|(availability)?zone|rack|machine)$/,
+  onCrash: /^(release)?(on)?crash(ed)?$/,
   minVoters: /^(min(imum)?)?vote(rs?|s)$/,
 } as const;
 
@@ -115,6 +116,14 @@ export interface EmbedOptions extends SessionOptions {
    * @default 1
    */
   readonly minVoters?: number | string | undefined;
+  /**
+   * With `'release'`, this client's locks are freed as soon as its process is proved to have ended, instead of after
+   * `sessionTtl`. Child processes and SQL statements may still be running then: fence them, or set `lockDelay`. A frozen
+   * process keeps its locks for the TTL, and an interrupted tick resumes no sooner. Needs `peers: 'this-machine'`.
+   *
+   * @default 'keep'
+   */
+  readonly onCrash?: 'keep' | 'release' | undefined;
   /** Receives the log of the node, while this process hosts it. @default silent */
   readonly log?: Logger | undefined;
   /**
@@ -150,11 +159,12 @@ export interface InstanceSettings {
 export function parseOptions(options: EmbedOptions): {
   readonly settings: InstanceSettings;
   readonly session: SessionOptions;
+  readonly releasesOnCrash: boolean;
 } {
   if (typeof options !== 'object' || options === null || Array.isArray(options))
     throw new ConfigurationError(`embed needs an object with options, such as { peers: '${THIS_MACHINE}' }`);
   const { peers: givenPeers, secret, dataDir: givenDir, host: givenHost, port: givenPort, log, ...others } = options;
-  const { advertise: givenAdvertise, failureDomain: givenDomain, minVoters, ...rest } = others;
+  const { advertise: givenAdvertise, failureDomain: givenDomain, minVoters, onCrash, ...rest } = others;
   // This does not compile while an option of `embed` is left unread.
   const passedOn: SessionOptions & Partial<Record<OwnOption, never>> = rest;
   const session = Object.fromEntries(
@@ -189,6 +199,7 @@ export function parseOptions(options: EmbedOptions): {
       log: log && adaptLogger(log),
     },
     session,
+    releasesOnCrash: parseOnCrash(onCrash),
   };
 }
 
@@ -282,6 +293,13 @@ function parseMinVoters(given: unknown, peers: Peers): 3 | undefined {
       "`minVoters: 3` needs persistent disks, but with peers: 'kubernetes:…' a data directory ends with its pod. Remove the option, or use a StatefulSet with volumes and peers: 'dns:NAME'",
     );
   return 3;
+}
+
+function parseOnCrash(given: unknown): boolean {
+  const value = typeof given === 'string' ? withoutQuotes(given).trim() : (given ?? '');
+  if (value !== '' && value !== 'keep' && value !== 'release')
+    throw new ConfigurationError("`onCrash` must be 'keep' or 'release'");
+  return value === 'release';
 }
 
 /** Whether a template or a manifest has produced this text from a variable that is not set. */

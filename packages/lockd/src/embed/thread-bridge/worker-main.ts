@@ -6,7 +6,9 @@ import { randomUUID } from 'node:crypto';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { WarningCode } from '@lockd/client/protocol';
 import { assertNever, invariant } from '@lockd/raft';
+import type { CrashProbe } from '../../leases/crash-watch.ts';
 import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
+import { createCrashProbe, lifeSystem } from '../../storage/life.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { keptAlive, realClock } from '../../support/clock.ts';
 import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';
@@ -73,12 +75,18 @@ async function open(server: ServerDescription): Promise<Server> {
       'LOCKD_DIRECTORY_TAKEN',
       `this process has stopped its node, because the file host in ${configuration.dataDir} names another process, which may have granted the same locks. Never delete or overwrite files there, and use lockd backup instead of copying them`,
     );
-  const node = await LockNode.start(configuration, { ...mode, isEmbedded: true, log, onFatal, onDisplaced }).catch(
-    (error: unknown) => {
-      endHeartbeat?.();
-      throw error;
-    },
-  );
+  const crashProbe = mode.singleNode && crashProbeIn(configuration.dataDir);
+  const node = await LockNode.start(configuration, {
+    ...mode,
+    isEmbedded: true,
+    log,
+    onFatal,
+    onDisplaced,
+    crashProbe,
+  }).catch((error: unknown) => {
+    endHeartbeat?.();
+    throw error;
+  });
   return {
     acceptLocal: (socket) => node.acceptLocal(socket),
     addresses: () => ({ clientUrl: node.clientUrl, peerAddress: node.peerAddress, socketId: node.socketId }),
@@ -86,6 +94,15 @@ async function open(server: ServerDescription): Promise<Server> {
     trimLog: (timeoutMs: number) => node.trimLog(timeoutMs),
     stop: (reason: string) => node.stop(reason).finally(endHeartbeat),
   };
+}
+
+function crashProbeIn(dataDir: string): CrashProbe {
+  let hasWarned = false;
+  return createCrashProbe(lifeSystem(dataDir), (error) => {
+    const message = `this process hosts the node, and cannot check whether a process with onCrash: 'release' has ended: ${error.message}. Its locks stay held until its session expires`;
+    if (!hasWarned) post({ type: 'warning', code: 'LOCKD_NO_CRASH_PROOF', message });
+    hasWarned = true;
+  });
 }
 
 /** Ends the thread, because a graceful shutdown would write to another host's log. */

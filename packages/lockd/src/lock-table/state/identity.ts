@@ -5,6 +5,9 @@ import { escapeLoneSurrogates, type ForcedBy, type Identity, shortened } from '@
 export const IDENTITY_LEVEL = 3;
 
 const KEYS = ['program', 'host', 'pid', 'address', 'credential'] as const;
+/** Is stored with the identity, because each attach brings that up to date. No version shows it. */
+export const LIFE_KEY = 'life';
+const STORED_KEYS = [...KEYS, LIFE_KEY] as const;
 const MAX_STATEMENT_LENGTH = 200;
 
 /** Returns the value of `key` in a list of the form key, value, key, value. */
@@ -13,8 +16,8 @@ export function valueIn(flat: readonly string[], key: string): string | undefine
   return undefined;
 }
 
-export function flatIdentity(identity: Identity): string[] {
-  return KEYS.flatMap((key) => {
+export function flatIdentity(identity: Identity & { readonly life?: string | undefined }): string[] {
+  return STORED_KEYS.flatMap((key) => {
     const value = String(identity[key] ?? '');
     return value === '' ? [] : [key, escapeLoneSurrogates(value)];
   });
@@ -27,7 +30,7 @@ export function identityFrom(flat: readonly string[]): Identity | undefined {
     const value = valueIn(flat, key);
     return value === undefined ? [] : [[key, key === 'pid' ? Number(value) : value]];
   });
-  return Object.fromEntries(entries) as Identity;
+  return entries.length === 0 ? undefined : (Object.fromEntries(entries) as Identity);
 }
 
 /** Describes the author of a forced operation, from its metadata and the identity of its session. Returns undefined if nothing is known. */

@@ -50,6 +50,7 @@ const TRIM_MS = 10_000;
  * the port. A frozen host process keeps them, so no other process can take over.
  */
 export class ThisMachine implements Instance {
+  hostVersion: string | undefined;
   readonly #settings: InstanceSettings;
   #identity: LocalIdentity;
   readonly #clock: Clock;
@@ -115,7 +116,10 @@ export class ThisMachine implements Instance {
       // conflict.
       await instance.#findOrHost(async () => {
         const answer = (await isHostListening(settings)) ? await instance.#askNode() : undefined;
-        if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
+        if (answer?.isReachable === true) {
+          instance.#adoptClusterId(answer.status);
+          instance.hostVersion = answer.status.version;
+        }
         // Only the directory's host listens on the socket. If it is slow, a second thread would make it slower.
         return answer !== undefined && (answer.isReachable || isListeningInDirectory(settings.dataDir));
       });

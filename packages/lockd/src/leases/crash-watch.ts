@@ -1,0 +1,219 @@
+import { HOLD_METADATA, withGrace } from '@lockd/client/protocol';
+import type { TurnSchedule } from '@lockd/raft/node';
+import { encodeCommand } from '../lock-table/commands/command.ts';
+import { type Command, defaultOptions, OP, OPTION, shortestOptions } from '../lock-table/commands/definitions.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import { LIFE_KEY, valueIn } from '../lock-table/state/identity.ts';
+import type { LockRequest } from '../lock-table/state/lock-request.ts';
+import type { Session } from '../lock-table/state/session.ts';
+import type { Clock } from '../support/clock.ts';
+import { EarliestTimer } from '../support/earliest-timer.ts';
+import { type Proposer, proposeEncoded } from '../support/proposer.ts';
+import type { LeaseManager } from './lease-manager.ts';
+
+/** A *life* is the text by which a client with `onCrash: 'release'` lets the node check for its process. */
+export interface CrashProbe {
+  /** Resolves to true only on proof that the process has ended. Never rejects. */
+  hasEnded(life: string): Promise<boolean>;
+  /** Removes what ended processes have left behind, except for the lives of current sessions. Never rejects. */
+  sweep(currentLives: () => readonly string[]): Promise<void>;
+}
+
+export interface CrashWatchDependencies {
+  readonly probe: CrashProbe;
+  readonly clock: Clock;
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly driver: Proposer;
+  readonly table: LockTable;
+  readonly leases: Pick<LeaseManager, 'expiryOf'>;
+  /** Called before the expiry of a crashed session is applied. */
+  readonly onCrash: (session: Session) => void;
+}
+
+/** The kernel may close a killed process's connection just before its life socket. */
+const FIRST_PAUSE_MS = 5;
+const MAX_PAUSE_MS = 500;
+const MAX_START_DELAY_MS = 250;
+/** A session can end just before its process, so each sweep is repeated after this time. */
+const SECOND_SWEEP_MS = 1000;
+
+/** A session with a life, whose client has no connection to this node. */
+interface Suspect {
+  readonly life: string;
+  readonly attachment: number;
+  /** Infinite while a probe runs. */
+  dueMs: number;
+  pauseMs: number;
+  verdict: 'none' | 'unproved' | 'ended';
+  /** The locks of its ticks, once their delay is proposed. */
+  ticks?: readonly LockRequest[];
+}
+
+/**
+ * Implements `onCrash: 'release'` on the node of `'this-machine'`: expires a session as soon as its process is proved to
+ * have ended. Any doubt or failure leaves the session to its TTL.
+ */
+export class CrashWatch {
+  readonly #dependencies: CrashWatchDependencies;
+  readonly #suspects = new Map<Session, Suspect>();
+  readonly #timer: EarliestTimer;
+  #term: number | undefined;
+  #delayUntilMs: number | undefined;
+  #proposedIndex = 0;
+  #sweepsMs: number[] = [];
+  #isSweeping = false;
+
+  constructor(dependencies: CrashWatchDependencies) {
+    this.#dependencies = dependencies;
+    this.#timer = new EarliestTimer(dependencies.clock, () => dependencies.turns.wake());
+  }
+
+  /** Whether commands must wait for a new host's first probes, so that a script's first `tryAcquire` succeeds. */
+  get isDelaying(): boolean {
+    return this.#delayUntilMs !== undefined;
+  }
+
+  sessionDetached(id: number): void {
+    const session = this.#dependencies.table.sessionOf(id);
+    if (session !== undefined) this.#suspect(session);
+  }
+
+  sessionEnded(id: number): void {
+    const session = this.#dependencies.table.sessionOf(id);
+    if (session === undefined || lifeOf(session) === undefined) return;
+    const nowMs = this.#dependencies.clock.nowMs();
+    this.#sweepsMs = [nowMs, nowMs + SECOND_SWEEP_MS];
+    this.#timer.set(nowMs);
+  }
+
+  /** Call it before the clients' commands are proposed, and only after `Downtime` has caught up. */
+  beginTurn(): void {
+    const { driver, clock } = this.#dependencies;
+    const { isReady, term } = driver.status();
+    if (!isReady || (term === this.#term && this.#suspects.size === 0 && this.#sweepsMs.length === 0)) return;
+    const nowMs = clock.nowMs();
+    if (term !== this.#term) this.#takeOver(term, nowMs);
+    const isApplied = this.#dependencies.table.index >= this.#proposedIndex;
+    let isDecided = true;
+    for (const [session, suspect] of this.#suspects) {
+      const hasReturned = suspect.verdict !== 'ended' && session.attachment !== suspect.attachment;
+      if (session.isDead || hasReturned) this.#suspects.delete(session);
+      else if (nowMs < suspect.dueMs) this.#wakeAt(suspect.dueMs);
+      else if (suspect.verdict !== 'ended') this.#probe(suspect);
+      else {
+        if (isApplied) this.#expire(session, suspect, term, nowMs);
+        this.#retryLater(suspect);
+      }
+      isDecided &&= suspect.verdict === 'unproved' || !this.#suspects.has(session);
+    }
+    if (isDecided || nowMs >= (this.#delayUntilMs ?? nowMs)) this.#delayUntilMs = undefined;
+    this.#wakeAt(this.#delayUntilMs);
+    this.#sweep(nowMs);
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  #takeOver(term: number, nowMs: number): void {
+    this.#term = term;
+    this.#proposedIndex = 0;
+    this.#suspects.clear();
+    for (const session of this.#sessions()) this.#suspect(session, nowMs);
+    this.#delayUntilMs = nowMs + MAX_START_DELAY_MS;
+    this.#sweepsMs = [nowMs];
+  }
+
+  #suspect(session: Session, dueMs = this.#dependencies.clock.nowMs()): void {
+    const life = lifeOf(session);
+    if (life === undefined || this.#suspects.get(session)?.verdict === 'ended') return;
+    this.#suspects.set(session, { life, attachment: session.attachment, dueMs, pauseMs: 0, verdict: 'none' });
+    this.#timer.set(dueMs);
+  }
+
+  #probe(suspect: Suspect): void {
+    const { probe, clock, turns } = this.#dependencies;
+    suspect.dueMs = Number.POSITIVE_INFINITY;
+    void probe.hasEnded(suspect.life).then((hasEnded) => {
+      suspect.verdict = hasEnded ? 'ended' : 'unproved';
+      if (hasEnded) [suspect.dueMs, suspect.pauseMs] = [clock.nowMs(), 0];
+      else this.#retryLater(suspect);
+      turns.wake();
+    });
+  }
+
+  #retryLater(suspect: Suspect): void {
+    suspect.pauseMs = Math.min(2 * suspect.pauseMs || FIRST_PAUSE_MS, MAX_PAUSE_MS);
+    suspect.dueMs = this.#dependencies.clock.nowMs() + suspect.pauseMs;
+    this.#timer.set(suspect.dueMs);
+  }
+
+  /** Proposes the next step: the delay of the session's ticks if it has any, and then its expiry. */
+  #expire(session: Session, suspect: Suspect, term: number, nowMs: number): void {
+    const { leases, onCrash } = this.#dependencies;
+    const ticks = [...session.requests.values()].filter(isTick);
+    if (suspect.ticks === undefined && ticks.length > 0) {
+      const restMs = (leases.expiryOf(session.id) ?? nowMs + withGrace(session.ttlMs)) - nowMs;
+      if (this.#propose(delayCommands(session, ticks, Math.max(1, Math.ceil(restMs))))) suspect.ticks = ticks;
+    } else if (ticks.some((tick) => tick.extra?.lockDelayMs === 0 && suspect.ticks?.includes(tick))) {
+      // The table has refused a delay, at one of its limits.
+      this.#suspects.delete(session);
+    } else if (this.#propose([[OP.endSession, session.id, term, session.attachment]])) onCrash(session);
+  }
+
+  #propose(commands: readonly Command[]): boolean {
+    const result = proposeEncoded(this.#dependencies.driver, commands.map(encodeCommand));
+    if (result.type === 'accepted') this.#proposedIndex = result.firstIndex + commands.length - 1;
+    return result.type === 'accepted';
+  }
+
+  #sweep(nowMs: number): void {
+    const [dueMs = Number.POSITIVE_INFINITY] = this.#sweepsMs;
+    if (nowMs < dueMs) this.#wakeAt(dueMs);
+    if (nowMs < dueMs || this.#isSweeping) return;
+    this.#sweepsMs.shift();
+    this.#isSweeping = true;
+    const lives = (): string[] => this.#sessions().flatMap((session) => lifeOf(session) ?? []);
+    void this.#dependencies.probe.sweep(lives).then(() => {
+      this.#isSweeping = false;
+      this.#wakeAt(this.#sweepsMs[0]);
+    });
+  }
+
+  #wakeAt(dueMs = Number.POSITIVE_INFINITY): void {
+    if (Number.isFinite(dueMs)) this.#timer.set(dueMs);
+  }
+
+  #sessions(): Session[] {
+    const { table } = this.#dependencies;
+    const all = Array.from({ [Symbol.iterator]: () => table.sessions() });
+    return all.flatMap(({ id, isDead }) => (isDead ? [] : (table.sessionOf(id) ?? [])));
+  }
+}
+
+function lifeOf({ identity }: Session): string | undefined {
+  return valueIn(identity, LIFE_KEY);
+}
+
+function isTick({ isGranted, extra }: LockRequest): boolean {
+  return isGranted && valueIn(extra?.metadata ?? [], HOLD_METADATA.purpose) === 'tick';
+}
+
+/**
+ * Keeps the locks of ticks reserved until the session would have expired. A tick fails at its second crash, and a
+ * deploy that kills one worker after another would otherwise cause both.
+ *
+ * The node re-enters each lock with a `lockDelay`, on behalf of the dead client. A delay that the client set in advance
+ * would also follow every timeout, and so double the wait for a frozen holder.
+ */
+function delayCommands({ id, epoch, highestSeq }: Session, ticks: readonly LockRequest[], delayMs: number): Command[] {
+  const reentries = ticks.map(({ name, handle }, position): Command => {
+    const options = defaultOptions();
+    options[OPTION.reenter] = [handle];
+    options[OPTION.lockDelayMs] = delayMs;
+    const acked = highestSeq + position;
+    return [OP.acquire, id, epoch, acked + 1, acked, name, 0, 0, shortestOptions(options)];
+  });
+  // An operation marks its session as connected.
+  return [...reentries, [OP.detach, id, epoch]];
+}

@@ -1,0 +1,173 @@
+/**
+ * The proof that a process has ended, for `onCrash: 'release'`. A client states its *life* to the node: a subject, a
+ * space, and the place in which that subject has a meaning.
+ *
+ * On Linux, the subject is a socket in the folder `life`, on which the client listens. Only the end of the process makes
+ * that file refuse connections. Process IDs would miss containers and zombies. On macOS, a full accept queue refuses
+ * connections too, so there and on Windows the subject is the process ID.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync, statfsSync, unlinkSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import type { CrashProbe } from '../leases/crash-watch.ts';
+import { ownerOf } from './directory-owner.ts';
+import { dial, shortPath, WRITABLE_BY_ALL } from './directory-socket.ts';
+import { bootId } from './local-machine.ts';
+
+const FOLDER = 'life';
+const SOCKET_NAME = /^[\da-f]{16}$/;
+const PROCESS_ID = /^[1-9]\d{0,9}$/;
+/** By their numbers in statfs(2). Elsewhere, as on NFS or FUSE, the socket of a live process can refuse connections. */
+const SAFE_FILE_SYSTEMS = {
+  ext4: 0xef53,
+  XFS: 0x58465342,
+  Btrfs: 0x9123683e,
+  ZFS: 0x2fc12fc1,
+  F2FS: 0xf2f52010,
+  tmpfs: 0x01021994,
+  overlayfs: 0x794c7630,
+};
+
+export interface Life {
+  readonly text: string;
+  /** Withdraws the proof. Never throws, and may be repeated. */
+  close(): void;
+}
+
+/** What a probe needs from the operating system. */
+export interface LifeSystem {
+  /** Returns the subject's place as this process sees it. Undefined if the subject is invalid or missing. */
+  placeOf(subject: string): string | undefined;
+  /** Connects to the socket, or sends signal 0 to the process. Rejects with the system's error. */
+  contact(subject: string): Promise<void>;
+  /** The error code of `contact` that shows an ended process. */
+  readonly endedCode: string;
+  /** Lists the subjects that have a file. This and `remove` may throw. */
+  list(): readonly string[];
+  remove(subject: string): void;
+}
+
+/** Rejects with the reason if the end of this process could not be proved. */
+export async function openLife(dataDir: string): Promise<Life> {
+  refuseUnsupported();
+  if (process.platform !== 'linux') return { text: `${process.pid} ${machineName()}`, close() {} };
+  if (!Object.values(SAFE_FILE_SYSTEMS).includes(statfsSync(dataDir).type))
+    throw new Error(`${dataDir} is on none of these file systems: ${Object.keys(SAFE_FILE_SYSTEMS).join(', ')}`);
+  if (bootId() === '') throw new Error('the boot ID cannot be read from /proc');
+  const folder = join(dataDir, FOLDER);
+  const owner = await ownerOf(dataDir);
+  if (mkdirSync(folder, { recursive: true, mode: 0o700 }) && owner) chownSync(folder, owner.uid, owner.gid);
+  const system = lifeSystem(dataDir);
+  const name = randomBytes(8).toString('hex');
+  // The path must stay valid: when a thread ends, Node.js unlinks it before it closes the socket.
+  const { path, release } = shortPath(folder, name);
+  const server = createServer((stream) => stream.destroy()).on('error', () => {});
+  try {
+    // Without `exclusive`, the primary of node:cluster would own the socket.
+    await once(server.listen({ path, exclusive: true }).unref(), 'listening');
+    chmodSync(path, WRITABLE_BY_ALL);
+    await system.contact(name);
+  } catch (error) {
+    server.close();
+    release();
+    throw error;
+  }
+  return {
+    text: `${name} ${system.placeOf(name)}`,
+    close() {
+      try {
+        system.remove(name);
+        server.close();
+        release();
+      } catch {
+        // The file may still exist, or come back. It must not refuse connections while abandoned work is running.
+      }
+    },
+  };
+}
+
+/** `onUnprovable` gets the errors that neither a live nor an ended process explains. */
+export function createCrashProbe(system: LifeSystem, onUnprovable: (error: Error) => void): CrashProbe {
+  async function seemsEnded(subject: string): Promise<boolean> {
+    try {
+      await system.contact(subject);
+      return false;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === system.endedCode) return true;
+      // The accept queue of a frozen process fills up, and a closing client removes its socket.
+      if (code !== 'EAGAIN' && code !== 'ENOENT') onUnprovable(error as Error);
+      return false;
+    }
+  }
+  return {
+    async hasEnded(life) {
+      const subject = subjectOf(life);
+      // A copy of a socket refuses connections too, and could replace it during the probe.
+      const isInPlace = (): boolean => system.placeOf(subject) === life.slice(subject.length + 1);
+      return isInPlace() && (await seemsEnded(subject)) && isInPlace();
+    },
+    async sweep(currentLives) {
+      const unused = (subjects: readonly string[]): readonly string[] => {
+        const used = new Set(subjects.length === 0 ? [] : currentLives().map(subjectOf));
+        return subjects.filter((subject) => !used.has(subject));
+      };
+      try {
+        const ended: string[] = [];
+        // Twice, because a new socket refuses connections between `bind` and `listen`.
+        for (const each of unused(system.list()))
+          if ((await seemsEnded(each)) && (await seemsEnded(each))) ended.push(each);
+        for (const each of unused(ended)) system.remove(each);
+      } catch {
+        // No client has used the option, or the next sweep tries again.
+      }
+    },
+  };
+}
+
+export function lifeSystem(dataDir: string): LifeSystem {
+  const folder = join(dataDir, FOLDER);
+  const isLinux = process.platform === 'linux';
+  return {
+    endedCode: isLinux ? 'ECONNREFUSED' : 'ESRCH',
+    placeOf(subject) {
+      if (!(isLinux ? SOCKET_NAME : PROCESS_ID).test(subject)) return undefined;
+      return isLinux ? socketPlace(join(folder, subject)) : machineName();
+    },
+    async contact(subject) {
+      refuseUnsupported();
+      if (isLinux) (await dial(folder, subject)).destroy();
+      else process.kill(Number(subject), 0);
+    },
+    list: () => (isLinux ? readdirSync(folder).filter((name) => SOCKET_NAME.test(name)) : []),
+    remove: (subject) => unlinkSync(join(folder, subject)),
+  };
+}
+
+/** A bound socket pins its inode, so no copy has the same place. Another boot ID may be that of another machine. */
+function socketPlace(path: string): string | undefined {
+  try {
+    const { dev, ino, birthtimeNs } = lstatSync(path, { bigint: true });
+    return [bootId(), statfsSync(path).type, dev, ino, birthtimeNs].join(' ');
+  } catch {
+    return undefined;
+  }
+}
+
+function machineName(): string {
+  return `${process.platform} ${hostname()}`;
+}
+
+function subjectOf(life: string): string {
+  return life.split(' ', 1)[0] as string;
+}
+
+/** Other runtimes report socket errors in their own way, and other systems can hide a live process. */
+function refuseUnsupported(): void {
+  const isNode = process.versions['bun'] === undefined && process.versions['deno'] === undefined;
+  if (!isNode || !['linux', 'darwin', 'win32'].includes(process.platform))
+    throw new Error('the proof needs Node.js on Linux, macOS or Windows');
+}

@@ -1,0 +1,75 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { lockd, neighbouringPorts, Release, until } from '@lockd/testkit';
+import { expect, onTestFinished, test } from 'vitest';
+import type { EmbedOptions } from '../../../../src/index.ts';
+import { startWorker } from '../../../support/embed-worker.ts';
+import { temporaryDirectory } from '../../helpers.ts';
+
+/** No session times out within a test, so only a proof can free a lock. */
+async function machine() {
+  const [dataDir, port] = [temporaryDirectory(), await neighbouringPorts(1)];
+  const options = { peers: 'this-machine', dataDir, port, sessionTtl: '10m', onCrash: 'release' } as const;
+  return {
+    dataDir,
+    start: (more: Partial<EmbedOptions> = {}, module?: string) => startWorker({ ...options, ...more }, '', module),
+    cli: async (...args: string[]) =>
+      (await lockd(...args, '--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir)).stdout,
+  };
+}
+
+test('the locks of a killed guest and a killed host are freed, but not those of a stopped process', async () => {
+  const { start, dataDir } = await machine();
+  const host = await start();
+  const [guest, stopped, waiter] = await Promise.all([start(), start(), start({ onCrash: 'keep' })]);
+  await stopped.call('acquire', 'kept');
+  stopped.child.kill('SIGSTOP');
+  for (const holder of [guest, host]) {
+    const token = await holder.call<number>('acquire', 'job');
+    holder.child.kill('SIGKILL');
+    expect(await waiter.call('cycle', 'job')).toBeGreaterThan(token);
+  }
+  expect(await waiter.call('isFree', 'kept')).toBe(false);
+  stopped.child.kill('SIGCONT');
+  expect(await stopped.call('isHeld', 'kept')).toBe(true);
+  expect(await stopped.end('close')).not.toContain('onCrash');
+  if (process.platform === 'linux') await until('no socket', () => readdirSync(join(dataDir, 'life')).length === 0);
+});
+
+test('history and why tell a crash from a timeout', async () => {
+  const { start, cli } = await machine();
+  const host = await start();
+  for (const [signal, sessionTtl, why, history] of [
+    ['SIGKILL', '10m', 'its process crashed', 'the process crashed'],
+    ['SIGSTOP', '4s', 'its session timed out', 'the session expired'],
+  ] as const) {
+    const holder = await start({ sessionTtl });
+    await holder.call('acquire', signal);
+    holder.child.kill(signal);
+    await host.call('cycle', signal);
+    expect(await cli('why', signal)).toContain(why);
+    expect(await cli('history', signal)).toContain(history);
+  }
+});
+
+test('under a host of 0.6.0 the option warns, and takes effect once a newer process hosts', async () => {
+  const release = new Release('0.6.0');
+  onTestFinished(() => release.remove());
+  const { start } = await machine();
+  const old = await start({ onCrash: undefined }, release.urlOf('lockd/dist/esm/index.js'));
+  const [early, late, waiter] = await Promise.all([start(), start(), start()]);
+  await Promise.all([old.call('acquire', 'old'), early.call('acquire', 'early'), late.call('acquire', 'late')]);
+  expect(await early.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*lockd 0\.6\.0/);
+  await old.end('exit');
+  await late.call('cycle', 'reattached');
+  late.child.kill('SIGKILL');
+  await waiter.call('cycle', 'late');
+  expect([await waiter.call('isFree', 'old'), await waiter.call('isFree', 'early')]).toEqual([false, false]);
+});
+
+test('the option warns with other peers, and a wrong value is refused', async () => {
+  const { start } = await machine();
+  await expect(start({ onCrash: true as never })).rejects.toThrow("`onCrash` must be 'keep' or 'release'");
+  const instance = await start({ peers: '127.0.0.1', secret: '6f1d0c9a47b2e8355d90ab1c72e4f68b' });
+  expect(await instance.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*unless `peers` is 'this-machine'/);
+});

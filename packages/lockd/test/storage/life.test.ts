@@ -1,0 +1,71 @@
+import { spawnSync } from 'node:child_process';
+import fs, { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test, vi } from 'vitest';
+import { createCrashProbe, lifeSystem, openLife } from '../../src/storage/life.ts';
+import { replaceBuiltin, temporaryDirectory } from '../embed/helpers.ts';
+
+const probeIn = (dataDir: string) => createCrashProbe(lifeSystem(dataDir), (error) => expect.fail(error.message));
+
+describe.runIf(process.platform === 'linux')('a life socket', () => {
+  test.each([1, 120])('proves nothing while open or after close() (directory of %i characters)', async (length) => {
+    const dataDir = join(temporaryDirectory(), 'x'.repeat(length));
+    const [probe, files] = [probeIn(dataDir), () => readdirSync(join(dataDir, 'life')).length];
+    mkdirSync(dataDir);
+    const life = await openLife(dataDir);
+    await probe.sweep(() => []);
+    expect([await probe.hasEnded(life.text), files()]).toEqual([false, 1]);
+    life.close();
+    life.close();
+    expect([await probe.hasEnded(life.text), files()]).toEqual([false, 0]);
+  });
+
+  test('proves nothing through a copy, or through a file that was away during close()', async () => {
+    const dataDir = temporaryDirectory();
+    const life = await openLife(dataDir);
+    const [path, away] = [join(dataDir, 'life', life.text.slice(0, 16)), join(dataDir, 'away')];
+    renameSync(path, away);
+    life.close();
+    writeFileSync(path, '');
+    expect(await probeIn(dataDir).hasEnded(life.text)).toBe(false);
+    renameSync(away, path);
+    expect(await probeIn(dataDir).hasEnded(life.text)).toBe(false);
+    life.close();
+  });
+
+  test('of an ended process is a proof within its boot, and is swept once no session needs it', async () => {
+    const dataDir = temporaryDirectory();
+    const [probe, folder, name] = [probeIn(dataDir), join(dataDir, 'life'), '0123456789abcdef'];
+    mkdirSync(folder);
+    spawnSync(process.execPath, ['-e', `net.createServer().listen('./${name}', process.exit)`], { cwd: folder });
+    const life = `${name} ${lifeSystem(dataDir).placeOf(name)}`;
+    await probe.sweep(() => [life]);
+    const lives = [life, life.replace(' ', ' other-boot'), `../life/${life}`, ''];
+    expect(await Promise.all(lives.map((each) => probe.hasEnded(each)))).toEqual([true, false, false, false]);
+    await probe.sweep(() => []);
+    expect(readdirSync(folder)).toEqual([]);
+  });
+
+  test('is refused on NFS', async () => {
+    replaceBuiltin(fs, 'statfsSync', () => ({ type: 0x6969 }));
+    await expect(openLife(temporaryDirectory())).rejects.toThrow('none of these file systems');
+  });
+});
+
+test.each(['darwin', 'win32'] as const)(
+  'on %s, the proof is a free process ID of the same machine',
+  async (platform) => {
+    const { pid } = spawnSync(process.execPath, ['-v']);
+    const dataDir = temporaryDirectory();
+    vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+    const { text } = await openLife(dataDir);
+    const ended = text.replace(/\d+/, String(pid));
+    const lives = [ended, text, `${ended}2`, `-${ended}`];
+    expect(await Promise.all(lives.map((each) => probeIn(dataDir).hasEnded(each)))).toEqual([
+      true,
+      false,
+      false,
+      false,
+    ]);
+  },
+);
