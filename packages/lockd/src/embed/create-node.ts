@@ -6,7 +6,9 @@ import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { adaptLogger } from '../support/log-adapter.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
+import { loadOwnAddon } from './thread-bridge/installation.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';
+import { startNodeThread } from './thread-bridge/node-thread.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
 import { PortSocket, portSocketEnds } from './thread-bridge/port-socket.ts';
 
@@ -34,11 +36,10 @@ export async function createNode(
   const given = { log: log && adaptLogger(log), onFatal, thread };
   warnOfMistakes(configuration, given);
   refuseJsdom();
-  // The node is imported only now, because most processes that call `embed` host none.
   try {
     return await (given.thread === 'caller'
       ? startInCallersThread(configuration, given)
-      : (await import('./thread-bridge/node-thread.ts')).startNodeThread(configuration, given));
+      : startNodeThread(configuration, given));
   } catch (error) {
     if (isDeniedByPermissionModel(error)) throw permissionModelError(error);
     if (!(error instanceof NodeStartError)) throw error;
@@ -51,6 +52,8 @@ async function startInCallersThread(
   configuration: NodeConfiguration,
   { log, onFatal }: EmbeddingOptions,
 ): Promise<EmbeddedNode> {
+  await loadOwnAddon();
+  // The node is imported only now, because most processes run none in this thread.
   const { LockNode } = await import('../node/lock-node.ts');
   const node = await LockNode.start(configuration, { log, onFatal, isEmbedded: true });
   const { name, clientUrl, peerAddress } = node;
