@@ -43,7 +43,6 @@ const PROGRAMS = new Set([
 function commandsIn(page: string, text: string): string[][] {
   const scripts = snippetsOf(page, text).filter(({ language }) => language === 'sh');
   const spans = codeSpansOf(text)
-    .map((code) => (page === 'docs/operate/cli.md' && /^[a-z]+(?:-[a-z]+)? [[A-Z]/.test(code) ? `lockd ${code}` : code))
     .filter((code) => /^(?:sudo )?(?:node_modules\/\.bin\/)?(?:lockd|node|npm|npx) \S/.test(code))
     .map((code) => code.replaceAll(/\[options\] |[[\]…]/g, ''));
   return [...scripts.map((script) => script.text.replaceAll(' …', '')), ...spans].flatMap(commandsOf);

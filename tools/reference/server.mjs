@@ -38,7 +38,7 @@ export async function cliPage() {
   const shared = flagsOf('status').filter((flag) => flagsOf('run').includes(flag));
   return [
     '# Commands and flags',
-    'A flag takes precedence over its environment variable, and that over its key in the file of `--config`. [CLI behavior and output](../operate/cli.md) explains the commands and their [exit codes](../operate/cli.md#exit-codes).',
+    'This page has the text of `lockd COMMAND --help`. In a project, the command is `node_modules/.bin/lockd`. Put a lock name that starts with `-` after `--`.',
     table(
       ['Command', 'Purpose'],
       COMMANDS.map(({ name, summary }) => [
@@ -46,6 +46,10 @@ export async function cliPage() {
         prose(capitalized(summary)),
       ]),
     ),
+    '## Settings',
+    'A flag takes precedence over its environment variable, and that over its key in the JSON file of `--config`, such as `{"data-dir": "/var/lib/lockd"}`. An empty value means the default, and is an error where that would be unsafe, as for an auth token. A misspelled variable causes a warning.',
+    '## Exit codes',
+    fenced('text', EXIT_CODES_HELP.replace('Exit codes:', '')),
     '## Connection flags',
     flagTable(shared),
     ...COMMANDS.flatMap(({ name, summary, usage, flags = [], details = '', load, ...command }) => {

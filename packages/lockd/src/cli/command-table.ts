@@ -131,6 +131,9 @@ Example for the first of three nodes:
 
 SIGTERM starts a graceful shutdown: the node transfers leadership, finishes
 in-flight requests, closes its log and exits with code 0.
+SIGINT and SIGHUP do the same. A name has up to 64 letters, digits, ".", "_" or "-".
+
+JSON: the event "ready", with name, client, peer and pid, when the node listens.
 ${EXIT_CODES_HELP}`,
     load: async () => (await import('./commands/start.ts')).start,
   }),
@@ -154,7 +157,13 @@ ${EXIT_CODES_HELP}`,
     ],
     details: `
 Example:
-  lockd cluster --nodes 5 --data-dir ./data`,
+  lockd cluster --nodes 5 --data-dir ./data
+
+Each start with one data directory must use the same number of nodes. A signal stops
+them gracefully, and a second one kills them.
+
+JSON: the event "ready", with leader and nodes (name, pid, client, peer, dataDir).
+Then "node-exited" (name, pid, code, signal) and "node-started".`,
     load: async () => (await import('./commands/cluster.ts')).cluster,
   }),
   command({
@@ -181,7 +190,16 @@ Example:
   lockd init --peers 10.0.0.1,10.0.0.2,10.0.0.3
 
 Run it by hand, when all instances are running. Never put it in startup code or a
-deploy script: if discovery misses a running cluster, two clusters grant the same locks.`,
+deploy script: if discovery misses a running cluster, two clusters grant the same locks.
+
+It waits up to 10 s for starting instances, and exits with code 69 if one stays
+unreachable. It exits with code 1 if an instance has or remembers a cluster, two
+advertise one address, or another init is in progress.
+
+With --replaces, it asks for confirmation, stops the old cluster's surviving nodes,
+and waits for their leases. If it is interrupted, run it again.
+
+JSON: the events "progress" and "initialized".`,
     load: async () => (await import('./commands/init.ts')).init,
   }),
   command({
@@ -195,7 +213,23 @@ deploy script: if discovery misses a running cluster, two clusters grant the sam
     ],
     details: `
 Example:
-  lockd status --peers this-machine`,
+  lockd status --peers this-machine
+
+It asks every member, and finishes within 3 s, with or without a leader. The role
+"client" is an embedded instance that runs no node.
+
+--check makes a test write. A voter counts if it stores that within 2 s, is ready,
+and reaches enough other voters. The check fails with fewer than three voters,
+during a membership change, or if a node could not restart with its access file,
+auth tokens or certificates. It ignores schedules. Without a leader, it exits with
+code 69.
+
+JSON: leader, term, clusterId, warnings and nodes; with --check, check (ok,
+message); with an access file, usage and credential. A node has name, client,
+reachable and reason. If it is unreachable, the rest is null: clusterId, pid, role, term,
+commitIndex, appliedIndex, lastIndex, sessions, held, waiting, ready, peers,
+warnings, conditions, version, level, latestLevel, lag, syncMs, eventLoopDelayMs,
+freeBytes, roundTripMs, roundTrips, and any accessFile (hash, isStale).`,
     load: async () => (await import('./commands/status.ts')).showStatus,
   }),
   {
@@ -243,10 +277,19 @@ The command runs in its own process group. If no node responds for half of the
 session TTL, the group gets SIGTERM. If the lock is lost, the group gets SIGKILL
 before another client can get the lock, even if lockd itself is paused or killed.
 Background processes keep the lock until they exit, as with flock, unless -o is set.
+Ctrl-C or SIGTERM stops them, with SIGKILL after 5 s. If lockd is killed, a watchdog
+in /bin/sh does the same to the whole group.
 
 lockd cannot stop processes that leave the group (daemons), that run as another
-user (put sudo before lockd), or that are paused with the whole machine. Only the
-fencing token protects against those.
+user (put sudo before lockd), that a service starts (docker run), or that are paused
+with the whole machine. Only the fencing token protects against those.
+
+Signals are forwarded. Ctrl-Z suspends lockd too, so the lock can expire. The
+command cannot open /dev/tty for a password prompt. To outlive the terminal, use
+setsid: nohup does not work with Node.js.
+
+--key, --limit and --shared exclude each other. The search for a leader lasts as
+long as -w, but 2 to 10 s, and at most 3 s with -n.
 ${EXIT_CODES_HELP}`,
     parseOperands: lockAndCommand,
     load: async () => (await import('./run/run.ts')).run,
@@ -259,7 +302,9 @@ ${EXIT_CODES_HELP}`,
     flags: [...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd inspect invoice:7`,
+  lockd inspect invoice:7
+
+JSON: the result of client.inspect(). Only text output escapes control characters.`,
     load: async () => (await import('./commands/inspect.ts')).inspect,
   }),
   command({
@@ -270,7 +315,13 @@ Example:
     flags: [...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd why nightly --peers this-machine`,
+  lockd why nightly --peers this-machine
+
+JSON: name, sentences, isCycle, isDeadlock, names (each lock in the chain of waits),
+and for an unused name, suggestions. For a schedule, schedule has state, next,
+lastSuccess, lastError, failureCount, gaps, isOverdue, isForgotten, manualRun,
+stuckAttempts, and ticks and failures, latest first. Each of those has scheduledAt,
+outcome and runs (attempt, host, pid). Times are Unix milliseconds.`,
     load: async () => (await import('./commands/why.ts')).why,
   }),
   command({
@@ -281,7 +332,11 @@ Example:
     flags: [...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd watch invoice:7 --output json`,
+  lockd watch invoice:7 --output json
+
+It continues through failovers until Ctrl-C, and merges quick changes.
+
+JSON: the result of client.inspect() for each state.`,
     load: async () => (await import('./commands/watch.ts')).watch,
   }),
   command({
@@ -292,7 +347,9 @@ Example:
     flags: [...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd ls billing/`,
+  lockd ls billing/
+
+JSON: the result of client.inspect() for each lock.`,
     load: async () => (await import('./commands/inspect.ts')).list,
   }),
   command({
@@ -316,7 +373,11 @@ States, of which the first that matches applies:
             or a tick has kept restarting for longer than an hour and maxHold
   overdue   no run is in progress, and a tick has not ended a minute after it was due
   failed    a tick failed, crashed or was missed, and none has succeeded since
-  ok        otherwise`,
+  ok        otherwise
+
+LAST SUCCESS is when that tick was due, and LATEST RUN when the run started.
+
+JSON: the entries of client.listSchedules().`,
     load: async () => (await import('./commands/schedules.ts')).listSchedules,
   }),
   command({
@@ -326,7 +387,9 @@ States, of which the first that matches applies:
     flags: [JSON_OUTPUT, ...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd schedules forget old-report`,
+  lockd schedules forget old-report
+
+It needs the right "use" and a free lock, and deletes no record.`,
     load: async () => (await import('./commands/schedules.ts')).forgetSchedule,
   }),
   command({
@@ -343,7 +406,9 @@ Example:
     ],
     details: `
 Example:
-  lockd top billing/ --once`,
+  lockd top billing/ --once
+
+JSON: see "Diagnostics" in docs/internals/protocol.md.`,
     load: async () => (await import('./commands/top.ts')).top,
   }),
   command({
@@ -360,7 +425,11 @@ Examples:
   lockd dashboard --peers this-machine
   lockd dashboard --peers dns:shop-headless --listen-port 7300      then forward that port
 
-The command prints the address of the page, and a key that the page asks for.`,
+The command prints the address of the page, and a key that the page asks for.
+It exits with code 69 if no node responds at its start. After that, it follows
+leader changes, DNS and --credentials-file.
+
+JSON: the event "ready", with url and key.`,
     load: async () => (await import('./commands/dashboard.ts')).dashboard,
   }),
   command({
@@ -385,7 +454,12 @@ The command prints the address of the page, and a key that the page asks for.`,
     details: `
 Examples:
   lockd history report --at 03:10                         who held this lock then?
-  lockd history --prefix billing/ --lost --since 12h      which of these locks were lost?`,
+  lockd history --prefix billing/ --lost --since 12h      which of these locks were lost?
+
+A time without a zone is local, and one without a date is its latest occurrence. The
+command also works without a leader.
+
+JSON: see "Diagnostics" in docs/internals/protocol.md.`,
     load: async () => (await import('./commands/history.ts')).history,
   }),
   command({
@@ -395,7 +469,11 @@ Examples:
     flags: [rowLimit(DEFAULT_ROWS.sessions), ...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd sessions --limit 5`,
+  lockd sessions --limit 5
+
+An acquireAll counts as one lock, and so does each re-entry.
+
+JSON: see "Diagnostics" in docs/internals/protocol.md.`,
     load: async () => (await import('./commands/sessions.ts')).listSessions,
   }),
   command({
@@ -405,7 +483,11 @@ Example:
     flags: [REASON, ...CONNECTION, OUTPUT],
     details: `
 Example:
-  lockd sessions end 42 --reason 'frozen worker'`,
+  lockd sessions end 42 --reason 'frozen worker'
+
+It does not wait for the locks, and exits with code 1 if there is no such session.
+
+JSON: the session, with ok and freeInMs.`,
     load: async () => (await import('./commands/sessions.ts')).endSession,
   }),
   command({
@@ -432,7 +514,15 @@ Example:
     ],
     details: `
 Example:
-  lockd release invoice:7 --force --reason 'frozen worker'`,
+  lockd release invoice:7 --force --reason 'frozen worker'
+
+The break lasts 7/6 of --break. Pass the longest sessionTtl of the lock's clients,
+or 0s if the holder is dead. For a semaphore, it blocks only that holder's permits.
+
+Do not run the command twice without --fail-tick. On a lock without a holder, it
+removes all reservations: minHold, lockDelay, and the break of the first run.
+
+JSON: ok, name, from (session, token), freeInMs, and with --fail-tick, failedTick.`,
     load: async () => (await import('./commands/release.ts')).release,
   }),
   command({
@@ -449,7 +539,11 @@ Example:
     ],
     details: `
 Example:
-  lockd reset nightly --key 2026-01-31`,
+  lockd reset nightly --key 2026-01-31
+
+It exits with code 1 if there is nothing to reset.
+
+JSON: ok, name, key, and for a schedule's tick, effect.`,
     load: async () => (await import('./commands/reset.ts')).reset,
   }),
   command({
@@ -471,7 +565,11 @@ Example:
     details: `
 Examples:
   lockd credential billing --use billing/ --quota 10000
-  lockd credential oncall --force '' --admin`,
+  lockd credential oncall --force '' --admin
+
+It contacts no node, and writes no file.
+
+JSON: name, token and entry.`,
     load: async () => (await import('./commands/credential.ts')).credential,
   }),
   command({
@@ -495,7 +593,12 @@ Example for adding a node:
   lockd member promote n4 --wait
 
 If a node's data is lost or corrupt, start it with an empty data directory, then:
-  lockd member replace n3`,
+  lockd member replace n3
+
+These commands are safe to repeat. A refused change exits with code 1.
+
+JSON: events "progress" (step, name, progress). Then ok, and after a refusal, reason
+and message.`,
   }),
   command({
     name: 'member list',
@@ -519,7 +622,9 @@ Example:
     ],
     details: `
 Example:
-  lockd member add n4 --peer 10.0.0.4:7201`,
+  lockd member add n4 --peer 10.0.0.4:7201
+
+For an existing member, it changes the address.`,
     load: async () => (await import('./commands/member.ts')).addMember,
   }),
   command({
@@ -591,7 +696,9 @@ Example:
     ],
     details: `
 Example:
-  lockd backup locks.backup`,
+  lockd backup locks.backup
+
+JSON: the header of the backup. Progress goes to stderr.`,
     load: async () => (await import('./commands/backup.ts')).backup,
   }),
   command({
@@ -621,7 +728,12 @@ Example for three nodes of which only n1 survives:
   mv /var/lib/lockd /var/lib/lockd.old
   lockd recover /var/lib/lockd.old --name n1 --data-dir /var/lib/lockd --initial-cluster n1=…,n2=…,n3=…
 
-Held locks are not restored. Every new fencing token is larger than every old one.`,
+Held locks are not restored. Every new fencing token is larger than every old one.
+
+It exits with code 1 if an old node responds, and with 73 if the source or the
+target is unusable.
+
+JSON: the events "losses", "progress" and "recovered".`,
     load: async () => (await import('./commands/recover.ts')).recover,
   }),
   command({
@@ -631,7 +743,10 @@ Held locks are not restored. Every new fencing token is larger than every old on
     flags: [flag('--data-dir <DIR>', 'data directory to check'), OUTPUT, CONFIG],
     details: `
 Example:
-  lockd verify --data-dir /var/lib/lockd`,
+  lockd verify --data-dir /var/lib/lockd
+
+The result is "whole" or "empty" (exit code 0), "damaged" (1), or "unknown" (73) if
+the directory is in use or from a later version. An outdated copy counts as whole.`,
     load: async () => (await import('./commands/verify.ts')).verify,
   }),
 ];

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 
-/** Exit codes (docs/operate/cli.md). They follow sysexits.h where it has a code. */
+/** Exit codes. They follow sysexits.h where it has a code. */
 export const EXIT = {
   ok: 0,
   /** `run`: the lock could not be acquired (-E changes this code). Other commands: the request failed. */
@@ -50,6 +50,7 @@ Exit codes:
    74  the storage failed while the node was running; restart it to recover
    75  run: the command was stopped, because the lock was lost or no node responded
   126  run: the command cannot be executed (127: it is not found)
+  134  the node ran out of heap memory
   Otherwise "run" exits with the command's exit code, or 128 + N if signal N killed it.`;
 
 /** Makes the command print a message and exit with the given code. */
