@@ -11,7 +11,7 @@ const hello: PeerHello = {
   members: { n2: '127.0.0.1:3' },
   probe: false,
   to: 'n2',
-  software: { software: '1.2.3', level: 2, sinceMs: 7, isInstance: false },
+  software: { software: '1.2.3', level: 2, sinceMs: 7, isEmbedded: false },
 };
 const own = { ...hello, requiredLevel: 1 };
 
