@@ -11,15 +11,16 @@ permissions:
 
 jobs:
   audit:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 26
+          package-manager-cache: false
       # npm reads only the root's package.json, which pins the bundled packages and the two tools that build them.
       - run: npm install --package-lock-only --ignore-scripts --no-audit
       - run: npm audit

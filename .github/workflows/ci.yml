@@ -17,30 +17,32 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, macos-latest]
+        os: [ubuntu-24.04, macos-latest]
         node: [20, 22, 24, 26]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
+          package-manager-cache: false
       - run: npm test -- --thorough
 
   windows:
     runs-on: windows-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           path: my projects/lockd
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 26
+          package-manager-cache: false
       - run: node scripts/first-steps.mjs
         working-directory: my projects/lockd
 
@@ -48,21 +50,21 @@ jobs:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       # Not the job's `container`, because on Arm the runner cannot start JavaScript actions in Alpine.
       - run: docker run --rm --init --volume "$PWD:/lockd" --workdir /lockd node:26-alpine node scripts/first-steps.mjs
 
   everything:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     # .ci/run installs Debian packages, and skips no test, only as root. Tests mount volumes and create namespaces.
     container:
       image: node:20-bookworm
       options: --privileged --init
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
           persist-credentials: false

@@ -9,14 +9,14 @@ permissions:
 
 jobs:
   release:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     # The same container as in ci.yml, because `npm run release` runs .ci/run.
     container:
       image: node:20-bookworm
       options: --privileged --init
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -29,7 +29,7 @@ jobs:
           npm run release -- --repository "git+$url.git" --bugs "$url/issues" --homepage "$url"
       - name: Measure this release on the runner
         run: npm run --silent bench -- --output json > dist/benchmark-on-runner.json
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: archives
           path: |
@@ -38,11 +38,12 @@ jobs:
             dist/SHA256SUMS
             dist/benchmark-on-runner.json
           if-no-files-found: error
+          overwrite: true
 
   # Independent of `publish`, so that the release can be obtained even if npm's registry refuses it.
   attach:
     needs: release
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: write
@@ -50,7 +51,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: archives
       - run: sha256sum --check SHA256SUMS
@@ -64,16 +65,29 @@ jobs:
   # A separate job, so that no test or dependency runs with the right to publish.
   publish:
     needs: release
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     environment: npm
     timeout-minutes: 10
     permissions:
       id-token: write
     steps:
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - uses: actions/download-artifact@v4
+          package-manager-cache: false
+      - uses: actions/download-artifact@v8
         with:
           name: archives
-      - run: for archive in ./*.tgz; do npm publish --provenance --access public "$archive"; done
+      - name: Publish each archive whose version the registry lacks
+        run: |
+          status=0
+          for archive in ./*.tgz; do
+            id=$(tar -xzOf "$archive" package/package.json | node -p 'm = JSON.parse(fs.readFileSync(0)); m.name + "@" + m.version')
+            if [ -n "$(npm view "$id" version 2>/dev/null)" ]; then
+              echo "::notice::$id is on the registry already, and was skipped"
+            elif ! npm publish --provenance --access public "$archive"; then
+              echo "::error::$id was not published"
+              status=1
+            fi
+          done
+          exit "$status"

@@ -8,7 +8,7 @@ runs:
       shell: bash
     - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 systemd
       shell: bash
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none

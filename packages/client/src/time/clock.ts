@@ -1,6 +1,6 @@
 /**
  * One point in time, read from both the monotonic clock and the wall clock. Neither is enough alone: the monotonic
- * clock stops while the host is suspended, and the wall clock can jump.
+ * clock stops while a Linux host is suspended, and the wall clock can jump.
  */
 export interface Instant {
   readonly monotonicMs: number;
