@@ -24,6 +24,8 @@ export const STOP_MS = 10_000;
 const HEAP_FLAGS = /--max[-_]old[-_]space[-_]size="?\d+/g;
 /** With its usual size, the young generation adds tens of MiB to a busy process. */
 const SINGLE_NODE_YOUNG_MIB = 3;
+/** A request lives longer in a cluster, because it waits for replication. */
+const MEMBER_YOUNG_MIB = 6;
 
 export interface ServerThreadOptions {
   readonly log: Logger | undefined;
@@ -264,7 +266,7 @@ function workerEnvironment(): NodeJS.ProcessEnv {
 
 function resourceLimitsOf(server: ServerDescription): ResourceLimits {
   const isSingleNode = server.type === 'node' && server.mode.singleNode !== undefined;
-  return isSingleNode ? { maxYoungGenerationSizeMb: SINGLE_NODE_YOUNG_MIB } : {};
+  return { maxYoungGenerationSizeMb: isSingleNode ? SINGLE_NODE_YOUNG_MIB : MEMBER_YOUNG_MIB };
 }
 
 function nameOf(server: ServerDescription): string {

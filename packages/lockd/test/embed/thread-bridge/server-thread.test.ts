@@ -145,12 +145,13 @@ test('a failed start keeps its cause, and frees the data directory for the next 
 });
 
 test.each([
-  ["'this-machine'", { singleNode: { clusterId: 'id' } }, { maxYoungGenerationSizeMb: 3 }],
-  ['a member of a cluster', {}, {}],
-])("only the thread of 'this-machine' gets a small young generation (%s)", async (_, mode, limits) => {
+  ["'this-machine'", { type: 'node', mode: { singleNode: { clusterId: 'id' } } }, 3],
+  ['createNode', { type: 'node', mode: {} }, 6],
+  ['an instance of a cluster', { type: 'instance' }, 6],
+] as const)('the thread of %s gets a small young generation', async (_, server, maxYoungGenerationSizeMb) => {
   const worker = fakeWorker();
-  await ServerThread.start({ type: 'node', configuration: { name: 'a' } as never, mode }, { log: undefined });
-  expect(worker.options?.resourceLimits).toEqual(limits);
+  await ServerThread.start({ ...server, configuration: { name: 'a' } as never }, { log: undefined });
+  expect(worker.options?.resourceLimits).toEqual({ maxYoungGenerationSizeMb });
 });
 
 test('the thread sees a heap flag of the command line, after that of NODE_OPTIONS', async () => {
