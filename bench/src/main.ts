@@ -10,6 +10,7 @@ import { type ContentionOptions, runContention } from './scenarios/contention.ts
 import type { Timing } from './scenarios/context.ts';
 import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CountsOptions, runCounts } from './scenarios/counts.ts';
+import { type CrashOptions, runCrash } from './scenarios/crash.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { DIMENSIONS, type Dimension, runGrowth } from './scenarios/growth.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
@@ -237,6 +238,16 @@ withCommon(program.command('contention'))
   .option('--only <list>', 'rows whose name contains one of these texts', (text: string) => text.split(','))
   .action(async (options: CommonOptions & ContentionOptions) => {
     await runReport(options, (context) => runContention(context, options));
+  });
+
+withCommon(program.command('crash'))
+  .description(
+    'the time from kill -9 of a holder to the next grant, beside flock, PostgreSQL, proper-lockfile and redlock',
+  )
+  .option('--kills <n>', 'kills for each row. A row that waits for a timeout has at most 5', wholeNumber, 50)
+  .option('--only <list>', 'rows whose name contains one of these texts', (text: string) => text.split(','))
+  .action(async (options: CommonOptions & CrashOptions) => {
+    await runReport(options, (context) => runCrash(context, options));
   });
 
 withCommon(program.command('counts'))

@@ -44,6 +44,8 @@ export async function connectAnyDriver(spec: DriverSpec, options: ConnectOptions
       return (await import('./section-drivers.ts')).connectRedlockOnLockd(spec, options);
     case 'proper-lockfile':
       return (await import('./section-drivers.ts')).connectLockfile(spec, options);
+    case 'flock':
+      return (await import('./section-drivers.ts')).connectFlock(spec);
     case 'postgresql':
       return (await import('./section-drivers.ts')).connectPostgresql(spec);
     default:

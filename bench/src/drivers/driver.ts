@@ -20,6 +20,7 @@ export interface DriverSpec {
     | 'redlock-unawaited'
     | 'redlock-on-lockd'
     | 'proper-lockfile'
+    | 'flock'
     | 'postgresql';
   readonly endpoints: readonly string[];
   /**
@@ -34,7 +35,7 @@ export interface DriverSpec {
   /** The retry options of `redlock` or `proper-lockfile`, as that package takes them. */
   readonly retry?: Readonly<Record<string, number | boolean>>;
   readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials'>;
-  readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir'>;
+  readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir' | 'onCrash'>;
 }
 
 /** How many connections the workers share, and how they use locks. */

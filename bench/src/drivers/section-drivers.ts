@@ -1,4 +1,7 @@
 /** Drivers that run a critical section through a library's usual API. Each driver has one client. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { LockClient } from '@lockd/client';
@@ -131,5 +134,23 @@ export async function connectPostgresql({ endpoints: [host] }: DriverSpec): Prom
       await client.query('SELECT pg_advisory_unlock(hashtext($1))', [name]);
     },
     close: () => client.end(),
+  };
+}
+
+/** Node.js lacks flock(2), so the command `flock` locks a descriptor that it shares with this process. */
+export function connectFlock({ endpoints: [directory = '.'] }: DriverSpec): SectionDriver {
+  return {
+    async run(_worker, name, body = empty) {
+      const file = openSync(join(directory, name.replaceAll('/', '-')), 'a');
+      try {
+        const command = spawn('flock', ['3'], { stdio: ['ignore', 'ignore', 'inherit', file] });
+        await once(command, 'exit');
+        if (command.exitCode !== 0) throw new Error(`flock ended with ${command.exitCode ?? command.signalCode}`);
+        await body();
+      } finally {
+        closeSync(file);
+      }
+    },
+    async close() {},
   };
 }

@@ -1,5 +1,4 @@
 /** Several processes compete for one lock, through the packages that applications install. */
-import { reservePorts } from '@lockd/testkit';
 import type { DriverSpec } from '../drivers/driver.ts';
 import { bundleLibrary } from '../embedded/application.ts';
 import { sharedNowMs } from '../embedded/history.ts';
@@ -9,12 +8,12 @@ import { versionOf } from '../measure/machine.ts';
 import { median } from '../measure/statistics.ts';
 import { formatCount, formatNumber } from '../report/format.ts';
 import type { Findings, Table } from '../report/report.ts';
-import { PEER_PORT_OFFSET } from '../systems/embedded-system.ts';
+import { LOCKFILE_DEFAULT, lockfile, thisMachine } from '../systems/local-systems.ts';
 import { lockdSystem } from '../systems/lockd-system.ts';
 import { postgresqlSystem } from '../systems/postgresql-system.ts';
 import { redlockSystem, volatileRedisSystem } from '../systems/redis-system.ts';
-import type { LockSystem, RunningSystem } from '../systems/system.ts';
-import { type Context, freshPrefix, isLeftOut, type Timing } from './context.ts';
+import type { LockSystem } from '../systems/system.ts';
+import { type Context, freshPrefix, isLeftOut, selectRows, type Timing } from './context.ts';
 import { connectLoad, withCleanups } from './paired.ts';
 
 export interface ContentionOptions {
@@ -30,30 +29,9 @@ const LEAD_MS = 50;
 const FULL: Timing = { repeats: 5, warmUpMs: 4000, measureMs: 3000 };
 const SHORT: Timing = { repeats: 1, warmUpMs: 300, measureMs: 2000 };
 
-const thisMachine: LockSystem = {
-  name: "lockd, 'this-machine'",
-  description: '1 node inside one of the competing processes, not replicated, every write synced',
-  unavailable: () => undefined,
-  async start(scratch) {
-    const embedOptions = { port: await reservePorts(PEER_PORT_OFFSET + 1), dataDir: scratch.make('this-machine') };
-    return withoutServers(this.name, 'this checkout', { type: 'embedded', endpoints: ['this-machine'], embedOptions });
-  },
-};
-const lockfile: LockSystem = {
-  name: 'proper-lockfile',
-  description: 'a directory on the local disk for each lock, not replicated, never synced',
-  unavailable: () => undefined,
-  async start(scratch) {
-    return withoutServers(this.name, versionOf('proper-lockfile'), {
-      type: 'proper-lockfile',
-      endpoints: [scratch.make('lockfiles')],
-    });
-  },
-};
 const cluster = { ...lockdSystem({ nodes: 3 }), description: '3 nodes, every write synced on a majority' };
 const threeRedis = { ...redlockSystem, description: '3 independent servers, every write synced (appendfsync always)' };
 
-const LOCKFILE_DEFAULT = { forever: true };
 const LOCKFILE_TUNED = { forever: true, factor: 1, minTimeout: 2 };
 const REDLOCK_TUNED = { retryDelay: 2, retryJitter: 1 };
 
@@ -82,9 +60,7 @@ interface Row {
 export function runContention(context: Context, { short, only }: ContentionOptions): Promise<Findings> {
   return withCleanups(async (cleanups) => {
     const timing = short === true ? SHORT : FULL;
-    const calls = CALLS.filter(({ name }) => only?.some((text) => name.includes(text)) ?? true);
-    if (calls.length === 0)
-      throw new Error(`--only matches none of these rows: ${CALLS.map(({ name }) => name).join('; ')}`);
+    const calls = selectRows(CALLS, only);
     const library = await bundleLibrary();
     const skipped: string[] = [];
     const systems: Findings['systems'][number][] = [];
@@ -176,8 +152,4 @@ function redlockCalls(name: string, system: LockSystem): readonly Call[] {
     { name: `${name}, default retry`, system, spec: { type: 'redlock-using', retry: {} } },
     { name: `${name}, tuned retry`, system, spec: { type: 'redlock-using', retry: REDLOCK_TUNED } },
   ];
-}
-
-function withoutServers(name: string, version: string, driver: DriverSpec): RunningSystem {
-  return { name, version, driver, processes: async () => [], stop: async () => {} };
 }

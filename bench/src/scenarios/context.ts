@@ -58,3 +58,13 @@ let runs = 0;
 export function freshPrefix(kind: string): string {
   return `bench/${kind}/${++runs}`;
 }
+
+/** Applies `--only`. Throws if no row is left. */
+export function selectRows<Row extends { readonly name: string }>(
+  rows: readonly Row[],
+  only: readonly string[] | undefined,
+): readonly Row[] {
+  const selected = rows.filter(({ name }) => only?.some((text) => name.includes(text)) ?? true);
+  if (selected.length > 0) return selected;
+  throw new Error(`--only matches none of these rows: ${rows.map(({ name }) => name).join('; ')}`);
+}
