@@ -5,6 +5,7 @@ import { LockTable } from '../lock-table/lock-table.ts';
 import { SILENT_SINK } from '../lock-table/state/state.ts';
 import { directoriesNear, logDirectory } from '../storage/data-directory.ts';
 import { asOwnerOf } from '../storage/directory-owner.ts';
+import { isListeningInDirectory } from '../storage/directory-socket.ts';
 import { LockStateMachine } from '../storage/lock-state-machine.ts';
 import { BackupFileError, type BackupHeader, openBackup } from './backup-file.ts';
 
@@ -47,6 +48,8 @@ async function readBackup(path: string): Promise<Required<RecoverySource>> {
 }
 
 async function readDataDirectory(path: string): Promise<Required<RecoverySource>> {
+  // A host may have lost its file lock: see host-claim.ts.
+  if (await isListeningInDirectory(path)) throw new StorageError('STORAGE_LOCKED', 'a process hosts the directory');
   const directory = logDirectory(path);
   const source = await asOwnerOf(directory, () => readDirectory(directory));
   if (source === undefined) {

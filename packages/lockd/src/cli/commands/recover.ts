@@ -246,7 +246,7 @@ function nextSteps(
           `  2. Start ${others.join(' and ')} with empty data directories.`,
           `  3. Promote them: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
         ]),
-    isSuccessor
+    isSuccessor && name !== THIS_MACHINE
       ? 'Clients of the old cluster switch to the new one automatically. Restart any that use SDK version 0.1.'
       : 'Applications that ran with the old cluster refuse the new one until they are restarted.',
   ];

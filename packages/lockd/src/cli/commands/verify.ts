@@ -5,6 +5,7 @@ import { LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { damageRemedy } from '../../node/remedies.ts';
 import { directoriesNear, logDirectory, restrictUmask } from '../../storage/data-directory.ts';
 import { asOwnerOf } from '../../storage/directory-owner.ts';
+import { isListeningInDirectory } from '../../storage/directory-socket.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
@@ -17,7 +18,10 @@ export async function verify(settings: Settings): Promise<number> {
   const found = await stat(dataDir).catch(() => undefined);
   if (found?.isDirectory() === false) throw usage(`--data-dir ${dataDir} is not a directory`);
   const directory = logDirectory(dataDir);
-  const verdict = await asOwnerOf(directory, () => verifyDirectory(directory, LATEST_LEVEL));
+  // A host may have lost its file lock: see host-claim.ts.
+  const verdict = (await isListeningInDirectory(dataDir))
+    ? ({ type: 'unknown', code: 'STORAGE_LOCKED', reason: `${dataDir} is in use: stop the application first` } as const)
+    : await asOwnerOf(directory, () => verifyDirectory(directory, LATEST_LEVEL));
   const near = verdict.type === 'empty' ? await directoriesNear(dataDir) : [];
   if (near.length > 0)
     throw usage(`${dataDir} is not the data directory of a node. Use --data-dir ${near.map(shellWord).join(' or ')}`);

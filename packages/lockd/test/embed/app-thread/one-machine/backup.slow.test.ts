@@ -31,3 +31,16 @@ test.each([
   expect(await two.call('cycle', 'held')).toBeGreaterThan(token);
   expect((await one.end('close')) + (await two.end('close'))).not.toContain('cluster-id');
 });
+
+test.runIf(process.platform === 'linux')(
+  'no command opens the log of a host whose copy has dropped its file lock',
+  async () => {
+    const dataDir = temporaryDirectory();
+    const host = await startWorker({ peers: 'this-machine', dataDir, port: await neighbouringPorts(1) });
+    await host.call('once', 'job');
+    await host.call('copyData', temporaryDirectory());
+    const recovery = await lockd('recover', dataDir, '--data-dir', temporaryDirectory(), '--pause', '0');
+    const check = await lockd('verify', '--data-dir', dataDir);
+    expect([recovery.stderr, check.stdout]).toEqual([including('in use'), including('in use')]);
+  },
+);
