@@ -81,6 +81,9 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     ],
   },
   '6. Leases are bounded': {
+    'packages/lockd/test/leases/crash-property.slow.test.ts': [
+      'no live process loses a lock early, and a provably dead one leaves neither locks nor files',
+    ],
     'packages/lockd/test/leases/lease-manager.test.ts': [
       'no session expires sooner than its TTL after an acknowledged renewal was sent',
       'a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect',

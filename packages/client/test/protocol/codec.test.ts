@@ -39,7 +39,11 @@ const value = fc.letrec((tie) => ({
   ),
 })).any;
 const message = fc.tuple(fc.string({ unit: 'grapheme' }), value, value).map((fields) => fields as unknown[]);
-const frame = fc.array(message, { maxLength: 20 });
+const hello = fc.tuple(
+  fc.constant('hello'),
+  fc.record({ version: fc.nat(), life: fc.string({ unit: 'grapheme' }) }, { noNullPrototype: true }),
+);
+const frame = fc.array(fc.oneof({ weight: 9, arbitrary: message }, hello), { maxLength: 20 });
 
 describe('numbers in MessagePack', () => {
   const hex = (value: unknown): string =>

@@ -29,6 +29,7 @@ describe('what a server accepts', () => {
     const hello = {
       version: 1,
       client: 'x/1',
+      life: '42 darwin web-1',
       credentials: 'c',
       clusterId: 'k',
       sessions: [[7, 'n', 2]],
@@ -48,8 +49,19 @@ describe('what a server accepts', () => {
     { version: 1, sessions: [[1]] },
     { version: 1, sessions: 3 },
     { version: 1, onlyLeader: 'yes' },
+    { version: 1, life: 42 },
+    { version: 1, life: 'x'.repeat(513) },
   ])('the server rejects the malformed `hello` handshake %j', (hello) => {
     expect(() => parseHello(hello)).toThrow(ProtocolError);
+  });
+
+  test('parseHello() throws only ProtocolError for arbitrary fields', () => {
+    const field = fc.constantFrom('client', 'identity', 'life', 'credentials', 'clusterId', 'sessions', 'onlyLeader');
+    fc.assert(
+      fc.property(field, anything, (name, value) => {
+        toleratesProtocolError(() => parseHello({ version: 1, [name]: value }));
+      }),
+    );
   });
 
   test('the server reads missing trailing fields of a client message as null', () => {

@@ -65,7 +65,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (settings.peers.type === 'kubernetes')
       (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
     reference = await referenceInstance(settings, () => startInstance(settings));
-    life = releasesOnCrash ? await lifeFor(settings, reference.instance) : undefined;
+    life = releasesOnCrash ? await lifeFor(settings) : undefined;
     return await connectTo(reference, session, settings.log, life);
   } catch (error) {
     life?.close();
@@ -87,16 +87,25 @@ async function startInstance(settings: InstanceSettings): Promise<Instance> {
 }
 
 /** Warns where `onCrash: 'release'` has no effect. */
-async function lifeFor({ peers, dataDir }: InstanceSettings, { hostVersion }: Instance): Promise<Life | undefined> {
-  const warnOfTtl = (why: string): undefined => {
-    const message = `onCrash: 'release' has no effect ${why}. If this process crashes, its locks stay held until its session expires`;
-    warnOnce('LOCKD_NO_CRASH_PROOF', message);
-  };
+async function lifeFor({ peers, dataDir }: InstanceSettings): Promise<Life | undefined> {
   if (peers.type !== 'this-machine') return warnOfTtl("unless `peers` is 'this-machine'");
-  const life = await openLife(dataDir).catch((error: Error) => warnOfTtl(`here: ${error.message}`));
-  if (life !== undefined && /^0\.[0-6]\./.test(hostVersion ?? ''))
-    warnOfTtl(`until the process with lockd ${hostVersion} that hosts the node is upgraded`);
-  return life;
+  return openLife(dataDir).catch((error: Error) => warnOfTtl(`here: ${error.message}`));
+}
+
+/** Checks each new connection, because an older process can take the node over at any time. */
+function warnOfOldHosts(client: LockClient): void {
+  const check = async (): Promise<void> => {
+    const version = (await client.status().catch(() => undefined))?.version ?? '';
+    if (/^0\.[0-6]\./.test(version))
+      warnOfTtl(`until the process with lockd ${version} that hosts the node is upgraded`);
+  };
+  client.on('connected', () => void check());
+  if (client.session !== 0) void check();
+}
+
+function warnOfTtl(why: string): undefined {
+  const message = `onCrash: 'release' has no effect ${why}. If this process crashes, its locks stay held until its session expires`;
+  warnOnce('LOCKD_NO_CRASH_PROOF', message);
 }
 
 /**
@@ -184,6 +193,7 @@ async function connectTo(
     const isAtOwnInstance = (): boolean => bound.endpoints.some((each) => instance.isOwnEndpoint?.(each) === true);
     reference.delayLeaveWhile(() => isAtOwnInstance() && !mayMove());
   }
+  if (life !== undefined) warnOfOldHosts(client);
   const cluster = clusterOf(client, reference, { clock: realClock, log, isClosing: () => isClosing });
   return Object.assign(client, { cluster });
 }

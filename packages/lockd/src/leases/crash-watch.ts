@@ -45,8 +45,13 @@ interface Suspect {
   dueMs: number;
   pauseMs: number;
   verdict: 'none' | 'unproved' | 'ended';
-  /** The locks of its ticks, once their delay is proposed. */
-  ticks?: readonly LockRequest[];
+  /** Set once they are proposed. */
+  delays?: readonly TickDelay[];
+}
+
+interface TickDelay {
+  readonly tick: LockRequest;
+  readonly delayMs: number;
 }
 
 /**
@@ -151,11 +156,12 @@ export class CrashWatch {
   /** Proposes the next step: the delay of the session's ticks if it has any, and then its expiry. */
   #expire(session: Session, suspect: Suspect, term: number, nowMs: number): void {
     const { leases, onCrash } = this.#dependencies;
-    const ticks = [...session.requests.values()].filter(isTick);
-    if (suspect.ticks === undefined && ticks.length > 0) {
+    const ticks = [...session.requests.values()].filter(holdsSchedule);
+    if (suspect.delays === undefined && ticks.length > 0) {
       const restMs = (leases.expiryOf(session.id) ?? nowMs + withGrace(session.ttlMs)) - nowMs;
-      if (this.#propose(delayCommands(session, ticks, Math.max(1, Math.ceil(restMs))))) suspect.ticks = ticks;
-    } else if (ticks.some((tick) => tick.extra?.lockDelayMs === 0 && suspect.ticks?.includes(tick))) {
+      const delays = ticks.map((tick) => ({ tick, delayMs: Math.max(1, Math.ceil(restMs)) + lockDelayOf(tick) }));
+      if (this.#propose(delayCommands(session, delays))) suspect.delays = delays;
+    } else if (suspect.delays?.some(({ tick, delayMs }) => ticks.includes(tick) && lockDelayOf(tick) < delayMs)) {
       // The table has refused a delay, at one of its limits.
       this.#suspects.delete(session);
     } else if (this.#propose([[OP.endSession, session.id, term, session.attachment]])) onCrash(session);
@@ -195,8 +201,13 @@ function lifeOf({ identity }: Session): string | undefined {
   return valueIn(identity, LIFE_KEY);
 }
 
-function isTick({ isGranted, extra }: LockRequest): boolean {
-  return isGranted && valueIn(extra?.metadata ?? [], HOLD_METADATA.purpose) === 'tick';
+function lockDelayOf({ extra }: LockRequest): number {
+  return extra?.lockDelayMs ?? 0;
+}
+
+/** Includes holds such as that of `runNow()`, because an interrupted tick may be waiting behind them. */
+function holdsSchedule({ isGranted, extra }: LockRequest): boolean {
+  return isGranted && valueIn(extra?.metadata ?? [], HOLD_METADATA.purpose) !== undefined;
 }
 
 /**
@@ -206,8 +217,8 @@ function isTick({ isGranted, extra }: LockRequest): boolean {
  * The node re-enters each lock with a `lockDelay`, on behalf of the dead client. A delay that the client set in advance
  * would also follow every timeout, and so double the wait for a frozen holder.
  */
-function delayCommands({ id, epoch, highestSeq }: Session, ticks: readonly LockRequest[], delayMs: number): Command[] {
-  const reentries = ticks.map(({ name, handle }, position): Command => {
+function delayCommands({ id, epoch, highestSeq }: Session, delays: readonly TickDelay[]): Command[] {
+  const reentries = delays.map(({ tick: { name, handle }, delayMs }, position): Command => {
     const options = defaultOptions();
     options[OPTION.reenter] = [handle];
     options[OPTION.lockDelayMs] = delayMs;

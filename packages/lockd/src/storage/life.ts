@@ -30,6 +30,9 @@ const SAFE_FILE_SYSTEMS = {
   tmpfs: 0x01021994,
   overlayfs: 0x794c7630,
 };
+/** The accept queue of a frozen process fills up. A socket that closes resets that queue, and may be removed. */
+const EXPECTED_CODES: ReadonlySet<string | undefined> = new Set(['EAGAIN', 'ECONNRESET', 'ENOENT']);
+const OTHER_PLACE = 'it ran before a reboot, on another machine or in a sandbox, or its socket was replaced';
 
 export interface Life {
   readonly text: string;
@@ -98,8 +101,7 @@ export function createCrashProbe(system: LifeSystem, onUnprovable: (error: Error
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === system.endedCode) return true;
-      // The accept queue of a frozen process fills up, and a closing client removes its socket.
-      if (code !== 'EAGAIN' && code !== 'ENOENT') onUnprovable(error as Error);
+      if (!EXPECTED_CODES.has(code)) onUnprovable(error as Error);
       return false;
     }
   }
@@ -107,7 +109,12 @@ export function createCrashProbe(system: LifeSystem, onUnprovable: (error: Error
     async hasEnded(life) {
       const subject = subjectOf(life);
       // A copy of a socket refuses connections too, and could replace it during the probe.
-      const isInPlace = (): boolean => system.placeOf(subject) === life.slice(subject.length + 1);
+      const isInPlace = (): boolean => {
+        const place = system.placeOf(subject);
+        if (place === life.slice(subject.length + 1)) return true;
+        if (place !== undefined) onUnprovable(new Error(OTHER_PLACE));
+        return false;
+      };
       return isInPlace() && (await seemsEnded(subject)) && isInPlace();
     },
     async sweep(currentLives) {

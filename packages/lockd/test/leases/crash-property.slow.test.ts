@@ -32,7 +32,7 @@ async function play(seed: number, createProbe?: typeof createCrashProbe): Promis
     const lock = await machine.finish(app.client.acquire(app.name));
     // The end of a process that runs a tick takes two steps.
     if (chance.oneIn(2))
-      app.client.schedule(`${app.name} job`, '@every 1s', () => new Promise(() => {}), { onError() {} });
+      app.client.schedule(`${app.name} job`, '@every 1s', { maxHold: '1h', onError() {} }, () => new Promise(() => {}));
     holders.add({ ...app, lock });
   }
   async function takeOver(byOld: boolean): Promise<void> {
@@ -88,7 +88,7 @@ test.each([
   const source = readFileSync(built, 'utf8');
   expect(source).toContain(right);
   const planted = join(temporaryDirectory(), 'life.mjs');
-  writeFileSync(planted, source.replace(right, wrong).replace(/^import .*$/gm, ''));
+  writeFileSync(planted, source.replace(right, wrong).replace(/^(import|\/\/#) .*$/gm, ''));
   const { createCrashProbe: createProbe } = await import(/* @vite-ignore */ planted);
   const search = async (): Promise<void> => {
     for (let seed = 1; seed <= 30; seed++) await play(seed, createProbe);

@@ -60,19 +60,25 @@ describe("onCrash: 'release'", () => {
       machine.killHost(host);
       await machine.startHost();
       expect(await msUntilGrant()).toBeGreaterThan(TTL_MS);
-      expect([...new Set(machine.unprovable)]).toEqual(fault === 'EACCES' ? [fault] : []);
+      expect(machine.unprovable.length > 0).toBe(fault === 'EACCES' || fault === 'copying');
     },
   );
 
-  test.each(['killed', 'killed with the host', 'frozen'])(
+  test.each(['killed', 'killed with the host', 'killed in runNow()', 'killed with a lockDelay', 'frozen'])(
     'a tick whose process is %s resumes when it would without the option',
     async (event) => {
       async function play(hasOption: boolean) {
         const { machine, host, holder, waiter, msUntilGrant } = await holding({}, hasOption);
         const startsMs: number[] = [];
+        const work = () => new Promise(() => startsMs.push(machine.nowMs));
         const schedule = ({ client }: App) =>
-          client.schedule('tick', '@every 1s', () => new Promise(() => startsMs.push(machine.nowMs)));
-        schedule(holder);
+          client.schedule('tick', '@every 1s', { maxHold: '1h' }, () =>
+            event === 'killed with a lockDelay'
+              ? client.withLock('tick', { reentrant: true, lockDelay: 2000 }, work)
+              : work(),
+          );
+        const job = schedule(holder);
+        if (event === 'killed in runNow()') void job.runNow();
         await machine.pass(3000, () => startsMs.length === 1);
         schedule(waiter);
         if (event === 'frozen') holder.process.stall(60e6);

@@ -5,7 +5,9 @@ import { describe, expect, test, vi } from 'vitest';
 import { createCrashProbe, lifeSystem, openLife } from '../../src/storage/life.ts';
 import { replaceBuiltin, temporaryDirectory } from '../embed/helpers.ts';
 
-const probeIn = (dataDir: string) => createCrashProbe(lifeSystem(dataDir), (error) => expect.fail(error.message));
+/** Without `warnings`, a warning fails the test. */
+const probeIn = (dataDir: string, warnings?: string[]) =>
+  createCrashProbe(lifeSystem(dataDir), ({ message }) => warnings?.push(message) ?? expect.fail(message));
 
 describe.runIf(process.platform === 'linux')('a life socket', () => {
   test.each([1, 120])('proves nothing while open or after close() (directory of %i characters)', async (length) => {
@@ -20,6 +22,14 @@ describe.runIf(process.platform === 'linux')('a life socket', () => {
     expect([await probe.hasEnded(life.text), files()]).toEqual([false, 0]);
   });
 
+  test('causes no warning if it closes with the probe in its accept queue', async () => {
+    const dataDir = temporaryDirectory();
+    const life = await openLife(dataDir);
+    const probing = probeIn(dataDir).hasEnded(life.text);
+    life.close();
+    expect(await probing).toBe(false);
+  });
+
   test('proves nothing through a copy, or through a file that was away during close()', async () => {
     const dataDir = temporaryDirectory();
     const life = await openLife(dataDir);
@@ -27,7 +37,9 @@ describe.runIf(process.platform === 'linux')('a life socket', () => {
     renameSync(path, away);
     life.close();
     writeFileSync(path, '');
-    expect(await probeIn(dataDir).hasEnded(life.text)).toBe(false);
+    const warnings: string[] = [];
+    expect(await probeIn(dataDir, warnings).hasEnded(life.text)).toBe(false);
+    expect(warnings).toEqual([expect.stringContaining('its socket was replaced')]);
     renameSync(away, path);
     expect(await probeIn(dataDir).hasEnded(life.text)).toBe(false);
     life.close();
@@ -35,7 +47,7 @@ describe.runIf(process.platform === 'linux')('a life socket', () => {
 
   test('of an ended process is a proof within its boot, and is swept once no session needs it', async () => {
     const dataDir = temporaryDirectory();
-    const [probe, folder, name] = [probeIn(dataDir), join(dataDir, 'life'), '0123456789abcdef'];
+    const [probe, folder, name] = [probeIn(dataDir, []), join(dataDir, 'life'), '0123456789abcdef'];
     mkdirSync(folder);
     spawnSync(process.execPath, ['-e', `net.createServer().listen('./${name}', process.exit)`], { cwd: folder });
     const life = `${name} ${lifeSystem(dataDir).placeOf(name)}`;
@@ -61,7 +73,7 @@ test.each(['darwin', 'win32'] as const)(
     const { text } = await openLife(dataDir);
     const ended = text.replace(/\d+/, String(pid));
     const lives = [ended, text, `${ended}2`, `-${ended}`];
-    expect(await Promise.all(lives.map((each) => probeIn(dataDir).hasEnded(each)))).toEqual([
+    expect(await Promise.all(lives.map((each) => probeIn(dataDir, []).hasEnded(each)))).toEqual([
       true,
       false,
       false,

@@ -38,8 +38,6 @@ export interface InstanceStatus {
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
   readonly target: Pick<ConnectOptions, 'clusterId'> & { readonly transport: Transport };
-  /** For `'this-machine'`: the lockd version of another process that hosted the node when this one started. */
-  readonly hostVersion?: string | undefined;
   /**
    * Implements `cluster.status()`. Resolves within a bounded time, and never rejects. With `isStateOnly`, the leader is
    * asked for its status only if `state` depends on it.

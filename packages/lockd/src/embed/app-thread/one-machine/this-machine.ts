@@ -50,7 +50,6 @@ const TRIM_MS = 10_000;
  * the port. A frozen host process keeps them, so no other process can take over.
  */
 export class ThisMachine implements Instance {
-  hostVersion: string | undefined;
   readonly #settings: InstanceSettings;
   #identity: LocalIdentity;
   readonly #clock: Clock;
@@ -116,10 +115,7 @@ export class ThisMachine implements Instance {
       // conflict.
       await instance.#findOrHost(async () => {
         const answer = (await isHostListening(settings)) ? await instance.#askNode() : undefined;
-        if (answer?.isReachable === true) {
-          instance.#adoptClusterId(answer.status);
-          instance.hostVersion = answer.status.version;
-        }
+        if (answer?.isReachable === true) instance.#adoptClusterId(answer.status);
         // Only the directory's host listens on the socket. If it is slow, a second thread would make it slower.
         return answer !== undefined && (answer.isReachable || isListeningInDirectory(settings.dataDir));
       });

@@ -35,9 +35,9 @@ beforeEach(({ skip }) => {
   skip(lacks(BIND), 'needs unshare, ip, and the right to create namespaces');
 });
 
-function container(name: string, mount = BIND): Promise<Worker> {
+function container(name: string, mount = BIND, options: object = {}): Promise<Worker> {
   const launcher = { execPath: 'unshare', execArgv: inContainer(name, mount) };
-  return startWorker({ peers: 'this-machine', dataDir, sessionTtl: '60s' }, '', PACKAGE, {}, launcher);
+  return startWorker({ peers: 'this-machine', dataDir, sessionTtl: '60s', ...options }, '', PACKAGE, {}, launcher);
 }
 
 function run(name: string, args: readonly string[]): Subprocess {
@@ -87,6 +87,20 @@ test('containers and commands share locks, and a survivor keeps its own through 
   tokens.push(await third.call('cycle', 'kept'));
   expect(await third.call('isHeld', 'other')).toBe(true);
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+});
+
+test("onCrash: 'release' frees the locks of killed containers, but not of a stopped one", async () => {
+  const start = (name: string) => container(name, BIND, { onCrash: 'release', sessionTtl: '10m' });
+  const host = await start('host');
+  const [guest, stopped, waiter] = await Promise.all([start('guest'), start('stopped'), start('waiter')]);
+  await stopped.call('acquire', 'kept');
+  signal(stopped, 'SIGSTOP');
+  for (const holder of [guest, host]) {
+    const token = await holder.call<number>('acquire', 'job');
+    holder.child.kill('SIGKILL');
+    expect(await waiter.call('cycle', 'job')).toBeGreaterThan(token);
+  }
+  expect(await waiter.call('isFree', 'kept')).toBe(false);
 });
 
 test('30 containers that start at once on a new volume all get the lock, one at a time', async () => {

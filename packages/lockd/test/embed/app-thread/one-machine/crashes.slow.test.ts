@@ -1,9 +1,10 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { lockd, neighbouringPorts, Release, until } from '@lockd/testkit';
+import { lockd, neighbouringPorts, Release, Subprocess, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { EmbedOptions } from '../../../../src/index.ts';
 import { startWorker } from '../../../support/embed-worker.ts';
+import { PACKAGE } from '../../../support/embedded.ts';
 import { temporaryDirectory } from '../../helpers.ts';
 
 /** No session times out within a test, so only a proof can free a lock. */
@@ -12,6 +13,7 @@ async function machine() {
   const options = { peers: 'this-machine', dataDir, port, sessionTtl: '10m', onCrash: 'release' } as const;
   return {
     dataDir,
+    options,
     start: (more: Partial<EmbedOptions> = {}, module?: string) => startWorker({ ...options, ...more }, '', module),
     cli: async (...args: string[]) =>
       (await lockd(...args, '--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir)).stdout,
@@ -34,6 +36,32 @@ test('the locks of a killed guest and a killed host are freed, but not those of 
   expect(await stopped.call('isHeld', 'kept')).toBe(true);
   expect(await stopped.end('close')).not.toContain('onCrash');
   if (process.platform === 'linux') await until('no socket', () => readdirSync(join(dataDir, 'life')).length === 0);
+});
+
+test('a node:cluster worker loses its lock when it crashes, although its primary and its child live on', async () => {
+  const { start, options } = await machine();
+  const waiter = await start();
+  const program = join(temporaryDirectory(), 'cluster.mjs');
+  writeFileSync(
+    program,
+    `import { spawn } from 'node:child_process';
+    import cluster from 'node:cluster';
+    if (cluster.isPrimary) {
+      cluster.fork();
+      process.stdin.resume();
+    } else {
+      const locks = await (await import('${PACKAGE}')).embed(${JSON.stringify(options)});
+      const { token } = await locks.acquire('job');
+      spawn(process.execPath, ['-e', 'process.stdin.resume()'], { stdio: 'inherit' });
+      console.log(JSON.stringify({ event: 'held', token, pid: process.pid }));
+    }`,
+  );
+  const primary = new Subprocess(process.execPath, [program]);
+  onTestFinished(async () => void (await primary.stop()));
+  const { token, pid } = await primary.event<{ token: number; pid: number }>('held');
+  process.kill(pid, 'SIGKILL');
+  expect(await waiter.call('cycle', 'job')).toBeGreaterThan(token);
+  expect(primary.isRunning).toBe(true);
 });
 
 test('history and why tell a crash from a timeout', async () => {
@@ -65,6 +93,21 @@ test('under a host of 0.6.0 the option warns, and takes effect once a newer proc
   late.child.kill('SIGKILL');
   await waiter.call('cycle', 'late');
   expect([await waiter.call('isFree', 'old'), await waiter.call('isFree', 'early')]).toEqual([false, false]);
+});
+
+test('after a rollback of the host to 0.6.0, a holder keeps its lock, and warns', async () => {
+  const release = new Release('0.6.0');
+  onTestFinished(() => release.remove());
+  const { start } = await machine();
+  const [host, holder] = [await start(), await start()];
+  await holder.call('acquire', 'job');
+  holder.child.kill('SIGSTOP');
+  await host.end('close');
+  const old = await start({ onCrash: undefined }, release.urlOf('lockd/dist/esm/index.js'));
+  holder.child.kill('SIGCONT');
+  await holder.call('cycle', 'reattached');
+  expect(await holder.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*lockd 0\.6\.0/);
+  expect(await old.call('isFree', 'job')).toBe(false);
 });
 
 test('the option warns with other peers, and a wrong value is refused', async () => {
