@@ -80,7 +80,7 @@ export class Election {
       if (shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
       const watch = new TermWatch(term);
       try {
-        const value = await startWork('election.run', lead, term);
+        const value = await watch.start(() => startWork('election.run', lead, term));
         if (!shutdown.hasBegun) watch.returned();
         return value;
       } catch (error) {

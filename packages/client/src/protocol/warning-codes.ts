@@ -29,12 +29,12 @@ export const WARNINGS = {
   // Work that lockd does not protect
   LOCKD_UNAWAITED_WORK: {
     meaning:
-      'A function under a lock returned a generator or an observable, or expects a callback such as `done`. The lock ends, and a job is recorded, without waiting for that work.',
+      'A function under a lock returned a generator, an async iterable, an observable or a running pipe, or expects a callback such as `done`. The lock ends, and a job is recorded, without waiting for that work.',
     cure: 'Return a promise that settles when the work has ended. To stream, acquire the lock inside the generator.',
   },
   LOCKD_LEADER_RETURNED: {
     meaning:
-      "A leader's function has returned, and so resigned, while its work still uses `term.signal`. That signal never aborts.",
+      "A leader's function has returned, and so resigned, and has left work or an abort listener behind. `term.signal` never aborts.",
     cure: 'Await the work, or wait for the abort and then stop the work.',
   },
   LOCKD_LEADER_RESTARTS: {

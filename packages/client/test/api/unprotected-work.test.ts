@@ -1,18 +1,24 @@
+import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { runInThisContext } from 'node:vm';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type * as Warn from '../../src/protocol/warn.ts';
 import { connected, outcome, soon } from '../support/setup.ts';
 
-// A process emits each warning once, so give every test its own keys.
+// A process emits each warning once, and only 100 of a code, so give every test its own keys.
 vi.mock('../../src/protocol/warn.ts', async (original) => {
   const real = await original<typeof Warn>();
-  const warnOnce: typeof real.warnOnce = (code, message, key) =>
-    real.warnOnce(code, message, `${expect.getState().currentTestName} ${key ?? message}`);
+  const warned = new Set<string>();
+  const warnOnce: typeof real.warnOnce = (code, message, kind) => {
+    const key = `${expect.getState().currentTestName} ${code} ${kind ?? message}`;
+    if (!warned.has(key)) real.warn(code, message);
+    warned.add(key);
+  };
   return { ...real, warnOnce };
 });
 
@@ -30,6 +36,7 @@ async function setUp() {
 type Body = (...args: never[]) => unknown;
 type Done = () => void;
 const nothing: (...args: unknown[]) => void = () => {};
+const bound = (body: Body): Body => body.bind(null);
 const refuse = (): never => {
   throw new Error('refused');
 };
@@ -46,6 +53,12 @@ const CORRECT: Readonly<Record<string, Body>> = {
   'an iterator of finished work': () => [1].values(),
   'a generator that was read': () => [...rows()],
   'a stream that was opened': () => new Readable(),
+  'a stream to write to': () => new PassThrough(),
+  'a pipe that has ended': () => new PassThrough().pipe(new PassThrough()).end(),
+  'a web stream of data': () => new Blob(['a']).stream(),
+  'a page of results': () => ({ data: [1], [Symbol.asyncIterator]: stream }),
+  'a lock with the name of a callback': (release: HeldLock) => release.token,
+  'a bound function with an optional parameter': bound((_lock: HeldLock, limit?: number) => limit ?? 1),
   // oxlint-disable-next-line unicorn/no-thenable -- as a query builder is
   'a query builder': () => ({ ...observable, pipe: nothing, then: (resolve: Done) => resolve() }),
   'a Redis client': () => Object.assign(new EventEmitter(), { subscribe: nothing }),
@@ -77,11 +90,18 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
   test.each<[string, string, Body]>([
     ['a generator function', 'a generator', rows],
     ['a promise of an async generator', 'a generator', async () => stream()],
+    ['a transpiled generator', 'a generator', () => ({ next: nothing, throw: nothing, [Symbol.iterator]: rows })],
+    ['an async iterable', 'an async iterable', () => ({ [Symbol.asyncIterator]: stream })],
+    ['a running pipe', 'a stream', () => new PassThrough().pipe(new PassThrough())],
     ['an observable', 'an observable', () => observable],
+    ['a piped subject', 'an observable', () => ({ ...observable, next: nothing, operator: nothing })],
     ['a promise of an observable', 'an observable', async () => ({ subscribe: nothing, pipe: nothing })],
     ['`done` after the lock', 'a callback', (_lock: HeldLock, done: Done) => nothing(done)],
     ['`done` alone', 'a callback', (done: Done) => nothing(done)],
     ['`done` in an async function', 'a callback', async (_lock: HeldLock, done: Done) => nothing(done)],
+    ['`done` in a bound function', 'a callback', bound((_lock: HeldLock, done: Done) => nothing(done))],
+    ['`done` after a comment', 'a callback', runInThisContext('(lock, /* (error) */ done) => void [done]')],
+    ['a callback named $', 'a callback', (a: HeldLock, $: Done) => nothing(a, () => $())],
     ['a minified callback', 'a callback', (a: HeldLock, b: Done) => nothing(a, () => b())],
   ])('succeeds with %s, and warns once for all names', async (_, what, body) => {
     const { world, client, warnings } = await setUp();
@@ -102,6 +122,13 @@ test('a re-entry may return a generator to the outer holder', async () => {
   expect([await soon(world, client.withLock('a', read)), warnings()]).toEqual([[1], []]);
 });
 
+test('a function may return a watch', async () => {
+  const { world, client, warnings } = await setUp();
+  const watch = () => client.watch('b');
+  await soon(world, client.withLock('a', watch));
+  expect(warnings()).toEqual([]);
+});
+
 describe('a leader', () => {
   type Lead = (term: HeldLock, sleep: (ms: number) => Promise<void>) => unknown;
   const poll: Lead = async ({ signal }, sleep) => {
@@ -111,6 +138,19 @@ describe('a leader', () => {
     await sleep(100);
     term.signal.addEventListener('abort', nothing);
   };
+  const consumer = { stop() {} };
+  const query = { cancel() {} };
+  const listenAndAwait =
+    (listener: Done): Lead =>
+    ({ signal }, sleep) => {
+      signal.addEventListener('abort', listener);
+      return sleep(100);
+    };
+  function startInterval(): NodeJS.Timeout {
+    const timer = setInterval(nothing, 1000);
+    onTestFinished(() => clearInterval(timer));
+    return timer;
+  }
   async function warningsOf(lead: Lead): Promise<string[]> {
     const { world, client, warnings, sleep } = await setUp();
     const runs = ['a', 'b'].map((name) => client.election(name).run((term) => lead(term, sleep)));
@@ -125,6 +165,23 @@ describe('a leader', () => {
     ['sets onabort', ({ signal }) => void Object.assign(signal, { onabort: nothing })],
     ['awaits only the start of a consumer', consume],
     ['does not await the start of a consumer', (term, sleep) => void consume(term, sleep)],
+    ['listens before it starts a consumer', listenAndAwait(() => consumer.stop())],
+    ['listens with a bound method', listenAndAwait(consumer.stop.bind(consumer))],
+    [
+      'sets onabort before it starts a consumer',
+      ({ signal }, sleep) => {
+        Object.assign(signal, { onabort: () => consumer.stop() });
+        return sleep(100);
+      },
+    ],
+    ['starts an interval without its signal', () => void startInterval()],
+    [
+      'starts a process without its signal',
+      async () => {
+        const exit = once(spawn(process.execPath, ['--version'], { stdio: 'ignore' }), 'exit');
+        onTestFinished(() => exit.then(nothing));
+      },
+    ],
     ['does not await its loop', (term, sleep) => void poll(term, sleep)],
   ])('that %s and returns causes one warning', async (_, lead) => {
     expect(await warningsOf(lead)).toEqual([expect.stringMatching(/^LOCKD_LEADER_RETURNED .* "a" has returned/)]);
@@ -133,6 +190,13 @@ describe('a leader', () => {
   test.each<[string, Lead]>([
     ['does one synchronous job', ({ signal }) => signal.throwIfAborted()],
     ['awaits its loop', poll],
+    ['leaves the listener that cancels an awaited query', listenAndAwait(() => query.cancel())],
+    [
+      'awaits a query whose pool starts an interval',
+      (_, sleep) => Promise.resolve(startInterval()).then(() => sleep(1)),
+    ],
+    ['clears its interval', () => Promise.resolve(startInterval()).then(clearInterval)],
+    ['clears onabort', ({ signal }) => void Object.assign(signal, { onabort: nothing }, { onabort: null })],
     ['leaves the listener of an awaited job', ({ signal }, sleep) => Promise.race([once(signal, 'abort'), sleep(1)])],
     [
       'removes its listener',
