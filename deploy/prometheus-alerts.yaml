@@ -282,7 +282,12 @@ groups:
           summary: "Overdue schedules in {{ $labels.job }}: {{ $value }}"
           description: No instance runs a tick that is due. Run lockd schedules, or lockd schedules forget for a removed job.
       - alert: LockdScheduleFailed
-        expr: max by (job) (lockd_schedules{state="failed"}) > 0
+        # A paused job cannot succeed, so its earlier failure counts only after the pause. Nodes before 0.7 lack that gauge.
+        expr: |
+          max by (job) (
+            lockd_schedules{state="failed"} - lockd_schedules_paused{state="failed"}
+            or lockd_schedules{state="failed"}
+          ) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -14,7 +14,14 @@ export type { ConnectOptions } from './api/options/connect-options.ts';
 export type { CronJobOptions } from './api/options/cron-job-options.ts';
 export type { AcquireLockOptions, OnceOptions } from './api/options/lock-options.ts';
 export type { TryResult } from './api/results.ts';
-export type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Tick } from './api/schedule/schedules.ts';
+export type {
+  ForgetScheduleOptions,
+  PauseScheduleOptions,
+  ResumeScheduleOptions,
+  ScheduledJob,
+  ScheduleOptions,
+  Tick,
+} from './api/schedule/schedules.ts';
 export type { PermitOptions, Semaphore } from './api/semaphore.ts';
 export type { CloseOptions } from './api/shutdown.ts';
 export type { WatchOptions } from './api/watch.ts';

@@ -39,7 +39,15 @@ import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options/
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
-import type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Schedules, Tick } from './schedule/schedules.ts';
+import type {
+  ForgetScheduleOptions,
+  PauseScheduleOptions,
+  ResumeScheduleOptions,
+  ScheduledJob,
+  ScheduleOptions,
+  Schedules,
+  Tick,
+} from './schedule/schedules.ts';
 import { Semaphore } from './semaphore.ts';
 import type { CloseOptions } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
@@ -411,6 +419,35 @@ export class LockClient implements AsyncDisposable {
    */
   async forgetSchedule(name: string, options?: ForgetScheduleOptions): Promise<boolean> {
     return await this.#schedules.forget(name, options);
+  }
+
+  /**
+   * Pauses a schedule on all instances, and resolves with the end of the pause. It first waits for a run to end. Ticks
+   * of the pause are skipped, without `onError`. A `runNow()` waits, and runs afterwards.
+   *
+   * Rejects with LOCKD_INVALID if no such schedule is listed, with LOCKD_CONFLICT if it is already paused, and with
+   * LOCKD_DEADLOCK inside the scheduled function. Since 0.7.
+   *
+   * @example
+   * ```ts
+   * await client.pauseSchedule('report', { for: '2h', metadata: { by: 'migration' } });
+   * ```
+   */
+  async pauseSchedule(name: string, options: PauseScheduleOptions): Promise<Date> {
+    return await this.#schedules.pause(name, options);
+  }
+
+  /**
+   * Ends a schedule's pause early, so that its next tick runs. Resolves with false if `name` is not paused. Needs the
+   * right `force`. Since 0.7.
+   *
+   * @example
+   * ```ts
+   * await client.resumeSchedule('report');
+   * ```
+   */
+  async resumeSchedule(name: string, options?: ResumeScheduleOptions): Promise<boolean> {
+    return await this.#schedules.resume(name, options);
   }
 
   /**

@@ -121,6 +121,7 @@ export {
   RETIRED_KEEP_MS,
   type ScheduleNote,
 } from './schedule-notes.ts';
+export { pausedNoteOf, pauseOf } from './schedule-pause.ts';
 export {
   decisiveTicks,
   isScheduleRecord,

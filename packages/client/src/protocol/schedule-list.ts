@@ -5,7 +5,7 @@ import { SCHEDULE_STATES, type ScheduleState } from './search.ts';
 
 /**
  * The outcome of a tick.
- * - `running`, `succeeded`, `skipped` (an earlier run was in progress).
+ * - `running`, `succeeded`, `skipped` (an earlier run was in progress, or the schedule was paused).
  * - `failed`: the function threw or exceeded `maxHold`, or an operator stopped the tick.
  * - `interrupted`: the latest run ended without a result, and another instance may resume the tick.
  * - `crashed`: too many runs ended without a result, so the tick has failed.
@@ -39,6 +39,10 @@ export interface ScheduleRun {
 export interface ScheduleInfo {
   readonly name: string;
   readonly state: ScheduleState;
+  /** The end of the pause. Absent unless the schedule is paused. Its `state` is then `ok`, or still `failed`. */
+  readonly pausedUntil?: number;
+  /** Who paused the schedule, in their own words. */
+  readonly pausedBy?: string;
   /** The pattern and the time zone, such as `0 3 * * * UTC`. Null if only 0.4 has run the schedule. */
   readonly pattern: string | null;
   /** The latest tick that is recorded as a success, or null. */

@@ -12,7 +12,7 @@ export const RETIRED_KEEP_MS = 1;
 
 /** The metadata keys of a request for a schedule's lock. Unlike a record, metadata lasts as long as the run. */
 export const HOLD_METADATA = {
-  /** `tick` for a regular run, `runNow`, or `notes` if the holder only writes notes. */
+  /** `tick` for a regular run, `runNow`, `pause`, or `notes` if the holder only writes notes. */
   purpose: 'lockd.schedule',
   /** The run's `maxHold`, in milliseconds. */
   maxHold: 'lockd.maxHold',
@@ -43,8 +43,18 @@ export interface ExistsNote {
   readonly pattern: string;
 }
 
+/** The schedule was paused. The lock's reservation stops the ticks, and this note makes them count as skipped. */
+export interface PausedNote {
+  readonly type: 'paused';
+  /** The planned end, or the time of the resume. */
+  readonly until: number;
+  /** The time up to which ticks are skipped. The first instance that gets the lock after the pause sets it. */
+  readonly ended?: number | undefined;
+}
+
 export type ScheduleNote =
   | ExistsNote
+  | PausedNote
   /** No instance ran the ticks from `first` to `last`. */
   | { readonly type: 'gap'; readonly first: number; readonly last: number }
   /** `runNow()` has succeeded for `tick`, in `ms` milliseconds. */
@@ -84,12 +94,16 @@ const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
     ['pid', 'number'],
     ['host', 'text'],
   ],
+  paused: [
+    ['until', 'time', 'required'],
+    ['ended', 'time'],
+  ],
   forgotten: [],
 };
 
 /** Too narrow for a message, which may hold secrets, and for anything that would start another field. */
 export const WORD: RegExp = /^[\w.-]{1,40}$/;
-const KEY = /^lockd:schedule (exists|gap|ran-now|forgotten)( .*)?$/s;
+const KEY = /^lockd:schedule (exists|gap|ran-now|paused|forgotten)( .*)?$/s;
 const FIELD = / (pattern|host)=(.*)| (\w+)=(\S+)/gs;
 
 /** Returns the job key under which a schedule stores this note. */

@@ -10,6 +10,7 @@
  * - `TICK crashed`: too many runs ended without a record.
  * - `TICK`: the tick has ended. It follows `failed` and `crashed` too.
  * - `TICK skipped next=TICK`: this tick, and those between it and the previous run, were due during that run.
+ *   With `cause=pause` at the end, they were due during a pause.
  * - `TICK missed next=TICK`: the tick was too late to start, which has been reported. An instance with a longer
  *   `catchUp` may still run it.
  *
@@ -33,7 +34,7 @@ export type TickRecord =
   | ({ readonly type: 'started' } & TickRun)
   | { readonly type: 'interrupted'; readonly attempt: number }
   | { readonly type: 'finished' | 'failed' | 'crashed' }
-  | { readonly type: 'skipped' | 'missed'; readonly next?: number | undefined };
+  | { readonly type: 'skipped' | 'missed'; readonly next?: number | undefined; readonly cause?: 'pause' };
 
 /** The recorded state of one tick of a schedule. Times are milliseconds since the Unix epoch. */
 export interface TickInfo {
@@ -52,6 +53,8 @@ export interface TickInfo {
   readonly recordedAt: number | undefined;
   /** The tick after this one, according to the newest record that names it. */
   readonly next?: number | undefined;
+  /** Set if the tick was skipped because of a pause. */
+  readonly cause?: 'pause';
 }
 
 const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|failed|crashed|skipped|missed)( .*)?)?$/s;
@@ -77,12 +80,19 @@ export function isScheduleRecord({ key }: { readonly key: string }): boolean {
   return (tickRecordType(key) ?? 'finished') !== 'finished';
 }
 
+/** Whether this record is the start of a tick's first attempt. */
+export function isFreshStart({ key }: { readonly key: string }): boolean {
+  const [, , type, fields = ''] = KEY.exec(key) ?? [];
+  return type === 'started' && (RUN.exec(fields)?.[1] ?? '1') === '1';
+}
+
 /** Returns the job key under which a schedule stores this record. */
 export function tickKey(scheduledAt: number, record: TickRecord): string {
   const tick = new Date(scheduledAt).toISOString();
   if (record.type === 'finished') return tick;
-  const { attempt, next, pid, host }: Partial<TickRun> & Pick<TickRecord, 'type'> = record;
-  const fields = Object.entries({ attempt, next: next && new Date(next).toISOString(), pid, host });
+  const { attempt, next, pid, host, cause }: Partial<TickRun> & Pick<TickInfo, 'cause'> & Pick<TickRecord, 'type'> =
+    record;
+  const fields = Object.entries({ attempt, next: next && new Date(next).toISOString(), pid, host, cause });
   return [tick, record.type, ...fields.flatMap(([name, value]) => (value ? `${name}=${value}` : []))].join(' ');
 }
 
@@ -112,7 +122,8 @@ export function ticksOf(info: Pick<NameInfo, 'completions' | 'completionCount'>)
     if (type === 'interrupted')
       runs = runs.map((run) => (run.attempt === Number(attempt) ? { ...run, isInterrupted: true } : run));
     if (type !== 'finished' || (state !== 'failed' && state !== 'crashed')) state = type;
-    ticks.set(scheduledAt, { scheduledAt, state, runs, recordedAt: completedAt, next: next ?? before?.next });
+    const cause = type === 'skipped' && fields.includes(' cause=pause') && ({ cause: 'pause' } as const);
+    ticks.set(scheduledAt, { scheduledAt, state, runs, recordedAt: completedAt, next: next ?? before?.next, ...cause });
   }
   return [...ticks.values()].sort((a, b) => b.scheduledAt - a.scheduledAt);
 }

@@ -375,10 +375,42 @@ States, of which the first that matches applies:
   failed    a tick failed, crashed or was missed, and none has succeeded since
   ok        otherwise
 
+A paused schedule is shown as paused. It counts as ok, unless it had failed before.
+
 LAST SUCCESS is when that tick was due, and LATEST RUN when the run started.
 
 JSON: the entries of client.listSchedules().`,
     load: async () => (await import('./commands/schedules.ts')).listSchedules,
+  }),
+  command({
+    name: 'schedules pause',
+    summary: 'wait for a running tick to end, and then skip the ticks of a schedule for a time',
+    arguments: ['<NAME>'],
+    flags: [
+      flag('--for <DURATION>', 'how long the pause lasts, up to 7d (required)', FLAG_ONLY),
+      flag('--reason <TEXT>', 'reason to show in lockd why'),
+      JSON_OUTPUT,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    details: `
+Example:
+  lockd schedules pause invoices --for 2h --reason 'database migration'
+
+JSON: ok, name and pausedUntil.`,
+    load: async () => (await import('./commands/schedules.ts')).pauseSchedule,
+  }),
+  command({
+    name: 'schedules resume',
+    summary: 'end the pause of a schedule early',
+    arguments: ['<NAME>'],
+    flags: [REASON, JSON_OUTPUT, ...CONNECTION, OUTPUT],
+    details: `
+Example:
+  lockd schedules resume invoices
+
+JSON: ok, name and wasPaused.`,
+    load: async () => (await import('./commands/schedules.ts')).resumeSchedule,
   }),
   command({
     name: 'schedules forget',

@@ -1,6 +1,7 @@
 /** Explains the state of a lock for people. The CLI and the dashboard share this wording, so it must run in a browser too. */
 import {
   type BlockedBy,
+  HOLD_METADATA,
   type HolderInfo,
   isScheduleRecord,
   metadataWords,
@@ -323,6 +324,9 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   // If there are several reservations, prefer one that is not a `minHold`. The other kinds matter more, because they
   // protect against a former holder that does not know yet that it has lost the lock.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
+  const { [HOLD_METADATA.purpose]: purpose, ...statement } = reservation?.metadata ?? {};
+  if (purpose === 'pause')
+    return `Nobody holds ${name}. A pause keeps it reserved (${metadataWords(statement).join(', ')}); lockd schedules resume ${operandOf(info.name)} ends the pause.`;
   if (reservation !== undefined) {
     // Warn for every kind of reservation, because below cluster level 3, the waiting period after a forced release
     // cannot be told from an ordinary `minHold`.

@@ -8,6 +8,8 @@ import {
   type HolderInfo,
   type NameInfo,
   notesOf,
+  pausedNoteOf,
+  pauseOf,
   RETIRED_KEEP_MS,
   type ScheduleInfo,
   type ScheduleRun,
@@ -46,11 +48,15 @@ export interface Progress {
   /** The latest tick that failed, crashed or was missed. Null if one has succeeded since. */
   readonly failing: number | null;
   readonly isForgotten: boolean;
+  /** The end of the latest pause according to its note, unless a new tick has started since. */
+  readonly pauseEnd: number | undefined;
 }
 
 export interface ScheduleReport
   extends Pick<Progress, 'failing' | 'isForgotten'>,
-    Pick<ScheduleInfo, 'state' | 'pattern' | 'lastSuccess' | 'lastError' | 'next'> {
+    Pick<ScheduleInfo, 'state' | 'pattern' | 'lastSuccess' | 'lastError' | 'next' | 'pausedUntil' | 'pausedBy'> {
+  /** The rest of the delay after a crash, for which the unfinished tick waits. */
+  readonly resumesInMs?: number;
   /** The `runNow()` that holds the lock. Its tick is unknown, so its `scheduledAt` is its start. */
   readonly manualRun?: TickReport;
   /** How often the running tick has started, if that is why the schedule is stuck. */
@@ -67,6 +73,7 @@ export interface ScheduleReport
 }
 
 type Records = Pick<NameInfo, 'completions' | 'completionCount'>;
+export type Occupants = Pick<NameInfo, 'holders' | 'reservations'>;
 type Notes = ReturnType<typeof notesOf>;
 
 interface History {
@@ -93,8 +100,10 @@ export function historyOf(records: Records): History | undefined {
   const due = dueOf(ticks, exists?.next);
   // The note lags behind the ticks during a run, and while instances of 0.4 run them.
   const next = due !== null && exists !== undefined && exists.next > (ticks[0]?.scheduledAt ?? 0) ? exists.next : due;
+  const paused = pausedNoteOf(records);
   const progress = {
     due,
+    pauseEnd: paused?.ended ?? paused?.until,
     open: isOpen ? { scheduledAt: latest.scheduledAt, ...run } : undefined,
     failing: failingOf(ticks, exists?.failing),
     isForgotten: notesOf({ completions: completions.slice(0, newest) }).some(({ type }) => type === 'forgotten'),
@@ -196,22 +205,41 @@ function stuckAttemptsOf(progress: Progress, holder: HolderInfo | undefined, now
   if (progress.open === undefined || holder === undefined || !isRegularRun(holder, progress)) return undefined;
   const { scheduledAt, attempt = 1, next = Number.POSITIVE_INFINITY } = progress.open;
   const limitMs = Math.max(STUCK_MS, Number(holder.metadata?.[HOLD_METADATA.maxHold]) || 0);
-  return attempt >= STUCK_ATTEMPT && nowMs - scheduledAt > limitMs && next <= nowMs ? attempt : undefined;
+  const since = Math.max(scheduledAt, progress.pauseEnd ?? 0);
+  return attempt >= STUCK_ATTEMPT && nowMs - since > limitMs && next <= nowMs ? attempt : undefined;
 }
 
-export function stateOf(progress: Progress, holder: HolderInfo | undefined, nowMs: number): ScheduleState {
+/** With `onCrash: 'release'`, a reservation replaces the holder of a crashed tick for the rest of its session's TTL. */
+function crashDelayOf({ open }: Progress, { reservations: [reservation] = [] }: Occupants): number | undefined {
+  const isDelay =
+    reservation?.why === 'delay' && reservation.isRecovered !== true && reservation.metadata === undefined;
+  return open !== undefined && isDelay ? reservation.restMs : undefined;
+}
+
+/** Whether a pause or a crash delay explains why nothing runs a due tick. */
+function isHeldBack(progress: Progress, occupants: Occupants, nowMs: number): boolean {
+  if (pauseOf(occupants, nowMs) !== undefined || crashDelayOf(progress, occupants) !== undefined) return true;
+  if (progress.pauseEnd === undefined) return false;
+  // The end of the pause is about to be recorded. An end far ahead is that of a reservation that was removed.
+  const isRecording = occupants.holders[0]?.metadata?.[HOLD_METADATA.purpose] !== undefined;
+  return isRecording || Math.abs(nowMs - progress.pauseEnd) <= OVERDUE_MS;
+}
+
+export function stateOf(progress: Progress, occupants: Occupants, nowMs: number): ScheduleState {
   const { due, open, failing } = progress;
+  const [holder] = occupants.holders;
   const isRun = holder !== undefined && (isRegularRun(holder, progress) || isManualRun(holder));
   const isUnlimited = isRun && holder?.metadata?.[HOLD_METADATA.maxHold] === undefined;
   if (isUnlimited && nowMs - (holder?.since ?? nowMs) >= STUCK_MS && due !== null && due <= nowMs) return 'stuck';
   if (stuckAttemptsOf(progress, holder, nowMs) !== undefined) return 'stuck';
-  if (!isRun && nowMs - (open?.scheduledAt ?? due ?? nowMs) > OVERDUE_MS) return 'overdue';
+  const isLate = !isRun && nowMs - (open?.scheduledAt ?? due ?? nowMs) > OVERDUE_MS;
+  if (isLate && !isHeldBack(progress, occupants, nowMs)) return 'overdue';
   return failing === null ? 'ok' : 'failed';
 }
 
 /** Returns undefined if the name has no records of a schedule. */
 export function scheduleOf(
-  info: Records & Pick<NameInfo, 'holders' | 'failureRecords' | 'failureCount'>,
+  info: Records & Occupants & Pick<NameInfo, 'failureRecords' | 'failureCount'>,
   nowMs: number,
 ): ScheduleReport | undefined {
   const history = historyOf(info);
@@ -227,11 +255,14 @@ export function scheduleOf(
   const ticks = holder && isRegularRun(holder, history.progress) ? withRun(history, holder, nowMs) : history.ticks;
   const failures =
     failureRecords === undefined ? ticks.filter(isFailure) : ticksOf({ completions: failureRecords }).map(reportOf);
-  const state = stateOf(history.progress, holder, nowMs);
+  const state = stateOf(history.progress, info, nowMs);
+  const resumesInMs = crashDelayOf(history.progress, info);
   const lastError = ticks.find(({ scheduledAt }) => scheduledAt === failing)?.error;
   const stuckAttempts = stuckAttemptsOf(history.progress, holder, nowMs);
   return {
     state,
+    ...pauseOf(info, nowMs),
+    ...(resumesInMs !== undefined && { resumesInMs }),
     pattern: exists?.pattern ?? null,
     ticks,
     failures,
@@ -274,7 +305,7 @@ function unrecordedRun(holder: HolderInfo, scheduledAt: number, nowMs: number): 
 /** Condenses a report to a row of the listing. */
 export function rowOf(
   name: string,
-  { state, pattern, lastSuccess, lastError, manualRun, next, ticks, gaps }: ScheduleReport,
+  { state, pausedUntil, pausedBy = '', pattern, lastSuccess, lastError, manualRun, next, ticks, gaps }: ScheduleReport,
   nowMs: number,
 ): ScheduleInfo {
   const marks = ticks.map(({ scheduledAt, outcome }) => ({ scheduledAt, outcome }));
@@ -287,6 +318,7 @@ export function rowOf(
   return {
     name,
     state,
+    ...(pausedUntil !== undefined && { pausedUntil, pausedBy }),
     pattern,
     lastSuccess,
     ...(lastError && { lastError }),

@@ -12,6 +12,21 @@ export function relativeText(time: number, nowMs: number): string {
   return time > nowMs ? `in ${durationText(time - nowMs)}` : `${elapsedText(time, nowMs)} ago`;
 }
 
+/** Describes a pause like `paused by ops, ends in 2 h`. Undefined if the schedule is not paused. */
+export function pauseText({ pausedUntil, pausedBy = '' }: ScheduleInfo, nowMs: number): string | undefined {
+  if (pausedUntil === undefined) return undefined;
+  return `paused by ${printable(pausedBy)}, ends ${pausedUntil > nowMs ? relativeText(pausedUntil, nowMs) : 'now'}`;
+}
+
+/** Returns the words for a schedule's state. A pause does not hide an earlier failure. */
+export function stateWords({
+  state,
+  pausedUntil,
+}: Pick<ScheduleInfo, 'state' | 'pausedUntil'>): (ScheduleInfo['state'] | 'paused')[] {
+  if (pausedUntil === undefined) return [state];
+  return state === 'ok' ? ['paused'] : ['paused', state];
+}
+
 /** Describes a run like `succeeded in 40 ms` or `running for 2 h`. */
 export function runText({ outcome, durationMs }: ScheduleRun): string {
   if (durationMs === null) return outcome;
@@ -67,11 +82,16 @@ export function explainSchedule(
     failureCount,
     manualRun,
     next,
+    pausedUntil,
+    pausedBy = '',
+    resumesInMs,
     gaps: [gap],
   } = report;
   const when = (time: number): string => `${timeText(time)} (${relativeText(time, nowMs)})`;
   const told = (tick: TickReport): string => `due at ${when(tick.scheduledAt)}, ${outcomeText(tick)}`;
   const sentences = isBesideRow ? [] : [`${printable(name, 'name')} is a schedule.`];
+  if (pausedUntil !== undefined)
+    sentences.push(`It is paused by ${printable(pausedBy)} until ${when(pausedUntil)}. Ticks until then are skipped.`);
   const latest = ticks.find(({ outcome }) => outcome !== 'skipped');
   if (manualRun !== undefined)
     sentences.push(`A runNow() has been running on ${placesOf(manualRun)} since ${when(manualRun.scheduledAt)}.`);
@@ -82,7 +102,14 @@ export function explainSchedule(
   if (latest !== undefined && !isInRow)
     sentences.push(`Its ${manualRun ? 'previous' : 'latest'} run, ${told(latest)}.`);
   if (latest === undefined && manualRun === undefined && !isBesideRow) sentences.push('No run is recorded.');
-  if (ticks[0]?.outcome === 'skipped')
+  if (resumesInMs !== undefined)
+    sentences.push(
+      `The tick resumes after the delay that follows a crash, in about ${durationText(resumesInMs)}, unless this was its second crash.`,
+    );
+  if (pausedUntil !== undefined && latest?.outcome === 'interrupted')
+    sentences.push('That tick resumes after the pause.');
+  if (ticks[0]?.cause === 'pause') sentences.push(`A pause skipped the ticks up to ${when(ticks[0].scheduledAt)}.`);
+  else if (ticks[0]?.outcome === 'skipped')
     sentences.push(
       `The ticks after ${isInRow ? 'the latest run' : 'it'}, up to ${when(ticks[0].scheduledAt)}, were skipped because it was still running.`,
     );
@@ -91,7 +118,8 @@ export function explainSchedule(
     const range = gap.first === gap.last ? 'tick due at' : `ticks from ${timeText(gap.first)} to`;
     sentences.push(`No instance ran the ${range} ${when(gap.last)}.`);
   }
-  if (next !== null && next > nowMs && !isBesideRow) sentences.push(`The next tick is due at ${when(next)}.`);
+  if (next !== null && next > (pausedUntil ?? nowMs) && !isBesideRow)
+    sentences.push(`The next tick is due at ${when(next)}.`);
   // Prefer the entry in `ticks`, which has the error, and outlasts the records of a frequent job.
   const failure =
     ticks.find(({ error, scheduledAt }) => error && scheduledAt >= (failures[0]?.scheduledAt ?? 0)) ?? failures[0];
@@ -112,7 +140,7 @@ export function explainSchedule(
 }
 
 function explainState(
-  { state, ticks, next, lastSuccess, manualRun, stuckAttempts, isForgotten }: ScheduleReport,
+  { state, ticks, next, lastSuccess, manualRun, stuckAttempts, isForgotten, pausedUntil }: ScheduleReport,
   when: (time: number) => string,
 ): string[] {
   if (isForgotten) return ['It was forgotten, so it is not listed until it next starts or runs.'];
@@ -139,7 +167,8 @@ function explainState(
       ? 'none of its latest ticks has succeeded'
       : `no run has succeeded since the tick due at ${when(lastSuccess)}`;
   const isRunning = manualRun !== undefined || ticks[0]?.outcome === 'running';
-  const advice = isRunning ? '' : " To run it again now, call the job's runNow() in your application.";
+  const advice =
+    isRunning || pausedUntil !== undefined ? '' : " To run it again now, call the job's runNow() in your application.";
   return [`It is listed as failed, because ${cause}.${advice}`];
 }
 

@@ -197,6 +197,14 @@ export function firstHolderOf(state: TableState, name: string, wallMs?: number):
   return holder === undefined ? undefined : shownHolder(state, holder, roomFor(true, wallMs), true);
 }
 
+/** Returns the reservation of an exclusive lock, as `inspect` shows it. */
+export function firstReservationOf(state: TableState, name: string): ReservationInfo | undefined {
+  const first = state.recordOf(name)?.holder;
+  if (first?.isReservation !== true) return undefined;
+  const metadata = withinRoom(metadataOf(first.extra?.metadata ?? []), roomFor(false, undefined));
+  return { ...reservationInfo(state, first), ...metadata };
+}
+
 /** Returns the first holders of a name. Visits a bounded number of reservations between them. */
 export function holdsOf(state: TableState, name: string, limit: number): LockRequest[] {
   const holds: LockRequest[] = [];

@@ -6,6 +6,7 @@ import type {
   NameInfo,
   RedisEntry,
   RequestState,
+  ReservationInfo,
   SessionInfo,
   SessionList,
   SessionOrder,
@@ -69,6 +70,7 @@ import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
 import {
   firstHolderOf,
+  firstReservationOf,
   holdsOf,
   inspectJobs,
   inspectName,
@@ -758,6 +760,10 @@ export class LockTable {
   /** Returns the first holder of a name, or undefined. Much cheaper than `inspect`. */
   firstHolder(name: string, wallMs?: number): HolderInfo | undefined {
     return firstHolderOf(this.#state, name, wallMs);
+  }
+
+  firstReservation(name: string): ReservationInfo | undefined {
+    return firstReservationOf(this.#state, name);
   }
 
   /** Returns up to `limit` holders of a name. The caller must not change or keep them. */

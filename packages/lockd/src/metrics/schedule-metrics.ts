@@ -1,4 +1,4 @@
-import { SCHEDULE_STATES, type ScheduleCounts } from '@lockd/client/protocol';
+import { SCHEDULE_STATES, type ScheduleCounts, type ScheduleState } from '@lockd/client/protocol';
 import type { Clock } from '../support/clock.ts';
 import type { MetricsRegistry } from './registry.ts';
 
@@ -7,17 +7,19 @@ const MAX_AGE_MS = 300_000;
 /** Enough for about 50 schedules with new records, or thousands without. */
 const SLICES_IN_SCRAPE = 16;
 
+type Counts = Readonly<Record<'all' | 'paused', ScheduleCounts>>;
+
 /**
- * Declares the gauge of the schedules. Each scrape starts a count. A count that takes longer than a few slices continues in
+ * Declares the gauges of the schedules. Each scrape starts a count. A count that takes longer than a few slices continues in
  * the background, and the scrape reports the previous one.
  */
 export function declareScheduleMetrics(
   metrics: MetricsRegistry,
   clock: Pick<Clock, 'nowMs' | 'endOfTurn'>,
-  count: () => Generator<void, ScheduleCounts, void>,
+  count: () => Generator<void, Counts, void>,
   isReady: () => boolean,
 ): void {
-  let latest: { readonly counts: ScheduleCounts; readonly atMs: number } | undefined;
+  let latest: { readonly counts: Counts; readonly atMs: number } | undefined;
   let isCounting = false;
   const proceed = (counting: ReturnType<typeof count>, slices = 1): void => {
     const step = counting.next();
@@ -26,16 +28,23 @@ export function declareScheduleMetrics(
     else if (slices > 1) proceed(counting, slices - 1);
     else clock.endOfTurn(() => proceed(counting));
   };
+  const samples = (kind: keyof Counts, states: readonly ScheduleState[]) => {
+    if (!isReady() || latest === undefined || clock.nowMs() - latest.atMs > MAX_AGE_MS) return undefined;
+    const counts = latest.counts[kind];
+    return states.map((state) => ({ labels: { state }, value: counts[state] }));
+  };
   metrics.gauge(
     'lockd_schedules',
     'Schedules in the whole cluster. The label `state` is stuck, overdue, failed or ok. Absent while the node is not ready. With many schedules, the counts are those begun by the previous scrape, and the first scrape has none.',
     () => {
       // A node that is cut off gets no records, so it would count every schedule as overdue.
-      if (!isReady()) return undefined;
-      if (!isCounting) proceed(count(), SLICES_IN_SCRAPE);
-      if (latest === undefined || clock.nowMs() - latest.atMs > MAX_AGE_MS) return undefined;
-      const { counts } = latest;
-      return SCHEDULE_STATES.map((state) => ({ labels: { state }, value: counts[state] }));
+      if (isReady() && !isCounting) proceed(count(), SLICES_IN_SCRAPE);
+      return samples('all', SCHEDULE_STATES);
     },
+  );
+  metrics.gauge(
+    'lockd_schedules_paused',
+    'The paused schedules among `lockd_schedules`. The label `state` is ok, or failed after an earlier failure.',
+    () => samples('paused', ['failed', 'ok']),
   );
 }

@@ -1,5 +1,6 @@
 import {
   LIMITS,
+  pauseOf,
   SCHEDULE_STATES,
   type ScheduleCounts,
   type ScheduleInfo,
@@ -7,7 +8,15 @@ import {
   type ScheduleQuery,
   type ScheduleState,
 } from '@lockd/client/protocol';
-import { historyOf, type Progress, rowOf, scheduleOf, stateOf, TICKS_LISTED } from '../explain/schedule-report.ts';
+import {
+  historyOf,
+  type Occupants,
+  type Progress,
+  rowOf,
+  scheduleOf,
+  stateOf,
+  TICKS_LISTED,
+} from '../explain/schedule-report.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { ListQuery } from './lock-search.ts';
@@ -18,6 +27,8 @@ const RECORD_COST = 8;
 /** Records that are read for a row, and if those are not enough. Records last up to about 100 ticks. */
 const RECORDS_READ = 3 * TICKS_LISTED + 6;
 const RECORDS_SEARCHED = 512;
+const NONE: ScheduleCounts = { stuck: 0, overdue: 0, failed: 0, ok: 0 };
+const FREE: Occupants = { holders: [] };
 
 type Scope = Pick<ListQuery, 'prefix' | 'after' | 'isVisible'>;
 type Sliced<Result> = Generator<void, Result, void>;
@@ -41,9 +52,19 @@ export class ScheduleListing {
     this.#clock = clock;
   }
 
-  *count(): Sliced<ScheduleCounts> {
+  /** Counts all schedules, and the paused ones among them. */
+  *count(): Sliced<Record<'all' | 'paused', ScheduleCounts>> {
     const scope = { prefix: '', after: undefined, isVisible: undefined };
-    return (yield* this.page(scope, { limit: 0, order: 'state' })).counts as ScheduleCounts;
+    const [all, paused, work] = [{ ...NONE }, { ...NONE }, { cost: 0 }];
+    for (const name of this.#names(scope)) {
+      if (isSliceOver(work)) yield;
+      const state = this.#stateOf(name, work);
+      if (state === undefined) continue;
+      all[state]++;
+      const nowMs = this.#clock.wallMs();
+      if (pauseOf(this.#occupantsOf(name, nowMs), nowMs) !== undefined) paused[state]++;
+    }
+    return { all, paused };
   }
 
   *page(scope: Scope, query: ScheduleQuery): Sliced<SchedulePage> {
@@ -51,7 +72,7 @@ export class ScheduleListing {
     const text = query.contains?.toLowerCase() ?? '';
     const isByName = query.order === 'name';
     const work = { cost: 0 };
-    const counts = { stuck: 0, overdue: 0, failed: 0, ok: 0 };
+    const counts = { ...NONE };
     const groups = SCHEDULE_STATES.map((): string[] => []);
     let found = 0;
     for (const name of this.#names(scope)) {
@@ -105,9 +126,16 @@ export class ScheduleListing {
       this.#cache.set(list, cached);
     }
     if (cached.progress?.isForgotten !== false) return undefined;
+    const occupants = this.#occupantsOf(name, nowMs);
+    if (occupants !== FREE) work.cost += RECORD_COST;
+    return stateOf(cached.progress, occupants, nowMs);
+  }
+
+  #occupantsOf(name: string, nowMs: number): Occupants {
     const holder = this.#table.firstHolder(name, nowMs);
-    if (holder !== undefined) work.cost += RECORD_COST;
-    return stateOf(cached.progress, holder, nowMs);
+    if (holder !== undefined) return { holders: [holder] };
+    const reservation = this.#table.firstReservation(name);
+    return reservation === undefined ? FREE : { holders: [], reservations: [reservation] };
   }
 
   #rowOf(name: string, work: Work, records: number): ScheduleInfo | undefined {
@@ -115,9 +143,8 @@ export class ScheduleListing {
     const nowMs = this.#clock.wallMs();
     const completions = this.#table.latestCompletions(name, nowMs, records);
     const completionCount = this.#table.completionList(name)?.count ?? 0;
-    const holder = this.#table.firstHolder(name, nowMs);
     work.cost += RECORD_COST * completions.length;
-    const report = scheduleOf({ completions, completionCount, holders: holder ? [holder] : [] }, nowMs);
+    const report = scheduleOf({ completions, completionCount, ...this.#occupantsOf(name, nowMs) }, nowMs);
     if (state === undefined) return undefined;
     const hasSuccess = report?.ticks.some(({ outcome }) => outcome === 'succeeded') === true;
     if (!hasSuccess && records < Math.min(completionCount, RECORDS_SEARCHED))

@@ -243,6 +243,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="LockdScheduleStuck", job="loop"}', value: 1 }
 
+  - name: an earlier failure of a paused job raises no alert, but that of another job does
+    interval: 1m
+    input_series:
+      - { series: 'lockd_schedules{job="one", state="failed"}', values: 1x6 }
+      - { series: 'lockd_schedules_paused{job="one", state="failed"}', values: 1x6 }
+      - { series: 'lockd_schedules{job="two", state="failed"}', values: 2x6 }
+      - { series: 'lockd_schedules_paused{job="two", state="failed"}', values: 1x6 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="LockdScheduleFailed", job="two"}', value: 1 }
+
   - name: a problem of a schedule raises its alert after five minutes, although the reporting node changes
     interval: 1m
     input_series:

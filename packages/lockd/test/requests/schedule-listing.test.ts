@@ -248,11 +248,33 @@ test('a scrape runs only the start of a long count, and reports neither an old c
   expect(scrape()).toEqual(['ok"} 1200']);
   while (later.length > 0) later.pop()?.();
   expect([scrape(), later]).toEqual([['overdue"} 1200'], []]);
-  isReady.mockReturnValueOnce(false);
+  isReady.mockReturnValue(false);
   expect(scrape()).toEqual([]);
+  isReady.mockReturnValue(true);
   touchAll();
   schedules.minute = 9;
   expect(scrape()).toEqual([]);
+});
+
+test('a pause is listed and counted after a snapshot, and the job is overdue only a minute after its end', () => {
+  const schedules = new Schedules().record('job', [...keys.run(0), noteKey({ type: 'paused', until: at(10) })]);
+  const options = { minHoldMs: 600_000, metadata: { by: 'ops', 'lockd.schedule': 'pause' } };
+  schedules.operate(OP.release, schedules.operate(OP.acquire, 'job', 0, 0, optionsOf(options, 1, 3)));
+  const copy = new ScheduleListing(restored(chunksOf(schedules.table.beginSnapshot())), { wallMs: () => at(5) });
+  expect(schedules.page(BY_NAME, undefined, copy).schedules).toMatchObject([
+    { state: 'ok', pausedUntil: at(10), pausedBy: 'ops' },
+  ]);
+  const metrics = new MetricsRegistry();
+  declareScheduleMetrics(
+    metrics,
+    { nowMs: () => 0, endOfTurn: () => {} },
+    () => copy.count(),
+    () => true,
+  );
+  expect(metrics.render()).toContain('lockd_schedules_paused{state="ok"} 1');
+  schedules.operate(OP.unreserve, 'job');
+  const states = [5, 10, 11, 12].map((minute) => Object.assign(schedules, { minute }).page().schedules[0]?.state);
+  expect(states).toEqual(['overdue', 'ok', 'ok', 'overdue']);
 });
 
 describe('the request for schedules', () => {

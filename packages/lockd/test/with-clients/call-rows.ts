@@ -63,6 +63,14 @@ const KEYED = {
   level: 3,
   draining: 'ok',
 } as const;
+const ON_SCHEDULE = {
+  ...WAIT,
+  hasTimeout: false,
+  level: 3,
+  awaitsRelease: true,
+  defaults: { wait: '30s' },
+  prepare: (client: LockClient, name: string) => client.once(name, { key: '2027-03-01T00:00:00.000Z skipped' }, body),
+} as const;
 const REDIS = { ...READ, hasTimeout: false, hasSignal: false, level: 3, draining: 'ok' } as const;
 
 /** The calls that a client offers to the Redis adapter. No entry point exports their type. */
@@ -99,13 +107,16 @@ export const ROWS: Readonly<Record<string, Row>> = {
   },
   'client.listSchedules': { ...READ, call: ({ client, name }, options) => client.listSchedules(name, options) },
   'client.forgetSchedule': {
-    ...WAIT,
-    hasTimeout: false,
-    level: 3,
-    awaitsRelease: true,
-    defaults: { wait: '30s' },
-    prepare: (client, name) => client.once(name, { key: '2027-03-01T00:00:00.000Z skipped' }, body),
+    ...ON_SCHEDULE,
     call: ({ client, name }, options) => client.forgetSchedule(name, options),
+  },
+  'client.pauseSchedule': {
+    ...ON_SCHEDULE,
+    call: ({ client, name }, options) => client.pauseSchedule(name, { for: '1h', ...options }),
+  },
+  'client.resumeSchedule': {
+    ...ON_SCHEDULE,
+    call: ({ client, name }, options) => client.resumeSchedule(name, options),
   },
   'client.status': { ...OPERATION, call: ({ client }, options) => client.status(options) },
   'client.watch': { ...WATCH, call: ({ client, name }, options) => client.watch(name, options).next() },

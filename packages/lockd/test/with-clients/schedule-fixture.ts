@@ -38,6 +38,7 @@ export async function setUp(level?: number) {
     }
     return () => internet.mendHost(hostOf(client));
   };
+  const lag = (client: LockClient, ms: number): void => internet.lag(hostOf(client), 'in', 1000 * ms);
   const states = async (): Promise<string[]> =>
     ticksOf(await (await connect()).inspect('job')).map(({ scheduledAt, state }) => `${timeOf(scheduledAt)} ${state}`);
   /** Jumps to a time in March, and lets the clients open new sessions. */
@@ -46,7 +47,7 @@ export async function setUp(level?: number) {
     await cluster.advance('3s');
   };
   const notes = async () => notesOf(await (await connect()).inspect('job'));
-  return { warnings, notes, cluster, connect, a, b, starts, errors, schedule, cutOff, states, jumpTo };
+  return { warnings, notes, cluster, connect, a, b, starts, errors, schedule, cutOff, lag, states, jumpTo };
 }
 
 export function untilAborted({ signal }: Tick): Promise<never> {

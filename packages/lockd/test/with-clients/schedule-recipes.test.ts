@@ -30,20 +30,19 @@ test('a job that is paused by a flag does no work, and stays ok', async () => {
   expect(sendInvoices).toHaveBeenCalledExactlyOnceWith(new Date('2027-03-02T03:00Z'), expect.anything());
 });
 
-test('the commands for an emergency pause a job, and end the pause', { tags: 'thorough' }, async () => {
+test('the commands of the guide pause a job, and end the pause', { tags: 'thorough' }, async () => {
   const nodes = await TestNodes.start(1);
   onTestFinished(() => nodes.stop());
   const endpoint = (await nodes.leader()).clientUrl;
   await using client = await connect({ endpoints: [endpoint] });
   await until('level 3', async () => (await client.status()).level === 3);
   const command = async (line: number): Promise<void> => {
-    const [, name = '', ...rest] = codeOf('Pause a job', 'sh').split('\n')[line]?.split(' ') ?? [];
-    // Windows has no `true`.
-    const args = rest.flatMap((word) => (word === 'true' ? [process.execPath, '-e', '0'] : word));
-    expect((await runMain(name, '--endpoints', endpoint, ...args)).code).toBe(0);
+    const [, ...args] = codeOf('Pause a job', 'sh').split('\n')[line]?.split(' ') ?? [];
+    expect((await runMain(...args, '--endpoints', endpoint)).code).toBe(0);
   };
   let runs = 0;
   client.schedule('invoices', '@every 1s', () => runs++);
+  await until('the schedule', async () => (await client.listSchedules()).length === 1);
   await command(0);
   const before = runs;
   await until('a waiting tick', async () => (await client.inspect('invoices')).waiterCount === 1);

@@ -594,6 +594,24 @@ const OTHERS = {
     options: OPTIONS.FORGET,
     run: (scope, { name, options = {} }) => scope.actor.client.forgetSchedule(name, withSignal(scope, options)),
   }),
+  pauseSchedule: call({
+    weight: 0.5,
+    args: { ...LOCK, for: [1000, 3000] },
+    options: OPTIONS.PAUSE,
+    run: (scope, { name, for: ms, options = {} }) =>
+      scope.actor.client.pauseSchedule(name, { ...withSignal(scope, options), for: ms }).catch((error: unknown) => {
+        if (!String(error).includes('there is no schedule')) throw error;
+      }),
+  }),
+  resumeSchedule: call({
+    weight: 0.5,
+    args: LOCK,
+    options: OPTIONS.PAUSE,
+    run(scope, { name, options = {} }) {
+      scope.stage.witness.unreserving?.(clusterName(scope.actor, name));
+      return scope.actor.client.resumeSchedule(name, withSignal(scope, options));
+    },
+  }),
   listSchedules: call({
     weight: 0.25,
     args: {},

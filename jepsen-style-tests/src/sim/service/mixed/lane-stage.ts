@@ -28,6 +28,7 @@ const JUDGED: readonly (keyof typeof CALLS)[] = [
   'throw',
   'parallel',
   'unreserve',
+  'resumeSchedule',
   'setLimit',
   'countDown',
   'awaitLatch',

@@ -114,6 +114,8 @@ export const SCHEDULE = {
 /** The wait is limited, because the observer does not see this request, and so could not explain an endless one. */
 export const FORGET = { ...WAIT, wait: [2000, 0, 300] } as const satisfies Table;
 
+export const PAUSE = { ...FORGET, metadata: METADATA } as const satisfies Table;
+
 export const CONNECT = {
   sessionTtl: [2000, 4000, 8000],
   onDisconnect: ['release', 'keep'],

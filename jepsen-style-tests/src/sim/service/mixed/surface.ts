@@ -74,6 +74,8 @@ members<sdk.LockClient>()({
   watch: CALLS.watch,
   list: CALLS.list,
   forgetSchedule: CALLS.forgetSchedule,
+  pauseSchedule: CALLS.pauseSchedule,
+  resumeSchedule: CALLS.resumeSchedule,
   listSchedules: CALLS.listSchedules,
   unreserve: CALLS.unreserve,
   resetCompletion: CALLS.resetCompletion,

@@ -8,7 +8,12 @@ import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job-options.ts';
 import type { AcquireLockOptions, OnceOptions } from './lock-options.ts';
 import { checkNames, type Kind, type Kinds, type OuterCall } from './option-names.ts';
-import type { ForgetScheduleOptions, ScheduleOptions } from './schedule-options.ts';
+import type {
+  ForgetScheduleOptions,
+  PauseScheduleOptions,
+  ResumeScheduleOptions,
+  ScheduleOptions,
+} from './schedule-options.ts';
 
 type Call =
   | 'connect'
@@ -17,6 +22,8 @@ type Call =
   | 'cronJob'
   | 'schedule'
   | 'forgetSchedule'
+  | 'pauseSchedule'
+  | 'resumeSchedule'
   | 'list'
   | 'watch'
   | 'observe'
@@ -85,6 +92,8 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   cronJob: { ...ONCE, skipIfRunning: 'flag' } satisfies Kinds<CronJobOptions>,
   schedule: { timeZone: 'any', catchUp: 'any', onError: 'any', maxHold: 'any' } satisfies Kinds<ScheduleOptions>,
   forgetSchedule: { wait: 'any', signal: 'any' } satisfies Kinds<ForgetScheduleOptions>,
+  pauseSchedule: { for: 'any', wait: 'any', signal: 'any', metadata: 'any' } satisfies Kinds<PauseScheduleOptions>,
+  resumeSchedule: { wait: 'any', signal: 'any', metadata: 'any' } satisfies Kinds<ResumeScheduleOptions>,
   resetCompletion: FORCE,
   unreserve: FORCE,
   revokePermit: { ...FORCE, lockDelay: 'any' } satisfies Kinds<RevokeOptions>,

@@ -1,4 +1,4 @@
-/** The arguments and the result of `schedule`, and the options of `forgetSchedule`. */
+/** The arguments and the result of `schedule`, and the options of the calls that change a schedule. */
 import { invalid } from '../../errors/errors.ts';
 import { type Duration, LIMITS } from '../../protocol/index.ts';
 import { MIN_LEASE_MS } from '../../time/lease-clock.ts';
@@ -56,6 +56,52 @@ export interface ForgetScheduleOptions {
    * @defaultValue none
    */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `pauseSchedule`. */
+export interface PauseScheduleOptions {
+  /** How long the pause lasts once it has begun, from 1 second to 7 days. */
+  readonly for: Duration;
+  /**
+   * How long to wait for a run to end, as in `acquire`. Nothing is paused if the wait times out.
+   *
+   * @defaultValue `'30s'`
+   */
+  readonly wait?: Duration | undefined;
+  /**
+   * Cancels the wait. The call rejects with the signal's reason. Has no effect once the pause has begun.
+   *
+   * @defaultValue none
+   */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Labels such as `by` and `reason`, which `lockd why` shows. The listing has `by` as `pausedBy`.
+   *
+   * @defaultValue `{ by: 'pauseSchedule()' }`
+   */
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Options of `resumeSchedule`. */
+export interface ResumeScheduleOptions {
+  /**
+   * How long to wait for the cluster, and for a pause that is still being recorded.
+   *
+   * @defaultValue `'30s'`
+   */
+  readonly wait?: Duration | undefined;
+  /**
+   * Aborts the call, which rejects with the signal's reason. The schedule may still be resumed.
+   *
+   * @defaultValue none
+   */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Labels for this operation. The node writes the keys `by` and `reason` to its audit log.
+   *
+   * @defaultValue none
+   */
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The argument of a scheduled function: the schedule's lock, and the instant for which this run was scheduled. */

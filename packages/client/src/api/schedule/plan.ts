@@ -8,6 +8,7 @@ import {
   noteKey,
   noteOf,
   notesOf,
+  pausedNoteOf,
   type ScheduleNote,
   type TickInfo,
   ticksOf,
@@ -32,6 +33,7 @@ export interface History {
   /** The tick of the latest successful `runNow()`. */
   readonly ranNow: number | undefined;
   readonly isForgotten: boolean;
+  readonly paused?: ReturnType<typeof pausedNoteOf>;
 }
 
 export function historyOf(info: Pick<NameInfo, 'completions' | 'completionCount'>): History {
@@ -40,6 +42,7 @@ export function historyOf(info: Pick<NameInfo, 'completions' | 'completionCount'
     ticks: ticksOf(info),
     exists: notes.find((note) => note.type === 'exists'),
     ranNow: notes.find((note) => note.type === 'ran-now')?.tick,
+    paused: pausedNoteOf(info),
     isForgotten: notes[0]?.type === 'forgotten' && noteOf(info.completions?.[0]?.key ?? '') !== undefined,
   };
 }
@@ -100,6 +103,29 @@ function dueTick(situation: Situation): number | undefined {
     (awaitedTick(situation) ?? Number.POSITIVE_INFINITY) <= tick ||
     ticksFitPattern(situation);
   return existed ? tick : undefined;
+}
+
+/**
+ * Returns the time up to which the latest pause skips ticks. `blockedAt` is when this instance last found the lock
+ * taken. Undefined if the reservation was removed at an unknown time: a tick may have been due after that.
+ */
+export function pauseEndOf(situation: Situation, blockedAt: number | undefined): number | undefined {
+  const { paused, nowMs, times } = situation;
+  if (paused === undefined) return undefined;
+  if (paused.ended !== undefined && paused.ended <= nowMs + MAX_SKEW_MS) return paused.ended;
+  if (paused.until > nowMs) return blockedAt;
+  if (blockedAt === undefined) return paused.until;
+  // A reservation can outlast its note. Of the ticks in between, the latest runs if it still may.
+  const tick = times.latest(blockedAt);
+  return Math.max(paused.until, isInTime(tick, situation) ? tick - 1 : tick);
+}
+
+/** Returns the last tick of a pause that ended at `end`, if it has yet to be recorded as skipped. */
+export function pausedTickOf(situation: Situation, end: number): number | undefined {
+  const { exists, times, tickAtStart } = situation;
+  const tick = times.latest(end);
+  if ((pastTicks(situation)[0]?.scheduledAt ?? 0) >= tick) return undefined;
+  return tick >= (exists?.next ?? 0) || tick > tickAtStart || tick === dueTick(situation) ? tick : undefined;
 }
 
 /** Whether the latest tick was due before the start of a schedule that had been forgotten. */

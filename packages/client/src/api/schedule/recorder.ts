@@ -11,6 +11,7 @@ import {
   type ScheduleNote,
   type TickRecord,
   tickKey,
+  unfinishedTick,
 } from '../../protocol/index.ts';
 import { WORD } from '../../protocol/schedule-notes.ts';
 import { dateOf } from '../../time/clock.ts';
@@ -26,6 +27,9 @@ import {
   MAX_CRASHES,
   MINUTE_MS,
   mayHaveLostTick,
+  ownNote,
+  pausedTickOf,
+  pauseEndOf,
   retentionMs,
   type Situation,
   successOf,
@@ -83,6 +87,28 @@ export class Recorder {
       );
     // A gap is the only trace of a run that crashed after its records had expired.
     this.#noteExists(gap === undefined ? {} : { failing: gap.last });
+  }
+
+  /** Records the end of a pause, and skips its ticks. Resolves with true if the records must be read again. */
+  async endPause(blockedAt: number | undefined): Promise<boolean> {
+    const { paused, ticks, nowMs, times } = this.situation;
+    if (paused === undefined) return false;
+    const ended = pauseEndOf(this.situation, blockedAt);
+    if (ended === undefined) {
+      this.#writeNote(paused.key, RETIRED_KEEP_MS);
+      return false;
+    }
+    const key = noteKey({ ...paused, ended });
+    if (key !== paused.key) this.#replace([paused.key], key, paused.restMs);
+    const tick = pausedTickOf(this.situation, ended);
+    if (tick === undefined) return false;
+    const next = times.next(tick);
+    this.#noteExists({ next: Math.max(next, ownNote(this.situation)?.next ?? 0) });
+    // The record of a later tick would hide an unfinished one, so it is left to the hold after that run. Waiting for
+    // either write makes the next read include the `exists` note.
+    if (unfinishedTick(ticks, nowMs) === undefined) await this.#record(tick, { type: 'skipped', next, cause: 'pause' });
+    else await this.#complete(key, paused.restMs);
+    return true;
   }
 
   /** Resolves with false if the run was interrupted. Rejects if the lock is lost. */

@@ -51,6 +51,8 @@ export class ScheduleRunner implements ScheduledJob {
   /** The tick before which this instance last announced the schedule. */
   #announcedFor: number | undefined;
   #existsKey: string | undefined;
+  /** When a request that does not wait last found the lock taken, since this instance last held it. */
+  #busyAt: number | undefined;
 
   constructor(schedule: Schedule, onStop: () => void) {
     this.name = schedule.name;
@@ -111,6 +113,7 @@ export class ScheduleRunner implements ScheduledJob {
       } catch (error) {
         // Also check `isClosing`: when the user leaves a browser page, the client closes without a call of `close()`.
         if (this.#isStopped || core.isClosing) return void this.stop();
+        if (error instanceof LockdError && error.code === 'LOCKD_BUSY') this.#busyAt = this.#nowMs;
         if (tick === this.#settled) this.#reviewAt = 0;
         else if (!isTransient(error) && reported !== tick) {
           reported = tick;
@@ -224,16 +227,25 @@ export class ScheduleRunner implements ScheduledJob {
     };
     const job = isTick ? { onceKey: tickKey(purpose, { type: 'finished' }) } : undefined;
     const lock = await acquiring.acquire('schedule', LOCK, name, { wait, signal, metadata }, job, { onWaiting });
+    const queuedAt = queued?.session === lock?.session ? queued?.at : undefined;
+    const blockedAt = queuedAt === undefined ? this.#busyAt : this.#nowMs;
+    this.#busyAt = undefined;
     if (lock === undefined) return undefined;
     this.#locks.add(lock);
+    const read = async (): Promise<Recorder> => {
+      const info = await inspect(name);
+      signal.throwIfAborted();
+      return new Recorder(this.#schedule, lock, info, this.#observe(info, queuedAt), this.#existsKey);
+    };
     let recorder: Recorder | undefined;
     try {
       return await sections.within(lock, async () => {
         checkLevel(core);
-        const info = await inspect(name);
-        signal.throwIfAborted();
-        const situation = this.#observe(info, queued?.session === lock.session ? queued.at : undefined);
-        recorder = new Recorder(this.#schedule, lock, info, situation, this.#existsKey);
+        recorder = await read();
+        if (await recorder.endPause(blockedAt)) {
+          recorder.end();
+          recorder = await read();
+        }
         return action(recorder);
       });
     } finally {

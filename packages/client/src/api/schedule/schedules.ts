@@ -1,11 +1,25 @@
 import { closedError } from '../../errors/errors.ts';
 import { scheduleWarner } from '../../errors/warnings.ts';
-import { type ForgetScheduleOptions, type ScheduledJob, settingsOf } from '../options/schedule-options.ts';
+import {
+  type ForgetScheduleOptions,
+  type PauseScheduleOptions,
+  type ResumeScheduleOptions,
+  type ScheduledJob,
+  settingsOf,
+} from '../options/schedule-options.ts';
 import { forget } from './forget.ts';
+import { pause, resume } from './pause.ts';
 import type { Schedule, ScheduleParts } from './run.ts';
 import { checkLevel, ScheduleRunner } from './runner.ts';
 
-export type { ForgetScheduleOptions, ScheduledJob, ScheduleOptions, Tick } from '../options/schedule-options.ts';
+export type {
+  ForgetScheduleOptions,
+  PauseScheduleOptions,
+  ResumeScheduleOptions,
+  ScheduledJob,
+  ScheduleOptions,
+  Tick,
+} from '../options/schedule-options.ts';
 
 /** The schedules of one client, by name. */
 export class Schedules {
@@ -46,6 +60,14 @@ export class Schedules {
 
   forget(name: string, options: ForgetScheduleOptions | undefined): Promise<boolean> {
     return forget(this.#parts, name, options);
+  }
+
+  pause(name: string, options: PauseScheduleOptions): Promise<Date> {
+    return pause(this.#parts, name, options);
+  }
+
+  resume(name: string, options: ResumeScheduleOptions | undefined): Promise<boolean> {
+    return resume(this.#parts, name, options);
   }
 
   /** Stops all schedules of this client from starting further runs. */

@@ -1,5 +1,5 @@
 import type { HolderInfo, LockClient, NameInfo } from '@lockd/client';
-import { LIMITS, printable, tickKey, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/protocol';
+import { LIMITS, pauseOf, printable, tickKey, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/protocol';
 import { describeBreak } from '../../explain/lock-text.ts';
 import { scheduleOf } from '../../explain/schedule-report.ts';
 import { failureOf } from '../client/connection.ts';
@@ -30,6 +30,11 @@ export async function failTick(
   const tick = unfinishedTick(ticksOf(seen), nowMs)?.scheduledAt;
   if (tick === undefined) throw new CommandFailure(describeNoTick(seen, nowMs), EXIT.failed);
   const subject = tickText(name, tick);
+  if (pauseOf(seen, nowMs) !== undefined)
+    throw new CommandFailure(
+      `${subject} waits for the end of a pause, which --fail-tick would end too, so nothing was taken. Run lockd schedules resume NAME, and repeat this command`,
+      EXIT.failed,
+    );
   const lock = await client.acquire(name, { steal: true, minHold: breakMs, metadata });
   // The holder is not named, because it may have changed since `seen`.
   const taken = `The lock was taken from any holder, and is free after a break of ${breakMs / 1000} s`;

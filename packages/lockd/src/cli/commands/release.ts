@@ -1,5 +1,5 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
-import { LIMITS, printable, ticksOf, unfinishedTick, withGrace } from '@lockd/client/protocol';
+import { LIMITS, pauseOf, printable, ticksOf, unfinishedTick, withGrace } from '@lockd/client/protocol';
 import { BREAK_MARK, describeBreak, RECOVERED } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
@@ -72,6 +72,11 @@ export async function release(name: string, settings: Settings): Promise<number>
           [holder],
           minHold,
         );
+      }
+      if (pauseOf(info, realClock.wallMs()) !== undefined) {
+        await client.resumeSchedule(name, { metadata });
+        noteResumption(info);
+        return conclude(`${printable(name, 'name')} was paused, and is resumed now`);
       }
       if (holders.length === 0 && reservationCount > 0) {
         await client.unreserve(name, { metadata });

@@ -1,11 +1,22 @@
 import { type LockClient, LockdError } from '@lockd/client';
-import { printable, type ScheduleInfo } from '@lockd/client/protocol';
-import { errorText, placeOf, relativeText, runText, startText } from '../../explain/schedule-text.ts';
+import { LIMITS, pauseOf, printable, type ScheduleInfo } from '@lockd/client/protocol';
+import { scheduleOf } from '../../explain/schedule-report.ts';
+import {
+  errorText,
+  pauseText,
+  placeOf,
+  relativeText,
+  runText,
+  startText,
+  stateWords,
+} from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
+import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
-import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { CommandFailure, EXIT, exitCodeFor, INTERRUPTIONS } from '../common/exit-codes.ts';
+import { zonedTime } from '../common/local-time.ts';
 import { print, printError, printJson, table } from '../common/output.ts';
-import type { Settings } from '../common/settings.ts';
+import { type Settings, usage } from '../common/settings.ts';
 
 const HEADER = ['SCHEDULE', 'STATE', 'LAST SUCCESS', 'LATEST RUN', 'HOST', 'NEXT TICK'];
 
@@ -41,18 +52,92 @@ export async function forgetSchedule(name: string, settings: Settings): Promise<
 
 async function forget(client: LockClient, name: string): Promise<void> {
   const shown = printable(name, 'name');
-  const isKnown = await client.forgetSchedule(name, { wait: 0 }).catch((error: unknown) => {
+  const isKnown = await client.forgetSchedule(name, { wait: 0 }).catch(async (error: unknown) => {
     const code = error instanceof LockdError ? error.code : undefined;
     // A cluster below level 3 has no schedules.
     if (code === 'LOCKD_UNSUPPORTED') return false;
     if (code !== 'LOCKD_BUSY') throw error;
+    if (pauseOf(await client.inspect(name), realClock.wallMs()) !== undefined)
+      throw new CommandFailure(
+        `cannot forget ${shown} while it is paused: run lockd schedules resume NAME first`,
+        EXIT.failed,
+      );
     throw new CommandFailure(
       `cannot forget ${shown} while its lock is in use: lockd why NAME shows the holder`,
       EXIT.failed,
     );
   });
-  if (!isKnown)
-    throw new CommandFailure(`there is no schedule ${shown}: lockd schedules lists the full names`, EXIT.failed);
+  if (!isKnown) throw unknownSchedule(name);
+}
+
+/** `lockd schedules pause NAME --for DURATION`: waits for a run to end, and then skips ticks for that time. */
+export async function pauseSchedule(name: string, settings: Settings): Promise<number> {
+  const forMs = settings.duration('for') ?? 0;
+  if (forMs < 1000 || forMs > LIMITS.maxDurationMs)
+    throw usage('a pause needs --for with a duration from 1s to 7d, such as --for 2h');
+  const until = await withClient(settings, (client) => pause(client, name, forMs, settings), { isRead: false });
+  if (isJson(settings)) printJson({ ok: true, name, pausedUntil: until });
+  else
+    print(
+      `${printable(name, 'name')} is paused until ${zonedTime(until)}. lockd schedules resume NAME ends the pause early.`,
+    );
+  printError(
+    'lockd: instances older than 0.7 pause too, but afterwards run the latest tick or report it as missed, and may report a gap. Older nodes list the job as overdue',
+  );
+  return EXIT.ok;
+}
+
+async function pause(client: LockClient, name: string, forMs: number, settings: Settings): Promise<number> {
+  await checkIsListed(client, name);
+  const waiting = new AbortController();
+  const { signal } = waiting;
+  const interrupt = (cause: NodeJS.Signals): void =>
+    waiting.abort(new CommandFailure(`interrupted: ${printable(name, 'name')} was not paused`, exitCodeFor(cause)));
+  for (const each of INTERRUPTIONS) process.once(each, interrupt);
+  // The pause itself reports an outage or missing rights.
+  noteWaiting(client, name, signal).catch(() => {});
+  try {
+    const options = { for: forMs, wait: Number.POSITIVE_INFINITY, signal, metadata: statementOf(settings) };
+    return (await client.pauseSchedule(name, options)).getTime();
+  } finally {
+    waiting.abort();
+    for (const each of INTERRUPTIONS) process.off(each, interrupt);
+  }
+}
+
+async function noteWaiting(client: LockClient, name: string, signal: AbortSignal): Promise<void> {
+  for await (const info of client.watch(name, { signal })) {
+    const isQueued = info.waiters.some(({ session }) => session === client.session);
+    if (!isQueued || pauseOf(info, realClock.wallMs()) !== undefined) continue;
+    const cause =
+      info.holders.length === 0
+        ? 'the reservation of its lock to end: see lockd why NAME'
+        : 'its running tick to end. If that hangs, leave this command running, and use lockd release NAME --force --fail-tick';
+    return printError(`lockd: ${printable(name, 'name')} is not paused yet: waiting for ${cause}`);
+  }
+}
+
+/** `lockd schedules resume NAME`: ends a pause early. */
+export async function resumeSchedule(name: string, settings: Settings): Promise<number> {
+  const resume = async (client: LockClient): Promise<boolean> => {
+    await checkIsListed(client, name);
+    return await client.resumeSchedule(name, { metadata: statementOf(settings) });
+  };
+  const wasPaused = await withClient(settings, resume, { isRead: false });
+  if (isJson(settings)) printJson({ ok: true, name, wasPaused });
+  else print(`${printable(name, 'name')} ${wasPaused ? 'is resumed: its next tick runs' : 'is not paused'}.`);
+  return EXIT.ok;
+}
+
+async function checkIsListed(client: LockClient, name: string): Promise<void> {
+  if (scheduleOf(await client.inspect(name), realClock.wallMs())?.isForgotten !== false) throw unknownSchedule(name);
+}
+
+function unknownSchedule(name: string): CommandFailure {
+  return new CommandFailure(
+    `there is no schedule ${printable(name, 'name')}: lockd schedules lists the full names`,
+    EXIT.failed,
+  );
 }
 
 function isJson(settings: Settings): boolean {
@@ -64,14 +149,15 @@ function linesOf(schedules: readonly ScheduleInfo[], nowMs: number): readonly st
   return table([header, ...schedules.map((each) => cellsOf(each, nowMs).slice(0, header.length))]);
 }
 
-function cellsOf({ name, state, lastSuccess, lastError, latestRun: run, next }: ScheduleInfo, nowMs: number): string[] {
+function cellsOf(row: ScheduleInfo, nowMs: number): string[] {
+  const { name, lastSuccess, lastError, latestRun: run, next } = row;
   return [
     printable(name, 'name'),
-    state,
+    stateWords(row).join(', '),
     lastSuccess === null ? 'none recorded' : relativeText(lastSuccess, nowMs),
     run === null ? '-' : `${startText(run, nowMs)}, ${runText(run)}`,
     run === null || run.host === null ? '-' : placeOf(run),
-    next === null ? 'unknown' : `${next > nowMs ? '' : 'due '}${relativeText(next, nowMs)}`,
+    pauseText(row, nowMs) ?? (next === null ? 'unknown' : `${next > nowMs ? '' : 'due '}${relativeText(next, nowMs)}`),
     lastError === undefined ? '-' : errorText(lastError),
   ];
 }

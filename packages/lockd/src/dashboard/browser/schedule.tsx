@@ -1,10 +1,11 @@
 import type { ScheduleInfo, ScheduleState, TickOutcome } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import type { ScheduleReport, TickReport } from '../../explain/schedule-report.ts';
-import { placesOf, ticksToList } from '../../explain/schedule-text.ts';
+import { placesOf, stateWords, ticksToList } from '../../explain/schedule-text.ts';
 import { Badge, Card, type Column, clockText, Table, type Tone } from './parts.tsx';
 
-export const TONES: Readonly<Record<TickOutcome | ScheduleState, Tone>> = {
+export const TONES: Readonly<Record<TickOutcome | ScheduleState | 'paused', Tone>> = {
+  paused: 'info',
   stuck: 'bad',
   overdue: 'warn',
   ok: 'good',
@@ -24,10 +25,15 @@ const COLUMNS: readonly Column<TickReport>[] = [
   { title: 'Where', cell: (tick) => (tick.runs.length === 0 ? undefined : <bdi>{placesOf(tick)}</bdi>) },
 ];
 
-/** A badge with a schedule's problem, or else the outcome of its latest run. */
+export function StateBadge({ schedule }: { readonly schedule: ScheduleReport | ScheduleInfo }): JSX.Element {
+  const words = stateWords(schedule);
+  return <Badge tone={TONES[words.at(-1) ?? schedule.state]}>{words.join(', ')}</Badge>;
+}
+
+/** A badge with a schedule's problem or pause, or else the outcome of its latest run. */
 export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element | null {
   if (schedule.isForgotten) return <Badge tone="plain">forgotten</Badge>;
-  if (schedule.state !== 'ok') return <Badge tone={TONES[schedule.state]}>{schedule.state}</Badge>;
+  if (schedule.state !== 'ok' || schedule.pausedUntil !== undefined) return <StateBadge schedule={schedule} />;
   const outcome = (schedule.manualRun ?? schedule.ticks.find((tick) => tick.outcome !== 'skipped'))?.outcome;
   return outcome === undefined ? null : <Badge tone={TONES[outcome]}>latest run: {outcome}</Badge>;
 }

@@ -14,10 +14,10 @@ import { useState } from 'preact/hooks';
 import { TICKS_LISTED } from '../../explain/schedule-report.ts';
 import { errorText, placeOf, relativeText, runText, startText } from '../../explain/schedule-text.ts';
 import { connection } from './connection.ts';
-import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Name, Table } from './parts.tsx';
+import { Card, type Column, clockText, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { usePoll, useViewData } from './polling.ts';
 import { linkTo } from './route.ts';
-import { TONES } from './schedule.tsx';
+import { StateBadge, TONES } from './schedule.tsx';
 
 const FOUND_ROWS = 5;
 const LEGEND: readonly TickOutcome[] = ['succeeded', 'running', 'failed', 'missed', 'interrupted', 'skipped'];
@@ -25,18 +25,18 @@ const MEANINGS: Readonly<Record<ScheduleState, string>> = {
   stuck: 'A run blocks later ticks',
   overdue: 'Nothing runs a due tick',
   failed: 'No success since a failure',
-  ok: 'On schedule',
+  ok: 'On schedule, or paused',
 };
 
 const COLUMNS: readonly Column<ScheduleInfo>[] = [
   {
     title: 'Schedule',
-    cell: ({ name, state, pattern }) => (
+    cell: (row) => (
       <div class="titled">
-        <Badge tone={TONES[state]}>{state}</Badge>
+        <StateBadge schedule={row} />
         <div>
-          <LockLink name={name} />
-          {pattern !== null && <small class="name pattern">{printable(pattern)}</small>}
+          <LockLink name={row.name} />
+          {row.pattern !== null && <small class="name pattern">{printable(row.pattern)}</small>}
         </div>
       </div>
     ),
@@ -67,12 +67,20 @@ const COLUMNS: readonly Column<ScheduleInfo>[] = [
   {
     title: 'Next tick',
     kind: 'short',
-    cell: ({ next }) => (
-      <>
-        {next !== null && next <= Date.now() && 'due '}
-        <Time at={next} absent="unknown" />
-      </>
-    ),
+    cell: ({ next, pausedUntil, pausedBy = '' }) =>
+      pausedUntil !== undefined ? (
+        <>
+          pause ends <Time at={pausedUntil} absent="" />
+          <small class="paused-by">
+            paused by <bdi>{printable(pausedBy)}</bdi>
+          </small>
+        </>
+      ) : (
+        <>
+          {next !== null && next <= Date.now() && 'due '}
+          <Time at={next} absent="unknown" />
+        </>
+      ),
   },
 ];
 

@@ -143,3 +143,46 @@ test('listSchedules() reads every page, sorts across pages, and applies the pref
   expect((await team.listSchedules()).map(({ name }) => name)).toEqual([names.pop(), ...names]);
   await expect(team.listSchedules({ timeout: 1 } as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
 });
+
+test('lockd schedules pause waits for a run, and the pause is shown until resume or release --force ends it', async () => {
+  await record('p', ...keys.run(0), keys.exists(1));
+  for (const end of ['schedules resume p', 'release p --force']) {
+    const run = await client.acquire('p');
+    const pausing = lockd('schedules', 'pause', 'p', '--for', '2h', '--reason', 'migration');
+    await until('the pause waits', async () => (await client.inspect('p')).waiterCount === 1);
+    await run.release();
+    expect(await pausing).toMatchObject({ code: 0, stdout: expect.stringContaining('p is paused until') });
+    expect((await lockd('schedules', 'p')).stdout).toMatch(/\np +paused .* paused by \S+@\S+, ends in /);
+    expect((await lockd('why', 'p')).stdout).toMatch(/It is paused by \S+ until .*migration.*schedules resume p/s);
+    expect((await lockd('schedules', 'forget', 'p')).stderr).toContain('while it is paused');
+    expect((await lockd('schedules', 'pause', 'p', '--for', '1h')).stderr).toContain('already paused');
+    expect((await lockd(...end.split(' '))).stdout).toContain('is resumed');
+    expect((await lockd('schedules', 'resume', 'p')).stdout).toBe('p is not paused.\n');
+  }
+});
+
+test.each([
+  ['pause a/good', 64],
+  ['pause a/good --for 8d', 64],
+  ['pause good --for 1h', 1],
+  ['resume good', 1],
+])('lockd schedules %s exits with %i', async (args, code) => {
+  expect((await lockd('schedules', ...args.split(' '))).code).toBe(code);
+});
+
+test('--fail-tick does not end a pause', async () => {
+  await record('q', ...keys.run(0).slice(0, 1));
+  await client.pauseSchedule('q', { for: '1h' });
+  expect((await lockd('release', 'q', '--force', '--fail-tick')).stderr).toContain('nothing was taken');
+  expect(await client.listSchedules('q')).toMatchObject([{ state: 'ok', pausedBy: 'pauseSchedule()' }]);
+});
+
+test('an unfinished tick is not overdue during the delay after a crash', async () => {
+  await record('crashed', ...keys.run(0).slice(0, 1));
+  await client.withLock('crashed', (reentrant) => client.withLock('crashed', { reentrant, minHold: '1h' }, () => {}));
+  expect((await client.inspect('crashed')).reservations).toMatchObject([{ why: 'delay' }]);
+  expect(await client.listSchedules('crashed')).toMatchObject([{ state: 'ok' }]);
+  expect((await lockd('why', 'crashed')).stdout).toContain('The tick resumes after the delay');
+  await client.unreserve('crashed');
+  expect(await client.listSchedules('crashed')).toMatchObject([{ state: 'overdue' }]);
+});

@@ -1,0 +1,44 @@
+import { type Duration, LIMITS, type NameInfo, RETIRED_KEEP_MS, showsSchedule } from '../../protocol/index.ts';
+import { checkIsObject } from '../options/checks.ts';
+import { checkOptions } from '../options/known-options.ts';
+import { checkWait, DEFAULT_WAIT_MS } from '../options/lock-options.ts';
+import type { ForgetScheduleOptions } from '../options/schedule-options.ts';
+import type { ScheduleParts } from './run.ts';
+import { checkLevel, deadlockOf } from './runner.ts';
+
+/** The first read may outlast `wait` by this much, so that a short wait does not look like an outage. */
+const READ_MARGIN_MS = 1000;
+
+interface Lookup {
+  readonly info: NameInfo;
+  readonly isSchedule: boolean;
+  /** What is left of `wait`. */
+  readonly wait: Duration;
+}
+
+/** Begins a call that changes a schedule from outside: checks its options, and reads the schedule's lock. */
+export async function lookUp(
+  parts: ScheduleParts,
+  call: 'forgetSchedule' | 'pauseSchedule' | 'resumeSchedule',
+  name: string,
+  options: ForgetScheduleOptions | undefined,
+): Promise<Lookup> {
+  const { core, inspect } = parts;
+  checkIsObject(options, "{ wait: '5m' }");
+  checkOptions(call, options, true);
+  const { wait = DEFAULT_WAIT_MS, signal } = options ?? {};
+  const waitMs = checkWait(wait);
+  const untilMs = core.timers.now().monotonicMs + waitMs;
+  const deadlock = deadlockOf(parts, name, `${call}()`);
+  if (deadlock !== undefined) throw deadlock;
+
+  const timeout = waitMs === 0 ? undefined : Math.min(waitMs + READ_MARGIN_MS, LIMITS.maxDurationMs);
+  const info = await inspect(name, { timeout, signal });
+  checkLevel(core, `\`${call}\``);
+  const isTimed = waitMs > 0 && wait !== Number.POSITIVE_INFINITY;
+  return {
+    info,
+    isSchedule: info.completions?.some((record) => record.restMs > RETIRED_KEEP_MS && showsSchedule(record)) === true,
+    wait: isTimed ? Math.max(1, untilMs - core.timers.now().monotonicMs) : wait,
+  };
+}

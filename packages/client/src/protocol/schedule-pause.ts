@@ -1,0 +1,28 @@
+/** Reads a schedule's pause from the state of its lock. */
+import type { CompletionInfo, NameInfo } from './messages.ts';
+import { HOLD_METADATA, notesOf, type PausedNote } from './schedule-notes.ts';
+import { isFreshStart } from './schedule-records.ts';
+
+/** Returns the note of the latest pause, unless the schedule has started a new tick, or was forgotten, since. */
+export function pausedNoteOf({
+  completions = [],
+}: Pick<NameInfo, 'completions'>): (PausedNote & CompletionInfo) | undefined {
+  const start = completions.findIndex(isFreshStart);
+  const notes = notesOf({ completions: start === -1 ? completions : completions.slice(0, start) });
+  const note = notes.find(({ type }) => type === 'paused' || type === 'forgotten');
+  return note?.type === 'paused' ? note : undefined;
+}
+
+/** Returns the pause that is in effect, if any. */
+export function pauseOf(
+  info: Pick<NameInfo, 'holders' | 'reservations' | 'completions'>,
+  nowMs: number,
+): { readonly pausedUntil: number; readonly pausedBy: string } | undefined {
+  const reservation = info.reservations?.[0];
+  const { metadata } = reservation ?? info.holders[0] ?? {};
+  if (metadata?.[HOLD_METADATA.purpose] !== 'pause') return undefined;
+  // The note is exact, but an outage or a recovery makes the reservation outlast it.
+  const { until = 0, ended } = pausedNoteOf(info) ?? {};
+  const pausedUntil = until > nowMs && ended === undefined ? until : Math.round(nowMs + (reservation?.restMs ?? 0));
+  return { pausedUntil, pausedBy: metadata['by'] ?? '' };
+}

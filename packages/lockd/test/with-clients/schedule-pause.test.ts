@@ -1,0 +1,161 @@
+import { expect, test } from 'vitest';
+import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
+
+const THOROUGH = { tags: 'thorough' };
+
+/** Adds an operator, and a check that nothing was reported. */
+async function open() {
+  const scene = await setUp();
+  const { cluster, errors, warnings } = scene;
+  const operator = await scene.connect();
+  const row = async () => (await cluster.advanceUntil(operator.listSchedules()))[0];
+  const pause = (seconds: number) =>
+    cluster.advanceUntil(operator.pauseSchedule('job', { for: 1000 * seconds, metadata: { by: 'ops' } }));
+  const expectQuiet = async (): Promise<void> => {
+    expect([errors, warnings(), (await row())?.state]).toEqual([[], [], 'ok']);
+  };
+  return { ...scene, operator, row, pause, expectQuiet };
+}
+
+test('a pause waits for the run, outlasts a failover and a deploy, and skips exactly its ticks', async () => {
+  const { cluster, a, b, schedule, starts, states, row, pause, expectQuiet } = await open();
+  schedule(a, MINUTELY, () => cluster.sleep('5s'));
+  await cluster.advance('3s');
+  const until = await pause(140);
+  expect(until).toEqual(new Date('2027-03-01T03:02:25Z'));
+  await cluster.killLeader();
+  await cluster.advanceUntil(a.close());
+  await cluster.advance('125s');
+  schedule(b, MINUTELY);
+  expect(await row()).toMatchObject({ state: 'ok', pausedUntil: until.getTime(), pausedBy: 'ops' });
+  await cluster.advance('55s');
+  expect(starts).toEqual(['01T03:00', '01T03:03']);
+  expect(await cluster.advanceUntil(states())).toContain('01T03:02 skipped');
+  expect(await row()).not.toHaveProperty('pausedUntil');
+  await expectQuiet();
+});
+
+test.each([
+  ['resumeSchedule', 'waits'],
+  ['resumeSchedule', 'polls'],
+  ['resumeSchedule', 'is down'],
+  ['unreserve', 'waits'],
+] as const)('after %s, an instance that %s runs only the next tick', async (call, mode) => {
+  const { cluster, a, operator, schedule, starts, pause, expectQuiet, jumpTo } = await open();
+  const job = schedule(mode === 'polls' ? a.unref() : a, MINUTELY);
+  await cluster.advance('3s');
+  await pause(3600);
+  if (mode === 'is down') await job.stop();
+  await jumpTo('01T03:10:50');
+  await cluster.advanceUntil<unknown>(operator[call]('job'));
+  await expectQuiet();
+  if (mode === 'is down') schedule(a, MINUTELY);
+  await cluster.advance('10s');
+  expect(starts).toEqual(['01T03:00', '01T03:11']);
+  await expectQuiet();
+});
+
+test.each(['resumeSchedule', 'unreserve'] as const)('a tick that is due after %s is made up', async (call) => {
+  const { cluster, a, operator, schedule, starts, pause } = await open();
+  const job = schedule(a, DAILY);
+  await cluster.advance(100);
+  await pause(3600);
+  await job.stop();
+  await cluster.advanceUntil<unknown>(operator[call]('job'));
+  await cluster.advance('10s');
+  schedule(a, DAILY);
+  await cluster.advance('1s');
+  expect(starts).toEqual(['01T03:00']);
+});
+
+test('a downtime after a pause is overdue, and a gap from the end of the pause', async () => {
+  const { cluster, a, schedule, warnings, row, pause, jumpTo } = await open();
+  const job = schedule(a, MINUTELY);
+  await cluster.advance(100);
+  await pause(5);
+  await job.stop();
+  await cluster.advance('6s');
+  await jumpTo('01T03:10:10');
+  expect((await row())?.state).toBe('overdue');
+  schedule(a, MINUTELY);
+  await cluster.advance('1s');
+  expect(warnings()).toEqual([expect.stringMatching(/GAP .*T03:01:00.*T03:09:00/)]);
+});
+
+test('a reservation that outlasts its note causes no gap and no missed tick', async () => {
+  const { cluster, a, schedule, starts, pause, expectQuiet, jumpTo } = await open();
+  schedule(a, DAILY);
+  await cluster.advance('3s');
+  await pause(10);
+  await jumpTo('04T12:00');
+  await cluster.advance('10s');
+  expect(starts).toEqual(['01T03:00']);
+  await expectQuiet();
+});
+
+test('an interrupted tick resumes after a pause that outlasts its retention', THOROUGH, async () => {
+  const { cluster, a, b, schedule, pause, expectQuiet } = await open();
+  schedule(a, '@every 2s', untilAborted);
+  await cluster.advance(2500);
+  await a.close();
+  await pause(400);
+  const ticks: string[] = [];
+  schedule(b, '@every 2s', ({ scheduledAt }) => ticks.push(scheduledAt.toISOString().slice(14, 19)));
+  await cluster.advance('399s');
+  await expectQuiet();
+  await cluster.advance('3s');
+  expect(ticks).toEqual(['00:00', '06:42']);
+  await expectQuiet();
+});
+
+test('of two waiting pauses one is refused, and two resumes do not abort a waiting runNow()', async () => {
+  const { cluster, a, b, operator, schedule, row } = await open();
+  const job = schedule(a, DAILY, ({ signal }) => cluster.sleep('3s').then(() => signal.aborted));
+  await cluster.advance('3s');
+  const pauses = [b, operator].map((client) =>
+    client.pauseSchedule('job', { for: '1h' }).then(
+      () => 'ok',
+      ({ code }) => code,
+    ),
+  );
+  expect(new Set(await cluster.advanceUntil(Promise.all(pauses)))).toEqual(new Set(['ok', 'LOCKD_CONFLICT']));
+  const run = job.runNow();
+  expect(
+    await cluster.advanceUntil(Promise.all([b, operator].map((client) => client.resumeSchedule('job')))),
+  ).toContain(true);
+  expect(await cluster.advanceUntil(run)).toBe(false);
+  expect(await row()).not.toHaveProperty('pausedUntil');
+});
+
+test('a pauser that is cut off at any step pauses fully or not at all', THOROUGH, async () => {
+  const outcomes = new Set<boolean>();
+  for (let steps = 1; steps <= 9; steps++) {
+    const { cluster, a, b, operator, schedule, starts, lag, cutOff, row, expectQuiet, jumpTo } = await open();
+    schedule(a, MINUTELY);
+    await cluster.advance('3s');
+    lag(b, 100);
+    b.pauseSchedule('job', { for: '1h' }).catch(() => {});
+    await cluster.advance(100 * steps - 50);
+    cutOff(b);
+    await cluster.advance('6s');
+    const isPaused = (await row())?.pausedUntil !== undefined;
+    outcomes.add(isPaused);
+    await jumpTo('01T03:01:10');
+    expect(await cluster.advanceUntil(operator.resumeSchedule('job'))).toBe(isPaused);
+    expect(starts).toHaveLength(isPaused ? 1 : 2);
+    await expectQuiet();
+    await cluster.close();
+  }
+  expect(outcomes.size).toBe(2);
+});
+
+test('an earlier failure stays, and a pause is refused inside the job and for a name that is not listed', async () => {
+  const { cluster, a, operator, schedule, errors, row, pause } = await open();
+  await expect(pause(5)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  schedule(a, DAILY, () => a.pauseSchedule('job', { for: '1h' }));
+  await cluster.advance('3s');
+  await pause(2);
+  expect([errors, await row()]).toMatchObject([[{ code: 'LOCKD_DEADLOCK' }], { state: 'failed', pausedBy: 'ops' }]);
+  await cluster.advanceUntil(operator.forgetSchedule('job'));
+  await expect(pause(5)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+});
