@@ -96,4 +96,25 @@ describe("onCrash: 'release'", () => {
       expect(withOption.resumedMs).toBeCloseTo(without.resumedMs, -2);
     },
   );
+
+  test.each([3, 1500, 5000])('a takeover %i ms after the crash of a tick does not shorten its delay', async (ms) => {
+    async function msUntilResumed(hasOption: boolean) {
+      const { machine, host, holder, waiter } = await holding({}, hasOption);
+      let starts = 0;
+      const schedule = ({ client }: App) =>
+        client.schedule('tick', '@every 1s', { maxHold: '1h' }, () => new Promise(() => starts++));
+      schedule(holder);
+      await machine.pass(3000, () => starts === 1);
+      schedule(waiter);
+      machine.kill(holder.process);
+      const killedMs = machine.nowMs;
+      await machine.pass(ms);
+      machine.killHost(host);
+      await machine.startHost();
+      await machine.pass(30_000, () => starts === 2);
+      expect(starts).toBe(2);
+      return machine.nowMs - killedMs;
+    }
+    expect(await msUntilResumed(true)).toBeGreaterThanOrEqual(await msUntilResumed(false));
+  });
 });
