@@ -17,6 +17,11 @@ export function writeFrame(value: FrameValue): Uint8Array {
   return target;
 }
 
+/** In the DOM environments of Jest, a `Buffer` is no instance of the global `Uint8Array`. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || value instanceof Buffer;
+}
+
 /** Returns the number of bytes that `write` writes. */
 function sizeOf(value: FrameValue): number {
   if (typeof value === 'number') return value >>> 0 !== value ? 9 : value < 0x80 ? 1 : sizeOfLength(value);
@@ -25,7 +30,7 @@ function sizeOf(value: FrameValue): number {
     const bytes = Buffer.byteLength(value);
     return bytes + (bytes < 0x20 ? 1 : sizeOfLength(bytes));
   }
-  if (value instanceof Uint8Array) return value.length + sizeOfLength(value.length);
+  if (isBytes(value)) return value.length + sizeOfLength(value.length);
   let bytes = value.length < 0x10 ? 1 : value.length < 0x1_0000 ? 3 : 5;
   for (let position = 0; position < value.length; position++) bytes += sizeOf(value[position] as FrameValue);
   return bytes;
@@ -43,7 +48,7 @@ function write(value: FrameValue, target: Buffer, at: number): number {
     return at + 1;
   }
   if (typeof value === 'string') return writeText(value, target, at);
-  if (value instanceof Uint8Array) {
+  if (isBytes(value)) {
     const start = writeLength(value.length, 0xc4, target, at);
     target.set(value, start);
     return start + value.length;

@@ -3,7 +3,7 @@ import type { Configuration, LogIndex, Message, NodeId, ReadRound, Term } from '
 import { EntryRun } from '@lockd/raft';
 import type { JoinProbe, SnapshotTransfer } from '@lockd/raft/node';
 import type { AppPayload } from './app-payload.ts';
-import { type FrameValue, writeFrame } from './frame-writer.ts';
+import { type FrameValue, isBytes, writeFrame } from './frame-writer.ts';
 import { PEER_LIMITS } from './limits.ts';
 
 /**
@@ -436,7 +436,7 @@ function decodeItem(item: unknown, from: NodeId, to: NodeId): PeerItem {
         kind: 'ping',
         stamp: { sentUs: integer(fields[1]), echoUs: integer(fields[2]), heldUs: integer(fields[3]) },
         ...(fields[4] === true ? { isDiskFull: true } : undefined),
-        ...(fields[5] instanceof Uint8Array ? { health: Buffer.from(fields[5]).toString() } : undefined),
+        ...(isBytes(fields[5]) ? { health: Buffer.from(fields[5]).toString() } : undefined),
       };
     default:
       throw new MalformedFrame(`unknown item ${String(fields[0]).slice(0, 40)}`);
@@ -543,7 +543,7 @@ function text(value: unknown): string {
 }
 
 function binary(value: unknown): Uint8Array {
-  if (!(value instanceof Uint8Array)) throw new MalformedFrame('expected binary data');
+  if (!isBytes(value)) throw new MalformedFrame('expected binary data');
   return value;
 }
 
