@@ -221,6 +221,18 @@ describe.concurrent('where lockd cannot work, the error names the remedy', () =>
   });
 });
 
+test.concurrent('a test cluster elects a leader in jsdom with the usual polyfills', () => {
+  const source = `
+    const { TextEncoder, TextDecoder } = require('node:util');
+    Object.assign(globalThis, { TextEncoder, TextDecoder, setImmediate: require('node:timers').setImmediate });
+    test('testCluster', async () => {
+      const cluster = await require('lockd/testing').testCluster();
+      await (await cluster.connect()).withLock('name', () => {});
+      await cluster.close();
+    });`;
+  return run('test.js', source, { args: [...JEST, '--env=jsdom'] });
+});
+
 test.concurrent('the declarations compile for ES2020 without skipLibCheck', () => {
   const entries = Object.keys(readJson('package.json').exports).filter((entry) => !entry.endsWith('.json'));
   const source = entries.map((entry, index) => `export * as entry${index} from 'lockd${entry.slice(1)}';`).join('\n');

@@ -27,16 +27,18 @@ async function takeOver(embed, options, advanceTime) {
   const locks = await embed(options);
   const held = await locks.acquire('held', { wait: '60s' });
   assert.equal((await locks.cluster.status()).isHost, false);
-  advanceTime(3_600_000);
+  advanceTime(1000);
 
   host.kill('SIGKILL');
   await once(host, 'exit');
   assert.ok((await locks.withLock('other', { wait: '60s' }, (lock) => lock.token)) > held.token);
   assert.equal((await locks.cluster.status()).isHost, true);
-  advanceTime(3_600_000);
+  advanceTime(1000);
   const [exitCode] = await once(startWithoutTools('guest', options), 'exit');
   assert.equal(exitCode, 0);
-  await new Promise((resolve) => locks.schedule('job', '* * * * * *', resolve));
+  const ran = new Promise((resolve) => locks.schedule('job', '* * * * * *', resolve));
+  advanceTime(1000);
+  await ran;
   assert.ok(held.held);
   await held.release();
   await locks.close({ handover: 0 });

@@ -3,6 +3,7 @@ import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
+import { applicationClock } from '../support/clock.ts';
 import { adaptLogger } from '../support/log-adapter.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
@@ -55,7 +56,7 @@ async function startInCallersThread(
   await loadOwnAddon();
   // The node is imported only now, because most processes run none in this thread.
   const { LockNode } = await import('../node/lock-node.ts');
-  const node = await LockNode.start(configuration, { log, onFatal, isEmbedded: true });
+  const node = await LockNode.start(configuration, { log, onFatal, isEmbedded: true, clock: applicationClock });
   const { name, clientUrl, peerAddress } = node;
   let isStopping = false;
   const connect = () => {

@@ -186,7 +186,7 @@ async function connectTo(
     onSchedule: (job) => warnOfDuplicateSchedule(job, session.prefix ?? '', instance),
   };
   const transport = diagnosingFakeTimers((bound ?? instance.target).transport);
-  const own = { ...instance.target, transport, [OUTER_CALL]: { ...EMBED_CALL, hooks, realClock: clientClock() } };
+  const own = { ...instance.target, transport, [OUTER_CALL]: { ...EMBED_CALL, hooks, realClock: clientClock } };
   const client = await connect({ ...session, background: session.background ?? true, ...own });
   if (bound !== undefined) {
     const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;

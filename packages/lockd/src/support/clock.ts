@@ -1,4 +1,5 @@
 import type { Clock as RaftClock } from '@lockd/raft/clock';
+import { applicationTimeOf, systemTimeOf, type TimeSource } from './fake-timers.ts';
 
 /** Time and event loop scheduling. All code in this package that needs either receives a `Clock`. */
 export interface Clock extends RaftClock {
@@ -11,107 +12,24 @@ export interface Clock extends RaftClock {
   preciseMs?(): number;
 }
 
-type Globals = typeof globalThis;
+const systemTime = systemTimeOf(globalThis);
+export const applicationTime: TimeSource = applicationTimeOf(globalThis, systemTime);
 
-interface Fake {
-  /** Sinon, Jest and Vitest keep each original here, as `_name`. */
-  readonly clock?: Readonly<Record<string, unknown>>;
-  /** Marks Jest's legacy timers, and spies. */
-  readonly _isMockFunction?: boolean;
-  readonly name?: string;
-}
-
-function unwrapped<Value>(name: string, value: Value): Value {
-  return ((value as Fake | undefined)?.clock?.[`_${name}`] as Value | undefined) ?? value;
-}
-
-/** Returns undefined under the fake timers of `node:test`, which are bound methods that hide the originals. */
-function original<Name extends 'setTimeout' | 'clearTimeout' | 'setImmediate'>(name: Name): Globals[Name] | undefined {
-  const isMock = (globalThis[name] as Fake | undefined)?._isMockFunction === true;
-  const owner = (isMock ? process.getBuiltinModule('node:timers') : globalThis) as Globals;
-  const found = unwrapped(name, owner[name]);
-  return (found as Fake | undefined)?.name?.startsWith('bound #') === true ? undefined : found;
-}
-
-// An application's tests may fake the time before or after this module is loaded. Other threads and processes remain
-// on real time, so lockd does too.
-const systemSetTimeout = original('setTimeout');
-const systemClearTimeout = original('clearTimeout');
-const systemSetImmediate = original('setImmediate');
-const systemPerformance = unwrapped('performance', performance);
-/** Sinon also overrides `now` on the original object. */
-const nowOwner = systemPerformance === performance ? performance : Reflect.getPrototypeOf(systemPerformance);
-const systemNow = (nowOwner as typeof performance).now.bind(systemPerformance);
-/** The clone of a fake date is a real one. jsdom has no `structuredClone`, and its polyfills may return a string. */
-const dateClass: unknown = typeof structuredClone === 'function' ? structuredClone(new Date()).constructor : Date;
-const SystemDate = 'now' in (dateClass as object) ? (dateClass as DateConstructor) : Date;
-/** `setTimeout` fires at once for a longer delay. */
-const MAX_DELAY_MS = 0x7fffffff;
-
-/** Calls `callback` after `delayMs` of real time, or after 24 days if that is sooner. Returns a function that cancels it. */
-export function startTimer(delayMs: number, callback: () => void, keepsAlive: boolean): () => void {
-  const boundedMs = Math.min(delayMs, MAX_DELAY_MS);
-  if (systemSetTimeout === undefined || systemClearTimeout === undefined)
-    return startSocketTimer(boundedMs, callback, keepsAlive);
-  const timer = systemSetTimeout(callback, boundedMs);
-  if (!keepsAlive) timer.unref();
-  return () => systemClearTimeout(timer);
-}
-
-/** The idle timeout of an unconnected socket is a timer that cannot be faked. It does not keep the process alive. */
-function startSocketTimer(delayMs: number, callback: () => void, keepsAlive: boolean): () => void {
-  const socket = new (process.getBuiltinModule('node:net').Socket)();
-  const port = keepsAlive ? new MessageChannel().port1 : undefined;
-  port?.ref();
-  const cancel = (): void => {
-    socket.removeAllListeners('timeout').destroy();
-    port?.close();
+function clockOf({ monotonicMs, wallMs, startTimer, endOfTurn }: TimeSource): Clock {
+  return {
+    nowMs: () => Math.floor(monotonicMs()),
+    after: (delayMs, callback) => startTimer(delayMs, callback, false),
+    endOfTurn,
+    wallMs,
+    preciseMs: monotonicMs,
   };
-  socket.setTimeout(Math.max(1, delayMs), () => {
-    cancel();
-    callback();
-  });
-  return cancel;
 }
 
 /** The machine's clocks, even under fake timers. Its timers do not keep the process alive. */
-export const realClock: Clock = {
-  nowMs: () => Math.floor(systemNow()),
-  after: (delayMs, callback) => startTimer(delayMs, callback, false),
-  endOfTurn(callback) {
-    if (systemSetImmediate === undefined) startTimer(0, callback, true);
-    else systemSetImmediate(callback);
-  },
-  wallMs: () => SystemDate.now(),
-  preciseMs: systemNow,
-};
+export const realClock: Clock = clockOf(systemTime);
 
-/** Returns how far the application's `Date` is ahead of the machine's. */
-export function fakeDateOffsetMs(): number {
-  return Date === SystemDate ? 0 : Date.now() - SystemDate.now();
-}
-
-/** Whether the streams of Node.js wait for fake timers. Jest fakes only its own copy of `process`, which does no harm. */
-export function isNextTickFaked(): boolean {
-  const { clock } = Reflect.get(process, 'nextTick') as Fake;
-  // A clock with an interval advances by itself.
-  if (clock === undefined || clock['attachedInterval'] !== undefined) return false;
-  return process.getBuiltinModule('node:vm').runInThisContext('process') === process;
-}
-
-export const NEEDS_NODE_ENVIRONMENT =
-  'lockd needs globals of Node.js that jsdom removes: put /** @jest-environment node */ at the top of this test file';
-
-export function hasSetImmediate(): boolean {
-  return typeof setImmediate === 'function';
-}
-
-/** False in Jest's jsdom environment, whose timers are numbers. */
-export function hasNodeTimers(): boolean {
-  const timer = systemSetTimeout?.(() => {}, 0);
-  systemClearTimeout?.(timer);
-  return hasSetImmediate() && typeof timer !== 'number';
-}
+/** Like {@link realClock}, but an application's fake timers can advance it and set its date. */
+export const applicationClock: Clock = clockOf(applicationTime);
 
 /** The most precise monotonic time that the clock has. Use it only for metrics, never for a decision. */
 export function preciseMs(clock: Clock): number {
@@ -136,16 +54,16 @@ export function wallMsOf(time: string): number {
 /** Resolves after `delayMs`, and keeps the process alive until then. The CLI needs this, because it has nothing else open while it waits. */
 export function pause(delayMs: number): Promise<void> {
   return new Promise((resolve) => {
-    startTimer(delayMs, resolve, true);
+    systemTime.startTimer(delayMs, resolve, true);
   });
 }
 
 /** Keeps the process alive until the returned function is called. A command that waits for a lock may have no socket open for a moment. */
 export function keepAlive(): () => void {
   const renew = (): void => {
-    cancel = startTimer(MAX_DELAY_MS, renew, true);
+    cancel = systemTime.startTimer(Number.POSITIVE_INFINITY, renew, true);
   };
-  let cancel = startTimer(MAX_DELAY_MS, renew, true);
+  let cancel = systemTime.startTimer(Number.POSITIVE_INFINITY, renew, true);
   return () => cancel();
 }
 

@@ -1,4 +1,4 @@
 // Imported first, because other modules would fail to load with a bare ReferenceError.
-import { hasSetImmediate, NEEDS_NODE_ENVIRONMENT } from '../support/clock.ts';
+import { hasSetImmediate, NEEDS_NODE_ENVIRONMENT } from '../support/fake-timers.ts';
 
-if (!hasSetImmediate() || typeof TextEncoder === 'undefined') throw new Error(NEEDS_NODE_ENVIRONMENT);
+if (!hasSetImmediate(globalThis) || typeof TextEncoder === 'undefined') throw new Error(NEEDS_NODE_ENVIRONMENT);

@@ -1,24 +1,15 @@
 /** What `embed` does about fake timers and jsdom. */
 import type { Clock, Transport } from '@lockd/client';
 import { NodeStartError } from '../../storage/node-error.ts';
-import {
-  fakeDateOffsetMs,
-  hasNodeTimers,
-  isNextTickFaked,
-  keptAlive,
-  NEEDS_NODE_ENVIRONMENT,
-  preciseMs,
-  realClock,
-  startTimer,
-  within,
-} from '../../support/clock.ts';
+import { applicationTime, keptAlive, realClock, within } from '../../support/clock.ts';
+import { hasNodeTimers, isNextTickFaked, NEEDS_NODE_ENVIRONMENT } from '../../support/fake-timers.ts';
 
 const FAKED_NEXT_TICK =
   "fake timers have replaced process.nextTick, which stops all sockets of Node.js: leave 'nextTick' out of `toFake`";
 const NEXT_TICK_TIMEOUT_MS = 1000;
 
 export function refuseJsdom(): void {
-  if (!hasNodeTimers()) throw new NodeStartError('configuration', NEEDS_NODE_ENVIRONMENT, undefined);
+  if (!hasNodeTimers(globalThis)) throw new NodeStartError('configuration', NEEDS_NODE_ENVIRONMENT, undefined);
 }
 
 /** Rejects with a {@link NodeStartError} if a test runner has removed something that lockd cannot replace. */
@@ -36,15 +27,9 @@ export function diagnosingFakeTimers(transport: Transport): Transport {
   return { ...transport, diagnose: () => (isNextTickFaked() ? FAKED_NEXT_TICK : transport.diagnose?.()) };
 }
 
-/**
- * Returns the clock of a new client. It runs in real time, like the node that expires its session. Its date starts at
- * the application's, so that a test can choose the tick of a schedule.
- */
-export function clientClock(): Clock {
-  const offsetMs = fakeDateOffsetMs();
-  return {
-    now: () => ({ monotonicMs: preciseMs(realClock), wallMs: realClock.wallMs() + offsetMs }),
-    after: startTimer,
-    endOfTurn: (callback) => realClock.endOfTurn(callback),
-  };
-}
+/** Unlike the SDK's own clock, this one keeps running under fake timers. */
+export const clientClock: Clock = {
+  now: () => ({ monotonicMs: applicationTime.monotonicMs(), wallMs: applicationTime.wallMs() }),
+  after: applicationTime.startTimer,
+  endOfTurn: applicationTime.endOfTurn,
+};
