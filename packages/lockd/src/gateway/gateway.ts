@@ -78,13 +78,9 @@ export class Gateway {
     this.#authenticator = new Authenticator(dependencies);
     this.refusedClients = this.#authenticator.refusedClients;
     this.http = new HttpApi({
-      turns,
-      metrics,
-      requests: this.#received,
+      ...dependencies,
+      received: this.#received,
       authenticator: this.#authenticator,
-      dispatcher: requests.dispatcher,
-      refusals: requests.refusals,
-      keyed: requests.keyed,
       whyNotServing: this.#whyNotServing,
       whyOut: () => {
         const condition = driver.condition();

@@ -16,7 +16,7 @@ import type { StatusSource } from '../requests/queries.ts';
 import type { Requests } from '../requests/requests.ts';
 import type { AccessFile } from '../security/access-file.ts';
 import { durationText } from '../support/duration-text.ts';
-import type { NodeKind, ServiceConfiguration } from './environment.ts';
+import type { NodeKind, ServiceConfiguration, ServiceEnvironment } from './environment.ts';
 import {
   BOOTSTRAP_REMEDY,
   damageRemedy,
@@ -30,7 +30,7 @@ import {
 } from './remedies.ts';
 import type { Vitals } from './vitals.ts';
 
-export interface HealthDependencies {
+export interface HealthDependencies extends Pick<ServiceEnvironment, 'pid' | 'problem' | 'fileConditions'> {
   readonly configuration: ServiceConfiguration;
   readonly driver: OpenDriver;
   readonly table: LockTable;
@@ -43,12 +43,6 @@ export interface HealthDependencies {
   readonly requests: Pick<Requests, 'memory' | 'records' | 'refusals'>;
   readonly refusedClients: Pick<RefusalLog, 'conditions'>;
   readonly sink: { readonly lostCount: number; readonly keyExpiryCount: number };
-  /** Returns the problems with the certificate and auth token files (see `ServiceEnvironment`). */
-  readonly fileConditions?: ((isAsked: boolean) => readonly Condition[]) | undefined;
-  /** Process id to report in the status. */
-  readonly pid: number;
-  /** Returns an external problem, such as an expired certificate, or undefined. */
-  readonly problem: (() => string | undefined) | undefined;
   readonly accessFile?: Pick<AccessFile, 'status' | 'hasQuotas'> | undefined;
   readonly kind: NodeKind;
   /** The autopilot of an embedded instance. */

@@ -116,15 +116,9 @@ async function openConsensus(configuration: ServiceConfiguration, environment: S
   });
   const software = await softwareOf(configuration, environment, driver);
   const settings = settingsOf(configuration);
-  const addresses = new PeerAddresses({ self, settings, areNamesUnique: isInstance, driver, transport });
-  const guard = new SplitBrainGuard({
-    ...basics,
-    initialCluster,
-    onlyAlarms: isInstance,
-    driver,
-    transport,
-    addresses,
-  });
+  const linked = { ...basics, driver, transport };
+  const addresses = new PeerAddresses({ ...linked, settings, areNamesUnique: isInstance });
+  const guard = new SplitBrainGuard({ ...linked, addresses, initialCluster, onlyAlarms: isInstance });
   declareRaftMetrics(metrics, driver);
   declareHeapMetrics(metrics);
   declareTableMetrics(metrics, table);
@@ -137,7 +131,7 @@ async function openConsensus(configuration: ServiceConfiguration, environment: S
     'Other clusters that this node had contact with in the last 30 seconds.',
     () => guard.alarms().length,
   );
-  return { ...basics, environment, software, timings, driver, transport, addresses, guard, table, sink, leases };
+  return { ...linked, environment, software, timings, addresses, guard, table, sink, leases };
 }
 
 /** Periodic tasks, membership, and the requests of operators. */
@@ -205,7 +199,7 @@ interface Serving {
 
 function createServing(configuration: ServiceConfiguration, consensus: Consensus, maintenance: Maintenance): Serving {
   const { self, clock, log, metrics, driver, transport, table, sink, software, environment } = consensus;
-  const { machine, crashProbe: probe, accessFile, nextFamily } = environment;
+  const { machine, crashProbe: probe, accessFile } = environment;
   const activity = new Activity({
     ...consensus,
     store: environment.historyStore,
@@ -236,26 +230,16 @@ function createServing(configuration: ServiceConfiguration, consensus: Consensus
     broadcast: (message) => gateway.broadcast(message),
   });
   const clientTokens = environment.clientTokens ?? ClientTokens.of(configuration, clock, log);
-  const gateway: Gateway = new Gateway({
-    ...consensus,
-    requests,
-    health: status,
-    clientTokens,
-    accessFile,
-    nextFamily,
-  });
+  const gateway: Gateway = new Gateway({ ...environment, ...consensus, requests, health: status, clientTokens });
   const health = new Health({
+    ...environment,
     ...consensus,
     configuration,
     requests,
-    accessFile,
     refusedClients: gateway.refusedClients,
     vitals: new Vitals({ ...consensus, version: software.software, refusedCount: () => requests.refusals.count }),
     polls: () => activity.hotNames.ownPolls(),
     autopilot: maintenance.embeddedMembers?.autopilot,
-    fileConditions: environment.fileConditions,
-    pid: environment.pid,
-    problem: environment.problem,
   });
   declareServingMetrics(consensus, requests, health);
   const lockTimings = new LockTimings(metrics, clock, table, activity.times);

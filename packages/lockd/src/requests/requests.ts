@@ -2,23 +2,18 @@ import { LIMITS, type ServerMessage } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus, Random, ReadRound } from '@lockd/raft';
 import type { OpenDriver, TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
-import type { LockTable } from '../lock-table/lock-table.ts';
-import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { AppSender, GatewayPayload } from '../peers/app-payload.ts';
-import type { AccessFile } from '../security/access-file.ts';
-import type { Clock } from '../support/clock.ts';
-import type { Logger } from '../support/log.ts';
 import { Audit } from './audit.ts';
 import { ClusterView } from './cluster-view.ts';
-import { CommandRoute } from './command-route.ts';
+import { CommandRoute, type RouteDependencies } from './command-route.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { KeyedRequests } from './keyed-requests.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import { CEILING, MemoryGuard } from './memory-guard.ts';
-import { type OperatorRequests, Queries, type Reports, type StatusSource } from './queries.ts';
+import { Queries, type QueryDependencies } from './queries.ts';
 import { Quotas } from './quotas.ts';
 import { Reads } from './reads.ts';
-import { RecordAdmission } from './record-admission.ts';
+import { RecordAdmission, type RecordAdmissionDependencies } from './record-admission.ts';
 import { Refusals } from './refusals.ts';
 import { Renewals } from './renewals.ts';
 import type { Responder } from './responder.ts';
@@ -27,19 +22,12 @@ import { SessionEndings } from './session-endings.ts';
 import { Sessions } from './sessions.ts';
 import { Watches } from './watches.ts';
 
-export interface RequestsDependencies {
-  readonly self: NodeId;
-  readonly clock: Clock;
+export interface RequestsDependencies
+  extends Omit<RouteDependencies, 'timeoutMs' | 'onMayBeLost'>,
+    Pick<QueryDependencies, 'table' | 'health' | 'reports' | 'operations'>,
+    Pick<RecordAdmissionDependencies, 'log' | 'accessFile'> {
   readonly random: Random;
-  readonly log: Logger;
-  readonly metrics: MetricsRegistry;
   readonly electionTimeoutMs: number;
-  /** Whether commands may be delayed briefly, to be proposed in one batch with others. Default true. */
-  readonly hasGroupCommit?: boolean | undefined;
-  /** Whether commands must be held back, for example until a new cluster has raised its level. Default: never. */
-  readonly mustWait?: (() => boolean) | undefined;
-  readonly accessFile: AccessFile | undefined;
-  readonly table: LockTable;
   /** Returns the memory limit for the lock table of any member, in bytes, or undefined if it is unknown. */
   readonly tableBudgetOf: (member: NodeId) => number | undefined;
   readonly leases: LeaseManager;
@@ -47,9 +35,6 @@ export interface RequestsDependencies {
   readonly driver: Pick<OpenDriver, 'propose' | 'requestRead' | 'status' | 'condition'>;
   readonly peers: AppSender & { givesLeaseGrace(node: NodeId): boolean };
   readonly addresses: { clientAddressOf(node: NodeId): string | undefined };
-  readonly health: StatusSource;
-  readonly reports: Reports;
-  readonly operations: OperatorRequests;
   /** Queues a message for every connected client. */
   readonly broadcast: (message: ServerMessage) => void;
 }

@@ -3,10 +3,8 @@ import type { Socket } from 'node:net';
 import { type ClientMessage, REQUEST, TYPE } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
 import type { Counter, CredentialFilter, MetricsRegistry } from '../../metrics/registry.ts';
-import type { Dispatcher } from '../../requests/dispatcher.ts';
-import type { KeyedRequests } from '../../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../../requests/limits.ts';
-import type { Refusals } from '../../requests/refusals.ts';
+import type { Requests } from '../../requests/requests.ts';
 import type { ResponderNode } from '../../requests/responder.ts';
 import { mayKnow } from '../../security/visible-status.ts';
 import type { Authenticator, HttpArrival } from '../authentication.ts';
@@ -28,11 +26,9 @@ export interface HttpApiDependencies {
   readonly turns: Pick<TurnSchedule, 'wakeToSend'>;
   readonly metrics: MetricsRegistry;
   /** Counts the requests of all transports. */
-  readonly requests: Counter;
+  readonly received: Counter;
   readonly authenticator: Authenticator;
-  readonly dispatcher: Dispatcher;
-  readonly refusals: Refusals;
-  readonly keyed: KeyedRequests;
+  readonly requests: Pick<Requests, 'dispatcher' | 'refusals' | 'keyed'>;
   readonly whyNotServing: ResponderNode['whyNotServing'];
   /** Returns why this node serves no requests any more, or undefined. */
   readonly whyOut: () => string | undefined;
@@ -55,7 +51,7 @@ export class HttpApi {
     this.#dependencies = dependencies;
     dependencies.metrics.gauge('lockd_http_waits', 'Open HTTP acquires with a wait.', () => this.#waits.size);
     this.#events = {
-      refusals: dependencies.refusals,
+      refusals: dependencies.requests.refusals,
       whyNotServing: dependencies.whyNotServing,
       onAnswer: (exchange) => {
         if (this.#answered.push(exchange) === 1) dependencies.turns.wakeToSend();
@@ -63,7 +59,7 @@ export class HttpApi {
       onEnded: (exchange, isAnswered) => {
         this.#bySocket.get(exchange.response.req.socket)?.delete(exchange);
         this.#waits.delete(exchange);
-        if (!isAnswered) dependencies.keyed.connectionClosed(exchange);
+        if (!isAnswered) dependencies.requests.keyed.connectionClosed(exchange);
       },
     };
   }
@@ -75,7 +71,7 @@ export class HttpApi {
 
   /** Handles a request whose path begins with `/v1/`. The listener bounds the time in which its body must arrive. */
   accept(request: IncomingMessage, response: ServerResponse, arrival: HttpArrival): void {
-    this.#dependencies.requests.add();
+    this.#dependencies.received.add();
     const exchange = new Exchange(response, this.#events);
     const { url = '', headers } = request;
     // Treat HEAD as GET. Node.js omits the body of the response.
@@ -194,7 +190,7 @@ export class HttpApi {
       open = new Set();
       this.#bySocket.set(socket, open);
       socket.once('end', () => {
-        for (const each of this.#bySocket.get(socket) ?? []) this.#dependencies.keyed.inputEnded(each);
+        for (const each of this.#bySocket.get(socket) ?? []) this.#dependencies.requests.keyed.inputEnded(each);
       });
       socket.once('close', () => {
         for (const each of this.#bySocket.get(socket) ?? []) each.end();
@@ -202,7 +198,7 @@ export class HttpApi {
       });
     }
     if (open.size >= GATEWAY_LIMITS.maxPipelinedRequests) {
-      this.#dependencies.refusals.noteLimit('pending-requests');
+      this.#dependencies.requests.refusals.noteLimit('pending-requests');
       exchange.refuse(503, 'LOCKD_OVERLOADED', 'too many pipelined requests on this connection');
       return false;
     }
@@ -231,7 +227,7 @@ export class HttpApi {
     if (message[TYPE] === 'keyed-acquire') {
       const isWait = message[REQUEST['keyed-acquire'].waitMs] > 0;
       if (isVisitor === true || (isWait && this.#waits.size >= GATEWAY_LIMITS.maxHttpWaits)) {
-        this.#dependencies.refusals.note(isVisitor === true ? 'connection-limit' : 'pending-requests');
+        this.#dependencies.requests.refusals.note(isVisitor === true ? 'connection-limit' : 'pending-requests');
         const limit = isVisitor === true ? 'connection limit' : `limit of ${GATEWAY_LIMITS.maxHttpWaits} open waits`;
         exchange.refuse(
           503,
@@ -243,7 +239,7 @@ export class HttpApi {
       if (isWait) this.#waits.add(exchange);
     }
     exchange.isDispatched = true;
-    this.#dependencies.dispatcher.dispatch(exchange, message);
+    this.#dependencies.requests.dispatcher.dispatch(exchange, message);
   }
 }
 
