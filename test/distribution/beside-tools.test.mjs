@@ -79,10 +79,11 @@ function runScenario({ before = '', after = '', atEnd = '', ...options }) {
 /** Starts a server on loopback that stands in for a proxy or a collector, and records what it receives. */
 async function recorder({ onTestFinished }) {
   const requests = [];
-  const server = createServer(async (request, response) => {
+  const record = async (request, response) => {
     requests.push(`${request.url} ${await text(request)}`.trim());
     response.end('{}');
-  });
+  };
+  const server = createServer((request, response) => void record(request, response));
   server.on('connect', ({ url }, socket) => {
     requests.push(url);
     socket.destroy();

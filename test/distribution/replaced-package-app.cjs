@@ -29,11 +29,13 @@ const calls = {
   status: () => locks.cluster.status(),
 };
 
-process.on('message', async ([name, ...args]) => {
+async function answer([name, ...args]) {
   try {
     process.send({ value: await calls[name](...args) });
   } catch (error) {
     process.send({ error: `${error.name}: ${error.message}` });
   }
-});
+}
+
+process.on('message', (call) => void answer(call));
 process.on('disconnect', () => process.exit());

@@ -1,15 +1,15 @@
 // Runs embed() as a guest and then as the host, in a process that has one of the application's tools.
 const assert = require('node:assert/strict');
 const { fork } = require('node:child_process');
-const { once } = require('node:events');
-const { join } = require('node:path');
+const events = require('node:events');
+const path = require('node:path');
 
 const port = Number(process.env.PORT);
 const secret = 's'.repeat(32);
 const KINDS = [
   { peers: 'this-machine', port },
   { peers: [`127.0.0.1:${port + 1}`], port: port + 1, host: '127.0.0.1', secret },
-].map((options) => ({ ...options, sessionTtl: '60s', dataDir: join(process.env.DATA_DIR, String(options.port)) }));
+].map((options) => ({ ...options, sessionTtl: '60s', dataDir: path.join(process.env.DATA_DIR, String(options.port)) }));
 
 /** `advanceTime` moves the fake timers, if any. It is called while a lock is held. */
 module.exports = async function scenario(embed, advanceTime = () => {}) {
@@ -18,7 +18,7 @@ module.exports = async function scenario(embed, advanceTime = () => {}) {
 
 async function takeOver(embed, options, advanceTime) {
   const host = startWithoutTools('host', options);
-  await once(host, 'message');
+  await events.once(host, 'message');
   const visitor = await embed(options);
   if (options.secret !== undefined) await visitor.cluster.init();
   await visitor.withLock('other', { wait: '60s' }, () => {});
@@ -30,11 +30,11 @@ async function takeOver(embed, options, advanceTime) {
   advanceTime(1000);
 
   host.kill('SIGKILL');
-  await once(host, 'exit');
+  await events.once(host, 'exit');
   assert.ok((await locks.withLock('other', { wait: '60s' }, (lock) => lock.token)) > held.token);
   assert.equal((await locks.cluster.status()).isHost, true);
   advanceTime(1000);
-  const [exitCode] = await once(startWithoutTools('guest', options), 'exit');
+  const [exitCode] = await events.once(startWithoutTools('guest', options), 'exit');
   assert.equal(exitCode, 0);
   const ran = new Promise((resolve) => locks.schedule('job', '* * * * * *', resolve));
   advanceTime(1000);
@@ -45,5 +45,5 @@ async function takeOver(embed, options, advanceTime) {
 }
 
 function startWithoutTools(role, options) {
-  return fork(join(__dirname, 'other-process.mjs'), [role, JSON.stringify(options)], { env: {}, execArgv: [] });
+  return fork(path.join(__dirname, 'other-process.mjs'), [role, JSON.stringify(options)], { env: {}, execArgv: [] });
 }
