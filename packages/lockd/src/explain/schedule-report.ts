@@ -209,16 +209,16 @@ function stuckAttemptsOf(progress: Progress, holder: HolderInfo | undefined, now
   return attempt >= STUCK_ATTEMPT && nowMs - since > limitMs && next <= nowMs ? attempt : undefined;
 }
 
-/** With `onCrash: 'release'`, a reservation replaces the holder of a crashed tick for the rest of its session's TTL. */
-function crashDelayOf({ open }: Progress, { reservations: [reservation] = [] }: Occupants): number | undefined {
+/** With `onCrash: 'release'`, a reservation replaces the holder of a crashed run for the rest of its session's TTL. */
+function crashDelayOf({ reservations: [reservation] = [] }: Occupants): number | undefined {
   const isDelay =
     reservation?.why === 'delay' && reservation.isRecovered !== true && reservation.metadata === undefined;
-  return open !== undefined && isDelay ? reservation.restMs : undefined;
+  return isDelay ? reservation.restMs : undefined;
 }
 
 /** Whether a pause or a crash delay explains why nothing runs a due tick. */
 function isHeldBack(progress: Progress, occupants: Occupants, nowMs: number): boolean {
-  if (pauseOf(occupants, nowMs) !== undefined || crashDelayOf(progress, occupants) !== undefined) return true;
+  if (pauseOf(occupants, nowMs) !== undefined || crashDelayOf(occupants) !== undefined) return true;
   if (progress.pauseEnd === undefined) return false;
   // The end of the pause is about to be recorded. An end far ahead is that of a reservation that was removed.
   const isRecording = occupants.holders[0]?.metadata?.[HOLD_METADATA.purpose] !== undefined;
@@ -256,7 +256,7 @@ export function scheduleOf(
   const failures =
     failureRecords === undefined ? ticks.filter(isFailure) : ticksOf({ completions: failureRecords }).map(reportOf);
   const state = stateOf(history.progress, info, nowMs);
-  const resumesInMs = crashDelayOf(history.progress, info);
+  const resumesInMs = history.progress.open && crashDelayOf(info);
   const lastError = ticks.find(({ scheduledAt }) => scheduledAt === failing)?.error;
   const stuckAttempts = stuckAttemptsOf(history.progress, holder, nowMs);
   return {

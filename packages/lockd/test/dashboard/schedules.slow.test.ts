@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { connect, type LockClient } from '@lockd/client';
 import { HOLD_METADATA, noteKey } from '@lockd/client/protocol';
 import { freePorts, jsonLines, LockdProcess, Release, until } from '@lockd/testkit';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { accessText, tokenOf } from '../security/access-fixture.ts';
@@ -125,6 +125,23 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await page.getByRole('link', { name: 'billing/sync-ledger' }).click();
     await page.getByText('It is stuck').waitFor();
     await screenshot('schedule-stuck');
+  });
+
+  test('a paused job shows who paused it and until when, and keeps an earlier failure', async () => {
+    for (const name of ['billing/invoices', 'billing/exchange-rates']) {
+      await client.pauseSchedule(name, { for: '2h', metadata: { by: 'ops@admin-1' } });
+      onTestFinished(async () => void (await client.resumeSchedule(name)));
+    }
+    const { page, rows, screenshot, overflow } = await open('schedules');
+    await expect.poll(rows, POLL).toEqual(expect.arrayContaining(['paused, failed', 'paused']));
+    const row = page.getByRole('row', { name: 'billing/exchange-rates' });
+    expect(await row.textContent()).toMatch(/paused by ops@admin-1.*pause ends in /);
+    await screenshot('schedules-paused');
+    await page.setViewportSize({ width: 340, height: 800 });
+    expect(await overflow()).toBe(0);
+    await row.getByRole('link').click();
+    await page.getByText('It is paused by ops@admin-1').waitFor();
+    await screenshot('schedule-paused');
   });
 
   test('the page of a failed job has the facts of its row, and its error', async () => {

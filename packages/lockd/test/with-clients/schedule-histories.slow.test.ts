@@ -14,7 +14,7 @@ vi.mock('@lockd/client', async (original) => {
   const sdk = await original<typeof current>();
   return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
 });
-const RELEASES = { '0.4.0': new Release('0.4.0'), '0.5.0': new Release('0.5.0') };
+const RELEASES = { '0.4.0': new Release('0.4.0'), '0.5.0': new Release('0.5.0'), '0.6.0': new Release('0.6.0') };
 type Version = keyof typeof RELEASES | 'current';
 afterAll(() => {
   for (const release of Object.values(RELEASES)) release.remove();
@@ -43,6 +43,7 @@ const FAULTS = [
   'manual run',
   'forget',
   'fail tick',
+  'pause',
 ] as const;
 const BODIES = ['short', 'short', 'short', 'throws', 'long', 'ignores signal', 'hangs'] as const;
 
@@ -88,6 +89,7 @@ class World {
   readonly #downtimes: { from: number; until: number; variant: number }[] = [];
   readonly #versions = new Set<Version>();
   readonly #forgotten: { from: number; until: number }[] = [];
+  readonly #pauses: { from: number; until: number }[] = [];
   #instances: Instance[] = [];
   /** The `runNow()` that is waiting or running. */
   #manual: { readonly succeeds: boolean; lock?: current.Tick } | undefined;
@@ -136,7 +138,7 @@ class World {
         const tick = lock.scheduledAt.getTime();
         return this.#work({ name, tick, period, instance, lock, start: this.#now, heldUntil: this.#now });
       });
-      expect(['runNow' in job, 'forgetSchedule' in client]).toEqual([version !== '0.4.0', version === 'current']);
+      expect(['runNow' in job, 'pauseSchedule' in client]).toEqual([version !== '0.4.0', version === 'current']);
       instance.jobs.set(name, job);
     }
     return instance;
@@ -236,6 +238,7 @@ class World {
     } else if (fault === 'restart loop') await this.#restartOften(version);
     else if (fault === 'manual run') await this.#runNow(version === '0.4.0' ? 'current' : version, ms % 3000 !== 0);
     else if (fault === 'forget') await this.#forget(ms, version);
+    else if (fault === 'pause') await this.#pause(ms / SECOND, version);
     else if (fault === 'fail tick') await this.#failTick(version);
     else {
       this.#isChanging = fault === 'new pattern';
@@ -313,6 +316,56 @@ class World {
     await this.#replaceAll(version);
   }
 
+  /** Races pauses and resumes with a tick and with each other. Then pauses through a failover and a deploy. */
+  async #pause(seconds: number, version: Version): Promise<void> {
+    const { cluster, internet, hostOf } = this.#open;
+    const { bodies } = this;
+    const period = JOBS.limited.periods[this.#variant];
+    const runsSince = (time: number): Run[] =>
+      this.runs.filter(({ name, start }) => name === 'limited' && start > time);
+    this.bodies = ['short'];
+    await this.#replaceAll(version);
+    const from = this.#now;
+    await this.#passUntil(() => after(this.#now, period) - this.#now <= SECOND);
+    const leadMs = after(this.#now, period) - this.#now - 100;
+    let pending = 5;
+    const moves = fc.record({ isPause: fc.boolean(), ms: fc.integer({ min: 0, max: 150 }) });
+    const races = fc.sample(moves, { seed: seconds, numRuns: pending }).map(async ({ isPause, ms }) => {
+      await using client = await cluster.connect();
+      internet.lag(hostOf(client), 'in', 1000 * (ms % 20));
+      await cluster.sleep(Math.max(0, leadMs + ms));
+      const call = isPause ? client.pauseSchedule('limited', { for: '1h' }) : client.resumeSchedule('limited');
+      await call.catch((error) => expect(error).toMatchObject({ code: 'LOCKD_CONFLICT' })).finally(() => pending--);
+    });
+    await this.#passUntil(() => pending === 0);
+    await cluster.advanceUntil(Promise.all([...races, this.#observer.resumeSchedule('limited')]));
+
+    const isResumed = seconds % 2 === 0;
+    await cluster.advanceUntil(this.#observer.pauseSchedule('limited', { for: isResumed ? '1h' : '95s' }));
+    const pausedAt = this.#now;
+    expect(runsSince(from).filter(({ lock }) => lock.signal.reason?.reason === 'stolen')).toEqual([]);
+    await cluster.killLeader();
+    await cluster.restartNodes();
+    await this.#replaceAll(version);
+    await this.pass(pausedAt + 93 * SECOND - this.#now);
+    const row = await this.#row('limited');
+    expect([runsSince(pausedAt), row?.pausedBy, row?.state === 'overdue']).toEqual([[], 'pauseSchedule()', false]);
+    const until = isResumed ? this.#now : pausedAt + 95 * SECOND;
+    if (isResumed) await cluster.advanceUntil(Promise.all([1, 2].map(() => this.#observer.resumeSchedule('limited'))));
+    this.#pauses.push({ from, until });
+    await this.pass(period + 2 * RECOVERY);
+    // Older versions also make up the latest tick of the pause.
+    const ticks = runsSince(pausedAt).flatMap(({ tick }) => (version === 'current' || tick > until ? tick : []));
+    expect(ticks[0]).toBe(after(until, period));
+    const gaps = notesOf(await this.#observer.inspect('limited')).filter(
+      (note) => note.type === 'gap' && note.last > from,
+    );
+    expect(version === 'current' ? gaps : []).toEqual([]);
+    // The histories are checked half a second away from the ticks.
+    await cluster.advance((1500 - (this.#now % SECOND)) % SECOND);
+    this.bodies = bodies;
+  }
+
   async #failTick(version: Version): Promise<void> {
     const unfinished = (): Run | undefined =>
       this.runs.find(({ name, tick, lock }) => lock.held && !this.#hasEnded(name, tick));
@@ -380,6 +433,7 @@ class World {
     if (runs.some((run) => run.tick < tick && run.start - run.period < tick && tick <= run.heldUntil + RECOVERY))
       return 'skipped';
     if (this.#forgotten.some(({ from, until }) => from <= tick && tick <= until)) return 'forgotten';
+    if (name === 'limited' && this.#pauses.some(({ from, until }) => from <= tick && tick <= until)) return 'paused';
     // A rollback turns an interval into a cron pattern, and a changed pattern is no gap.
     const downtime = this.#downtimes.find(({ from, until }) => from <= tick && tick <= until);
     if (this.#versions.size > 1 && downtime?.variant === JOBS[name].interval) return 'of a changed pattern';
@@ -431,6 +485,7 @@ vi.setConfig({ testTimeout: RUNS.numRuns * 5 * MINUTE });
 
 test.each<[string, Version]>([
   ['every due tick ends, is skipped or is reported, and the listed states agree with a model', 'current'],
+  ['the model also holds through upgrades from 0.6.0 and rollbacks', '0.6.0'],
   ['the model also holds through upgrades from 0.5.0 and rollbacks', '0.5.0'],
   ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
 ])('%s', async (_, old) => {
@@ -444,8 +499,20 @@ test('a history with every fault reaches each outcome of the model', async () =>
   const steps = FAULTS.map((fault) => ({ fault, seconds: 170, isOld: false }));
   const { seen } = await play({ steps, bodies: [...BODIES] }, 'current');
   expect([...seen]).toEqual(
-    expect.arrayContaining(['ok', 'failed', 'overdue', 'ended', 'skipped', 'in a gap', 'forgotten']),
+    expect.arrayContaining(['ok', 'failed', 'overdue', 'ended', 'skipped', 'in a gap', 'forgotten', 'paused']),
   );
+});
+
+test.each<[Version, number]>([
+  ['0.4.0', 60],
+  ['0.5.0', 61],
+  ['0.6.0', 62],
+  ['current', 63],
+])('instances of %s obey a pause', async (version, seconds) => {
+  const { runs } = await inWorld(['short'], (world) =>
+    world.inject('pause', seconds * SECOND, version, async () => {}),
+  );
+  expect(runs).not.toEqual([]);
 });
 
 test('after an hour, a hung job is listed as stuck, or as failed if it has maxHold', async () => {

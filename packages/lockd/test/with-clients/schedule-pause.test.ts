@@ -17,7 +17,7 @@ async function open() {
   return { ...scene, operator, row, pause, expectQuiet };
 }
 
-test('a pause waits for the run, outlasts a failover and a deploy, and skips exactly its ticks', async () => {
+test('a pause waits for the run, outlasts a failover and a deploy, and skips exactly its ticks', THOROUGH, async () => {
   const { cluster, a, b, schedule, starts, states, row, pause, expectQuiet } = await open();
   schedule(a, MINUTELY, () => cluster.sleep('5s'));
   await cluster.advance('3s');
@@ -55,20 +55,24 @@ test.each([
   await expectQuiet();
 });
 
-test.each(['resumeSchedule', 'unreserve'] as const)('a tick that is due after %s is made up', async (call) => {
-  const { cluster, a, operator, schedule, starts, pause } = await open();
-  const job = schedule(a, DAILY);
-  await cluster.advance(100);
-  await pause(3600);
-  await job.stop();
-  await cluster.advanceUntil<unknown>(operator[call]('job'));
-  await cluster.advance('10s');
-  schedule(a, DAILY);
-  await cluster.advance('1s');
-  expect(starts).toEqual(['01T03:00']);
-});
+test.each(['resumeSchedule', 'unreserve'] as const)(
+  'a tick that is due after %s is made up',
+  THOROUGH,
+  async (call) => {
+    const { cluster, a, operator, schedule, starts, pause } = await open();
+    const job = schedule(a, DAILY);
+    await cluster.advance(100);
+    await pause(3600);
+    await job.stop();
+    await cluster.advanceUntil<unknown>(operator[call]('job'));
+    await cluster.advance('10s');
+    schedule(a, DAILY);
+    await cluster.advance('1s');
+    expect(starts).toEqual(['01T03:00']);
+  },
+);
 
-test('a downtime after a pause is overdue, and a gap from the end of the pause', async () => {
+test('a downtime after a pause is overdue, and a gap from the end of the pause', THOROUGH, async () => {
   const { cluster, a, schedule, warnings, row, pause, jumpTo } = await open();
   const job = schedule(a, MINUTELY);
   await cluster.advance(100);
@@ -82,7 +86,7 @@ test('a downtime after a pause is overdue, and a gap from the end of the pause',
   expect(warnings()).toEqual([expect.stringMatching(/GAP .*T03:01:00.*T03:09:00/)]);
 });
 
-test('a reservation that outlasts its note causes no gap and no missed tick', async () => {
+test('a reservation that outlasts its note causes no gap and no missed tick', THOROUGH, async () => {
   const { cluster, a, schedule, starts, pause, expectQuiet, jumpTo } = await open();
   schedule(a, DAILY);
   await cluster.advance('3s');

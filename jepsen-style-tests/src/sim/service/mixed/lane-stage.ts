@@ -28,7 +28,6 @@ const JUDGED: readonly (keyof typeof CALLS)[] = [
   'throw',
   'parallel',
   'unreserve',
-  'resumeSchedule',
   'setLimit',
   'countDown',
   'awaitLatch',

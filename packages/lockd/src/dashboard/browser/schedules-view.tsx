@@ -37,6 +37,11 @@ const COLUMNS: readonly Column<ScheduleInfo>[] = [
         <div>
           <LockLink name={row.name} />
           {row.pattern !== null && <small class="name pattern">{printable(row.pattern)}</small>}
+          {row.pausedBy !== undefined && (
+            <small class="paused-by">
+              paused by <bdi>{printable(row.pausedBy)}</bdi>
+            </small>
+          )}
         </div>
       </div>
     ),
@@ -67,13 +72,10 @@ const COLUMNS: readonly Column<ScheduleInfo>[] = [
   {
     title: 'Next tick',
     kind: 'short',
-    cell: ({ next, pausedUntil, pausedBy = '' }) =>
+    cell: ({ next, pausedUntil }) =>
       pausedUntil !== undefined ? (
         <>
           pause ends <Time at={pausedUntil} absent="" />
-          <small class="paused-by">
-            paused by <bdi>{printable(pausedBy)}</bdi>
-          </small>
         </>
       ) : (
         <>

@@ -177,12 +177,15 @@ test('--fail-tick does not end a pause', async () => {
   expect(await client.listSchedules('q')).toMatchObject([{ state: 'ok', pausedBy: 'pauseSchedule()' }]);
 });
 
-test('an unfinished tick is not overdue during the delay after a crash', async () => {
-  await record('crashed', ...keys.run(0).slice(0, 1));
+test.each([
+  ['runNow()', keys.exists(0)],
+  ['tick', keys.started(0)],
+])('a job is not overdue during the delay after a crashed %s', async (run, key) => {
+  await record('crashed', key);
   await client.withLock('crashed', (reentrant) => client.withLock('crashed', { reentrant, minHold: '1h' }, () => {}));
   expect((await client.inspect('crashed')).reservations).toMatchObject([{ why: 'delay' }]);
   expect(await client.listSchedules('crashed')).toMatchObject([{ state: 'ok' }]);
-  expect((await lockd('why', 'crashed')).stdout).toContain('The tick resumes after the delay');
+  expect((await lockd('why', 'crashed')).stdout.includes('The tick resumes after the delay')).toBe(run === 'tick');
   await client.unreserve('crashed');
   expect(await client.listSchedules('crashed')).toMatchObject([{ state: 'overdue' }]);
 });
