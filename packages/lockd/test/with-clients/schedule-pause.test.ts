@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { failTick } from '../../src/cli/commands/fail-tick.ts';
 import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
 
 const THOROUGH = { tags: 'thorough' };
@@ -162,4 +163,16 @@ test('an earlier failure stays, and a pause is refused inside the job and for a 
   expect([errors, await row()]).toMatchObject([[{ code: 'LOCKD_DEADLOCK' }], { state: 'failed', pausedBy: 'ops' }]);
   await cluster.advanceUntil(operator.forgetSchedule('job'));
   await expect(pause(5)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+});
+
+test('a pause waits behind a hung run until --fail-tick, whose failure outlasts its records', THOROUGH, async () => {
+  const { cluster, a, b, operator, schedule, starts, states, row } = await open();
+  for (const client of [a, b]) schedule(client, '@every 2s', untilAborted);
+  await cluster.advance('3s');
+  const pausing = operator.pauseSchedule('job', { for: '1h' });
+  await cluster.advance('3s');
+  await cluster.advanceUntil(failTick(operator, 'job', { breakMs: 2000, nowMs: cluster.date.getTime() }));
+  await cluster.advanceUntil(pausing);
+  await cluster.advance('9m');
+  expect([starts.length, await states(), await row()]).toMatchObject([1, [], { state: 'failed' }]);
 });
