@@ -48,7 +48,10 @@ const isQuick = process.env['QUICK_TESTS'] === '1';
 /** Tests that take too long for `npm test`. CI runs them afterwards, with `npm run test:slow`. */
 const slow = '{packages/*,bench,jepsen-style-tests}/test/**/*.slow.test.ts';
 
-/** Each slow test and each example runs a cluster of real processes. With more than one for each core, they starve each other. */
+/**
+ * Each slow test and each example runs a cluster of real processes. With more than one for each core, they starve each
+ * other.
+ */
 const oneClusterPerCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } };
 
 export default defineConfig({

@@ -27,7 +27,8 @@ if (namespaceProblem() === undefined) {
     const folder = mkdtempSync(join(tmpdir(), 'lockd-ip-'));
     const path = process.env['PATH'];
     try {
-      // This fake `ip` command fails on `netns exec`, as in a container that is not allowed to mount a namespace's files.
+      // This fake `ip` command fails on `netns exec`, as in a container that is not allowed to mount a namespace's
+      // files.
       const script = `#!/bin/sh\ncase "$*" in "netns exec"*) exit 1 ;; esac\nPATH='${path}' exec ip "$@"\n`;
       writeFileSync(join(folder, 'ip'), script, { mode: 0o755 });
       process.env['PATH'] = `${folder}:${path}`;

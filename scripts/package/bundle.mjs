@@ -22,7 +22,8 @@ export async function bundle(description, folder, buildId) {
   const pageFiles = description.sources === 'packages/lockd' ? await buildWebPage(STATUS_PAGE) : [];
   const common = {
     absWorkingDir: root,
-    // An alias is resolved in the root, which has the pinned versions. Yarn 1 installs later ones below their dependents.
+    // An alias is resolved in the root, which has the pinned versions. Yarn 1 installs later ones below their
+    // dependents.
     alias: Object.fromEntries(Object.keys(readJson('package.json').devDependencies).map((name) => [name, name])),
     bundle: true,
     target: 'es2023',
@@ -135,7 +136,9 @@ const fewChunks = {
   },
 };
 
-/** Makes the application's thread start only the worker of its own build, and check its files before it loads a chunk. */
+/**
+ * Makes the application's thread start only the worker of its own build, and check its files before it loads a chunk.
+ */
 const ownFiles = (buildId) => ({
   name: 'own-files',
   setup({ onLoad, initialOptions }) {

@@ -1,5 +1,5 @@
-// Builds the web pages. Each becomes one HTML document with its script and style inline, exported by a generated module.
-// A module needs no file access at run time, so a page also survives when an application bundles lockd.
+// Builds the web pages. Each becomes one HTML document with its script and style inline, exported by a generated
+// module. A module needs no file access at run time, so a page also survives when an application bundles lockd.
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

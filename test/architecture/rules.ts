@@ -270,7 +270,10 @@ function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonl
   ];
 }
 
-/** The top-level folders of the server, and those of `embed`, form no import cycle, even through types or through different files. */
+/**
+ * The top-level folders of the server, and those of `embed`, form no import cycle, even through types or through
+ * different files.
+ */
 function checkFolderCycles(files: ReadonlyMap<string, SourceFile>): Violation[] {
   const folderOf = (path: string): string | undefined => /^packages\/lockd\/src\/(?:embed\/)?[^/]+\//.exec(path)?.[0];
   const graph = new Map<string, string[]>();

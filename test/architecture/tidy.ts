@@ -14,7 +14,9 @@ const production = /^packages\/[^/]+\/src\/(?!testing\/)/;
 // A function literal that is assigned to a member of another object. DOM handlers, such as `onopen`, are exempt.
 const assignedFunction = /(?<!this)\.(?!on[a-z]+ )(\w+) = (?:async )?(?:\([^()]*\)(?:: .+)? =>|function\b)/;
 
-/** Returns the lines of a file that have a to-do marker, a machine-specific path, a focused test or a replaced method. */
+/**
+ * Returns the lines of a file that have a to-do marker, a machine-specific path, a focused test or a replaced method.
+ */
 export function findLeftovers(path: string, text: string): Leftover[] {
   if (exempt.test(path)) return [];
   const leftovers: Leftover[] = [];

@@ -260,7 +260,9 @@ class Page {
     return links.length > 0 && `See ${links.join(', ')}.`;
   }
 
-  /** Links to a declaration, or to the one that has this member. Returns only the text if there is no such declaration. */
+  /**
+   * Links to a declaration, or to the one that has this member. Returns only the text if there is no such declaration.
+   */
   #link(target, text = target.name) {
     const declaration = this.#places.has(target) ? target : target?.parent;
     const page = this.#places.get(declaration);

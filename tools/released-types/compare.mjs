@@ -1,8 +1,8 @@
 // Finds the changes between two versions of a module's declarations that break a program written for the older one.
 //
-// The compiler's assignability cannot decide this. It rejects additions, such as a new error code, and accepts a removed
-// option or a narrowed parameter of a method. So the types are walked in parallel, from each exported value. A type is
-// an output until a parameter reverses the direction.
+// The compiler's assignability cannot decide this. It rejects additions, such as a new error code, and accepts a
+// removed option or a narrowed parameter of a method. So the types are walked in parallel, from each exported value. A
+// type is an output until a parameter reverses the direction.
 import ts from 'typescript';
 
 const { ObjectFlags, SymbolFlags, TypeFlags } = ts;

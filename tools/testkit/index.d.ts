@@ -15,7 +15,9 @@ export function claimPorts(ports: readonly number[], durationMs?: number): Promi
 
 type Look<Value> = () => Value | undefined | false | Promise<Value | undefined | false>;
 
-/** Polls until the value is neither undefined nor false. Rejects after `timeoutMs` with an error that includes `what`. */
+/**
+ * Polls until the value is neither undefined nor false. Rejects after `timeoutMs` with an error that includes `what`.
+ */
 export function until<Value>(what: string, look: Look<Value>, timeoutMs?: number, intervalMs?: number): Promise<Value>;
 
 /** Like `until`, but resolves to undefined after `timeoutMs`, or when `signal` aborts. */
@@ -35,7 +37,10 @@ export const BUILT_LOCKD: string;
 /** The `lockd` command. In tests it is the bundle that users get: see test/setup/command.mjs. */
 export const LOCKD_BIN: string;
 
-/** A child process, and its output on the streams that are pipes. It is killed when this process exits. Timeouts default to 30 s. */
+/**
+ * A child process, and its output on the streams that are pipes. It is killed when this process exits. Timeouts default
+ * to 30 s.
+ */
 export class Subprocess {
   readonly child: ChildProcess;
   readonly pid: number;

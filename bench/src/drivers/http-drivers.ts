@@ -61,7 +61,10 @@ export function connectLockdHttp(spec: DriverSpec, { ttlMs }: ConnectOptions): L
   return driver;
 }
 
-/** `etcd-http` uses etcd's lock service. `etcd-http-txn` creates a key if it is absent, which is cheaper but cannot wait. */
+/**
+ * `etcd-http` uses etcd's lock service. `etcd-http-txn` creates a key if it is absent, which is cheaper but cannot
+ * wait.
+ */
 export async function connectEtcdHttp(spec: DriverSpec, { workers }: ConnectOptions): Promise<LockDriver> {
   const client = new JsonClient(spec);
   const grant = async (): Promise<unknown> => (await client.post('/v3/lease/grant', { TTL: LEASE_SECONDS }))['ID'];

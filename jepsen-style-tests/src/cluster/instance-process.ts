@@ -1,4 +1,6 @@
-/** An application that embeds lockd. Like `lockd start -o json`, it logs to stderr and prints a line when it is ready. */
+/**
+ * An application that embeds lockd. Like `lockd start -o json`, it logs to stderr and prints a line when it is ready.
+ */
 import { createLogger, type EmbedOptions, embed } from 'lockd';
 
 const log = createLogger({ level: 'info', format: 'json', write: (line) => process.stderr.write(line) });

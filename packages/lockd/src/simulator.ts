@@ -1,4 +1,7 @@
-/** `lockd/simulator`: what the simulator needs besides `lockd/service`. This entry point is not published, so it may change. */
+/**
+ * `lockd/simulator`: what the simulator needs besides `lockd/service`. This entry point is not published, so it may
+ * change.
+ */
 
 export { Clustered } from './embed/app-thread/several-machines/clustered.ts';
 export type { Election, HostedInstance, Machine } from './embed/app-thread/several-machines/machine.ts';

@@ -38,7 +38,9 @@ export interface PodSetup {
   readonly hasLockd?: boolean | undefined;
   /** Number of the application's processes, which share the instance. Default: 1. */
   readonly processes?: number | undefined;
-  /** The hosts of a fixed `peers` list, from which the instance chooses its address. By default, `host` is configured. */
+  /**
+   * The hosts of a fixed `peers` list, from which the instance chooses its address. By default, `host` is configured.
+   */
   readonly peers?: readonly string[] | undefined;
   /** How the application waits for lockd at its start, with default timeouts. It crashes if that fails. */
   readonly startup?: 'session' | 'lock' | undefined;

@@ -9,7 +9,9 @@ export interface JobRun {
   readonly key: string;
 }
 
-/** The jobs of one client whose function has ended, until the cluster confirms their record. `close()` reports the rest. */
+/**
+ * The jobs of one client whose function has ended, until the cluster confirms their record. `close()` reports the rest.
+ */
 export class JobResults {
   readonly #unrecorded = new Map<HeldLock, JobRun>();
   #stage: 'open' | 'closing' | 'closed' | 'reported' = 'open';

@@ -119,7 +119,10 @@ export class LockClient implements AsyncDisposable {
     if (embed !== undefined) Object.assign(this, { schedule: this.schedule.bind(this), close: this.close.bind(this) });
   }
 
-  /** The ID of the current session, as `inspect` shows it. It changes after a session is lost, and is 0 while none is open. */
+  /**
+   * The ID of the current session, as `inspect` shows it. It changes after a session is lost, and is 0 while none is
+   * open.
+   */
   get session(): number {
     return this.#core.session.id;
   }
@@ -406,8 +409,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Hides a schedule that you have removed from the listing and its alerts, until it next starts or runs. It stops
-   * nothing: call `stop()` on every instance first. Waits for the schedule's lock as `acquire` does. Resolves with false
-   * if the cluster has no records of such a schedule, and otherwise with true, also if it was forgotten before.
+   * nothing: call `stop()` on every instance first. Waits for the schedule's lock as `acquire` does. Resolves with
+   * false if the cluster has no records of such a schedule, and otherwise with true, also if it was forgotten before.
    *
    * Rejects with LOCKD_DEADLOCK inside the scheduled function. In a browser, or with `trackHolding: false`, that is not
    * detected, and the wait times out. Since 0.6.

@@ -73,7 +73,9 @@ export class RedisPort {
     return this.#core.pause(ms);
   }
 
-  /** Settles like `promise`, or rejects with the result of `onTimeout` after `timeoutMs`, even if the client is closed. */
+  /**
+   * Settles like `promise`, or rejects with the result of `onTimeout` after `timeoutMs`, even if the client is closed.
+   */
   within<Value>(timeoutMs: number, promise: Promise<Value>, onTimeout: () => Error): Promise<Value> {
     const result = new Deferred<Value>();
     // A long timer must not keep the process alive after `close()`. The timeout of an extend may be days.
@@ -104,7 +106,9 @@ export class RedisPort {
     this.#core.calls.admit(CALLS['redis-acquire'], undefined);
   }
 
-  /** Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released. */
+  /**
+   * Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released.
+   */
   acquire(names: readonly string[], value: string, leaseMs: number | null): Promise<number> {
     const onLateResponse = (late: unknown): void => {
       const { token = 0 } = late as Result;

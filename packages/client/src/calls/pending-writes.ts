@@ -10,7 +10,8 @@ export interface Barrier<Waiter> {
 /**
  * Unacknowledged writes that later calls must observe: the releases that `withLock` did not wait for (`awaitRelease:
  * false`), or the commands of the Redis adapter. Sending them first is not enough: a read bypasses the log, and a write
- * that is retried takes effect later. Barriers pass in the order of their writes, so calls on one name keep their order.
+ * that is retried takes effect later. Barriers pass in the order of their writes, so calls on one name keep their
+ * order.
  */
 export class PendingWrites<Waiter> {
   readonly #woken: Set<Waiter>;

@@ -301,7 +301,10 @@ export class ClientCore implements RequestHost {
     return this.sessions.requests().filter((request) => request instanceof LockRequest);
   }
 
-  /** Lazily yields the locks under which work may run: held ones, and unreleased ones of a session that an operator is ending. */
+  /**
+   * Lazily yields the locks under which work may run: held ones, and unreleased ones of a session that an operator is
+   * ending.
+   */
   *holds(now: Instant): Generator<Hold, undefined> {
     for (const request of this.session.requests.values())
       if (request instanceof LockRequest && request.hold?.isHeld(now) === true) yield request.hold;

@@ -19,7 +19,9 @@ export function warnOfError(what: string, error: unknown): void {
   warn('LOCKD_UNHANDLED_ERROR', what, thrownText(error, 'stack'));
 }
 
-/** The default for `onListenerError`. Warns once for each error. Unlike an event emitter, it does not crash the process. */
+/**
+ * The default for `onListenerError`. Warns once for each error. Unlike an event emitter, it does not crash the process.
+ */
 export function warnOfListenerError(error: unknown): void {
   const stack = thrownText(error, 'stack');
   warnOnce(

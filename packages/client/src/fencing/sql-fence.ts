@@ -22,8 +22,8 @@ export interface FencedLock {
 }
 
 /**
- * Runs one statement in the caller's transaction, and returns the driver's result: rows, `{ rows }` or `[rows, fields]`,
- * or a promise of these. A row is an object.
+ * Runs one statement in the caller's transaction, and returns the driver's result: rows, `{ rows }` or
+ * `[rows, fields]`, or a promise of these. A row is an object.
  */
 export type Query<Result = unknown> = (sql: string, values: string[]) => Result;
 
@@ -186,7 +186,9 @@ function* raiseStep(statement: Raise, rows: readonly FenceRow[], token: number):
   return result;
 }
 
-/** Runs the remaining steps: synchronously if `query` returns results, as SQLite drivers do, and otherwise in a promise. */
+/**
+ * Runs the remaining steps: synchronously if `query` returns results, as SQLite drivers do, and otherwise in a promise.
+ */
 function run(steps: Steps<void>, query: Query, first: IteratorResult<Statement>): Promise<void> | undefined {
   let step = first;
   while (step.done !== true) {

@@ -28,7 +28,9 @@ export interface Statements {
    * runs on another writable server.
    */
   readonly raise: (rows: readonly string[], token: string) => readonly Raise[];
-  /** Returns the id of the current transaction in the column `txid`, as `raise` does. Absent if the database has none. */
+  /**
+   * Returns the id of the current transaction in the column `txid`, as `raise` does. Absent if the database has none.
+   */
   readonly transactionId?: Statement;
 }
 

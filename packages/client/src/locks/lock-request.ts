@@ -37,8 +37,8 @@ import {
 } from './request-spec.ts';
 
 /**
- * After a wait has timed out, the request stays open for this long. The response to its cancel tells whether the lock was
- * granted in the meantime.
+ * After a wait has timed out, the request stays open for this long. The response to its cancel tells whether the lock
+ * was granted in the meantime.
  */
 const CANCEL_ANSWER_MS = 1000;
 /**

@@ -1,6 +1,7 @@
 /**
  * Opens lockd's own connections past the HTTP mocks, proxy agents and tracers of the application, whether they were
- * installed before or after lockd was loaded. The connections of `connect()` are the application's, and do not use this.
+ * installed before or after lockd was loaded. The connections of `connect()` are the application's, and do not use
+ * this.
  */
 import type { ClientRequest, ClientRequestArgs } from 'node:http';
 

@@ -8,8 +8,8 @@ const lookUpAll = oneAtATime<undefined, [Error | null, readonly dns.LookupAddres
 /**
  * Resolves to the IPv4 and IPv6 addresses of a name, without duplicates. Rejects if the lookup fails or finds none.
  *
- * Uses the system's resolver, which applies the hosts file and search domains, as Kubernetes needs. That resolver ignores
- * `dns.setServers()`, so servers that the application has set are queried directly.
+ * Uses the system's resolver, which applies the hosts file and search domains, as Kubernetes needs. That resolver
+ * ignores `dns.setServers()`, so servers that the application has set are queried directly.
  */
 export async function addressesOf(name: string): Promise<readonly string[]> {
   const hasOwnServers = dns.getServers().join() !== new dns.Resolver().getServers().join();

@@ -54,7 +54,9 @@ export interface SecretTls {
   readonly secureOptions: number;
 }
 
-/** Issues a certificate for a new key, signed by the CA of the first secret. `secrets` come from {@link readSecrets}. */
+/**
+ * Issues a certificate for a new key, signed by the CA of the first secret. `secrets` come from {@link readSecrets}.
+ */
 export function secretTls(secrets: readonly string[]): SecretTls {
   const authorities = secrets.map(authorityOf);
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });

@@ -151,8 +151,8 @@ export function openSocket(
 }
 
 /**
- * Rotates the addresses of the preferred family, if there are several, so that the one at `positionAmong(count)` is first.
- * The other family stays last, because it may be unreachable from this host.
+ * Rotates the addresses of the preferred family, if there are several, so that the one at `positionAmong(count)` is
+ * first. The other family stays last, because it may be unreachable from this host.
  */
 function rotatedLookUp(positionAmong: (count: number) => number): LookupFunction {
   return (name, options, callback) =>

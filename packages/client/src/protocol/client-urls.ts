@@ -59,7 +59,9 @@ export function passwordIn(urls: readonly string[]): string | undefined {
   return undefined;
 }
 
-/** Returns undefined if clients can use `text` as a WebSocket URL, and otherwise what is wrong and how to correct it. */
+/**
+ * Returns undefined if clients can use `text` as a WebSocket URL, and otherwise what is wrong and how to correct it.
+ */
 export function clientUrlProblem(text: string): string | undefined {
   const [, authority = '', path = ''] = /^wss?:\/\/([^/?#\\]*)(.*)$/s.exec(text) ?? [];
   const [, host, port] = /^(\[[^\]]*\]|[^:]+)(:\d*)?$/s.exec(withoutUser(authority)) ?? [];
@@ -71,7 +73,10 @@ export function clientUrlProblem(text: string): string | undefined {
   return /[#\s]/.test(path) || printable(path) !== path || parsed(text) === undefined ? CLIENT_URL : undefined;
 }
 
-/** Returns undefined if `host` can be the name or the address of a machine, and otherwise what is wrong and how to correct it. */
+/**
+ * Returns undefined if `host` can be the name or the address of a machine, and otherwise what is wrong and how to
+ * correct it.
+ */
 export function hostProblem(host: string): string | undefined {
   if (host.startsWith('['))
     return /^\[[\da-f:.]+(?:%[^%\]]+)?\]$/i.test(host) && isUrlHost(host.replace(/%.*/, ']'))
@@ -84,8 +89,8 @@ export function hostProblem(host: string): string | undefined {
   const name = host.replace(/\.$/, '');
   if (name.length > 253 || name.split('.').some((part) => part === '' || part.length > 63))
     return 'a host name must consist of labels of 1 to 63 characters, separated by dots: correct it';
-  // 0 and 127.1 are short for 0.0.0.0 and 127.0.0.1. Three numbers are refused, because one was probably forgotten, and so is 010.0.0.1,
-  // which URLs read as 8.0.0.1.
+  // 0 and 127.1 are short for 0.0.0.0 and 127.0.0.1. Three numbers are refused, because one was probably forgotten, and
+  // so is 010.0.0.1, which URLs read as 8.0.0.1.
   const isAddress = IPV4.test(name) || (/^(?:0|\d+\.\d+)$/.test(name) && isUrlHost(name));
   return /^[\d.]+$/.test(name) && !isAddress
     ? `${name} is not an IPv4 address: give four numbers from 0 to 255`

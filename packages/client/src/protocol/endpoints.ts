@@ -34,8 +34,8 @@ export function addressFailure(error: unknown, endpoint: string): string {
 export const SECRET_SERVER_NAME = 'lockd.invalid';
 
 /**
- * Explains TLS errors: only one side uses TLS, or the CA is unknown. Returns undefined for any other error. `tls` has the
- * options of the connection.
+ * Explains TLS errors: only one side uses TLS, or the CA is unknown. Returns undefined for any other error. `tls` has
+ * the options of the connection.
  */
 export function tlsProblem(message: string, endpoint: string, tls?: object): string | undefined {
   const hasSecret = tls !== undefined && 'servername' in tls && tls.servername === SECRET_SERVER_NAME;
@@ -94,8 +94,8 @@ export function isDnsEndpoint(text: string): boolean {
 }
 
 /**
- * Replaces each `dns:NAME:PORT` with one URL for each address of the name, and removes duplicates. Skips names that do not
- * resolve, but rejects if no endpoint is left.
+ * Replaces each `dns:NAME:PORT` with one URL for each address of the name, and removes duplicates. Skips names that do
+ * not resolve, but rejects if no endpoint is left.
  */
 export async function expandEndpoints(
   endpoints: readonly string[],

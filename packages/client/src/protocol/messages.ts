@@ -21,7 +21,10 @@ export const PROTOCOL_VERSION = 1;
 export const SUBPROTOCOL_JSON = 'lockd.v1.json';
 export const SUBPROTOCOL_MSGPACK = 'lockd.v1.msgpack';
 
-/** The reason in `session-ended` if an operator ends the session. The cluster keeps its locks until it is closed or expires. */
+/**
+ * The reason in `session-ended` if an operator ends the session. The cluster keeps its locks until it is closed or
+ * expires.
+ */
 export const SESSION_ENDING = 'ending';
 
 /** A member of the cluster. */
@@ -569,7 +572,10 @@ export interface BlockedBy {
    * the request may come from an unrelated task of the same client, and so may not delay the holder.
    */
   readonly isCertain: boolean;
-  /** Identifies the waiting request within the holder's session. Servers before 0.4.0 report none of the optional fields. */
+  /**
+   * Identifies the waiting request within the holder's session. Servers before 0.4.0 report none of the optional
+   * fields.
+   */
   readonly handle?: number;
   /** The mode that the request asks for. Absent for a latch. */
   readonly mode?: HolderInfo['mode'];
@@ -844,7 +850,9 @@ export interface NameInfo {
    * report this field.
    */
   readonly latch?: LatchInfo;
-  /** Up to 20 requests that wait for the latch of this name. `list` and servers before 0.4.0 never report this field. */
+  /**
+   * Up to 20 requests that wait for the latch of this name. `list` and servers before 0.4.0 never report this field.
+   */
   readonly latchWaiters?: readonly LatchWaiterInfo[];
   /** Total number of requests that wait for the latch. Absent if there are none. */
   readonly latchWaiterCount?: number;
@@ -900,7 +908,10 @@ export interface NodeStatus {
   readonly level?: number | undefined;
   /** The highest cluster level that this node supports. */
   readonly latestLevel?: number | undefined;
-  /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
+  /**
+   * Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is
+   * `peers`.
+   */
   readonly isReady?: boolean | undefined;
   /** Everything that is wrong with this node. Empty if it is healthy. Absent before 0.4.0. */
   readonly conditions?: readonly Condition[] | undefined;

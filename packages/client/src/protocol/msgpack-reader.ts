@@ -45,8 +45,8 @@ let rules: MsgpackRules;
 const float = new DataView(new ArrayBuffer(8));
 
 /**
- * Returns the one value that the bytes from `from` up to `to` encode. Throws ProtocolError, and nothing else, if they encode no value,
- * more than one, or one that the rules do not allow.
+ * Returns the one value that the bytes from `from` up to `to` encode. Throws ProtocolError, and nothing else, if they
+ * encode no value, more than one, or one that the rules do not allow.
  */
 export function readMsgpack(bytes: Uint8Array, given: MsgpackRules, from = 0, to: number = bytes.length): unknown {
   source = bytes;

@@ -42,8 +42,8 @@ const LETTERS_AT_ONCE = 128;
 const letterLists: number[][] = Array.from({ length: LETTERS_AT_ONCE + 1 }, (_, length) => new Array(length).fill(0));
 
 /**
- * Returns the text in `source[start, end)`, including a byte-order mark. If it is not well-formed, returns undefined, or with
- * `isRepaired` the text with U+FFFD in place of each error, as `TextDecoder` does.
+ * Returns the text in `source[start, end)`, including a byte-order mark. If it is not well-formed, returns undefined,
+ * or with `isRepaired` the text with U+FFFD in place of each error, as `TextDecoder` does.
  */
 export function readUtf8(source: Uint8Array, start: number, end: number, isRepaired: boolean): string | undefined {
   // Fast path for short ASCII strings, which are the usual case.

@@ -14,8 +14,8 @@ const FEW_NAMES = 1000;
 const MAX_NAMES = 100_000;
 /**
  * For this long after the adapter's lock has expired, a `DEL` or `EXPIRE` is assumed to come from its slow former
- * holder, and must not end the next one's lock. Later, the lock was more likely left to expire on purpose, and the command
- * is meant for the current holder.
+ * holder, and must not end the next one's lock. Later, the lock was more likely left to expire on purpose, and the
+ * command is meant for the current holder.
  */
 const OVERDUE_MS = 60_000;
 

@@ -210,8 +210,9 @@ export class LockStore {
   }
 
   /**
-   * `PEXPIRE`: gives the lock a new duration, or releases it if `durationMs` is not positive. Resolves with false if the
-   * name is free, or its holder is spared. Rejects with LOCKD_CONFLICT for a lock of the SDK or of another credential.
+   * `PEXPIRE`: gives the lock a new duration, or releases it if `durationMs` is not positive. Resolves with false if
+   * the name is free, or its holder is spared. Rejects with LOCKD_CONFLICT for a lock of the SDK or of another
+   * credential.
    */
   async expire(key: string, durationMs: number): Promise<boolean> {
     leaseOf(durationMs);

@@ -149,7 +149,9 @@ export class OldRedis {
     return Number(await this.#bounded(response));
   }
 
-  /** Resolves with the milliseconds until the key expires, which may be infinite, or with undefined if there is no key. */
+  /**
+   * Resolves with the milliseconds until the key expires, which may be infinite, or with undefined if there is no key.
+   */
   async ttl(key: string): Promise<number | undefined> {
     const ttl = Number(await this.#bounded(this.#send('ttl', { keys: [key], database: undefined }, [])));
     if (ttl === -1) return Number.POSITIVE_INFINITY;

@@ -51,7 +51,9 @@ const LIBRARY_SCRIPTS: ReadonlyMap<string, Script> = new Map([
   ['10f54b6ca4f2db344eae953896f0f2ff', viaStore(inspect)],
 ]);
 
-/** The scripts that an adapter has recognized. A full cache forgets its oldest script, and libraries then send it again. */
+/**
+ * The scripts that an adapter has recognized. A full cache forgets its oldest script, and libraries then send it again.
+ */
 export class Scripts {
   readonly #byText = new Map<string, Script>();
   readonly #bySha = new Map<string, Script>();

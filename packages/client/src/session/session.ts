@@ -253,7 +253,9 @@ export class Session {
     return this.#asks.length > 0 && !this.#isAsking;
   }
 
-  /** How long the oldest unanswered operation has been without a response since it was last sent; 0 if there is none. */
+  /**
+   * How long the oldest unanswered operation has been without a response since it was last sent; 0 if there is none.
+   */
   stalledMs(now: Instant): number {
     const oldest = this.#unanswered[(this.#acked + 1) & MASK];
     return oldest === undefined ? 0 : now.monotonicMs - oldest.lastSentMs;

@@ -127,7 +127,8 @@ async function fileAt(path: string): Promise<string> {
 }
 
 /**
- * Opens a backup and checks all of it. The caller closes the snapshot. Rejects with a {@link BackupFileError}, and with errors of the file system.
+ * Opens a backup and checks all of it. The caller closes the snapshot. Rejects with a {@link BackupFileError}, and with
+ * errors of the file system.
  */
 export async function openBackup(
   path: string,

@@ -24,8 +24,8 @@ export interface PauseCoverage {
 }
 
 /**
- * Returns how long a recovered cluster must wait after the last node of the lost cluster has stopped, in milliseconds, so that the
- * leases of old clients have expired. `table` is the state of the lost cluster.
+ * Returns how long a recovered cluster must wait after the last node of the lost cluster has stopped, in milliseconds,
+ * so that the leases of old clients have expired. `table` is the state of the lost cluster.
  */
 export function pauseAfter(table: LockTable): number {
   const everMs = Math.min(PAUSE_CAP_MS, withGrace(Math.max(table.longestTtlMs, table.longestKeyedLeaseMs)));

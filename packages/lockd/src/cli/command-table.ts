@@ -41,8 +41,8 @@ export interface CommandDeclaration<Arguments extends readonly string[] = readon
     settings: Settings,
   ) => readonly unknown[];
   /**
-   * Imports the handler, which gets the arguments and then the settings, and resolves to the exit code. Loading Raft and
-   * LevelDB takes longer than most commands run, so nothing is imported in advance. A group has no handler.
+   * Imports the handler, which gets the arguments and then the settings, and resolves to the exit code. Loading Raft
+   * and LevelDB takes longer than most commands run, so nothing is imported in advance. A group has no handler.
    */
   readonly load?: () => Promise<Handler>;
 }

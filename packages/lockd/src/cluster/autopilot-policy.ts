@@ -169,8 +169,8 @@ function newVoters(view: EmbeddedView): Change | undefined {
 
 /**
  * Gives votes to the eligible learners, although they are too few to replace all other voters. Unhealthy voters are
- * replaced first, even before they count as failed: in a quick deploy onto empty disks, they have left for good. Leaving
- * voters are next, so that two instances that stay have a quorum.
+ * replaced first, even before they count as failed: in a quick deploy onto empty disks, they have left for good.
+ * Leaving voters are next, so that two instances that stay have a quorum.
  */
 function partialHandover(voters: readonly MemberView[], eligible: readonly MemberView[]): Change | undefined {
   if (eligible.every(({ isVoter }) => isVoter)) return undefined;

@@ -79,8 +79,8 @@ export class LevelKeeper {
   }
 
   /**
-   * Whether the leader of a new cluster is about to raise the level. Commands of clients must wait for that, or the first
-   * client would get a session at level 1, and its calls would fail with LOCKD_UNSUPPORTED.
+   * Whether the leader of a new cluster is about to raise the level. Commands of clients must wait for that, or the
+   * first client would get a session at level 1, and its calls would fail with LOCKD_UNSUPPORTED.
    */
   isAboutToRaise(): boolean {
     const { clock, driver, firstIndexMin, own, table } = this.#dependencies;

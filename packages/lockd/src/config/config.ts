@@ -25,7 +25,10 @@ export interface TlsFiles {
 export interface TokenSettings {
   /** Auth token that clients must present as their `credentials`. */
   readonly clientToken?: string | undefined;
-  /** Additional accepted auth tokens. To rotate an auth token, list the old and the new one until all clients have switched. */
+  /**
+   * Additional accepted auth tokens. To rotate an auth token, list the old and the new one until all clients have
+   * switched.
+   */
   readonly clientTokens?: readonly string[] | undefined;
   /** Files with additional auth tokens, one per line. The node reloads them once a minute. */
   readonly clientTokenFiles?: readonly string[] | undefined;
@@ -77,7 +80,9 @@ export function addressProblem(what: string, text: string, use?: 'connect' | 'li
   return problem === undefined ? undefined : `${what} ${printableJson(withoutSecrets(text))}: ${problem}`;
 }
 
-/** Parses `HOST:PORT`, with an IPv6 host in brackets. Throws a {@link ConfigurationError} that names the setting `what`. */
+/**
+ * Parses `HOST:PORT`, with an IPv6 host in brackets. Throws a {@link ConfigurationError} that names the setting `what`.
+ */
 export function parseHostPort(text: string, what: string, use?: 'connect' | 'listen'): HostPort {
   const problem = addressProblem(what, text, use);
   if (problem !== undefined) throw new ConfigurationError(problem);
@@ -109,7 +114,10 @@ export function parseInitialCluster(text: string, flag = '--initial-cluster'): M
   return members;
 }
 
-/** Returns `path`. Throws a {@link ConfigurationError} if the directory does not exist and its name is probably a mistake. */
+/**
+ * Returns `path`. Throws a {@link ConfigurationError} if the directory does not exist and its name is probably a
+ * mistake.
+ */
 export function dataDirectory(path: string): string {
   const problem = newPathProblem(path, 'directory');
   if (problem !== undefined) throw new ConfigurationError(`--data-dir ${problem}`);

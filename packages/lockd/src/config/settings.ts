@@ -48,7 +48,9 @@ export interface NodeConfiguration extends TokenSettings {
   readonly advertiseClient?: string | undefined;
   /** Address (`host:port`) at which the other nodes reach this node. Default: its address in `initialCluster`. */
   readonly advertisePeer?: string | undefined;
-  /** Name and peer address (`host:port`) of every initial member, including this node. Must be empty if `join` is set. */
+  /**
+   * Name and peer address (`host:port`) of every initial member, including this node. Must be empty if `join` is set.
+   */
   readonly initialCluster: ReadonlyMap<string, string>;
   /** Names and peer addresses of some members of an existing cluster, for a node added with `lockd member add`. */
   readonly join?: ReadonlyMap<string, string> | undefined;
@@ -90,9 +92,14 @@ export interface NodeConfiguration extends TokenSettings {
    * Pages from the members' own hosts and from localhost may always connect. Default: none.
    */
   readonly allowOrigins?: readonly string[] | undefined;
-  /** Enables TLS for clients (`wss://`). With `ca`, clients need a certificate signed by that CA (mTLS). Default: no TLS. */
+  /**
+   * Enables TLS for clients (`wss://`). With `ca`, clients need a certificate signed by that CA (mTLS). Default: no
+   * TLS.
+   */
   readonly clientTls?: TlsFiles | undefined;
-  /** Enables mTLS between nodes. `ca` is required, and must have signed the certificates of all nodes. Default: no TLS. */
+  /**
+   * Enables mTLS between nodes. `ca` is required, and must have signed the certificates of all nodes. Default: no TLS.
+   */
   readonly peerTls?: TlsFiles | undefined;
   /**
    * Enables mTLS on both ports with certificates derived from this shared secret, instead of auth tokens, `clientTls`
@@ -123,7 +130,9 @@ export interface NodeSetting<Value> {
   readonly type: ValueType;
   /** Builds the value from the flags. */
   read(flags: FlagReader): Value;
-  /** Returns an error message if the value is invalid. It names settings by their flags; see {@link withOptionNames}. */
+  /**
+   * Returns an error message if the value is invalid. It names settings by their flags; see {@link withOptionNames}.
+   */
   check?(configuration: NodeConfiguration): string | undefined;
 }
 

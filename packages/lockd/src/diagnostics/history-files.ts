@@ -168,7 +168,9 @@ function followsGap(files: readonly Numbers[], place: number): boolean {
   return files[place]?.first !== (files[place - 1]?.last ?? 0) + 1;
 }
 
-/** Whether lines before this file are lost without a record. The oldest compacted file has a line that describes them. */
+/**
+ * Whether lines before this file are lost without a record. The oldest compacted file has a line that describes them.
+ */
 function followsLoss(files: readonly Numbers[], place: number): boolean {
   return followsGap(files, place) && !(place === 0 && files[place]?.isCompacted === true);
 }

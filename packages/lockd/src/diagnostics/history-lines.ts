@@ -10,9 +10,13 @@ import { commonPrefix, type Exceptions, NameCover } from './name-cover.ts';
 
 /** Where a node keeps the lines of its history. Old lines are dropped to make room. */
 export interface HistoryStore {
-  /** Appends whole lines. Call it only when the previous call has settled. If it rejects, some may have been written. */
+  /**
+   * Appends whole lines. Call it only when the previous call has settled. If it rejects, some may have been written.
+   */
   append(lines: string): Promise<void>;
-  /** Yields the stored lines in chunks, the newest chunk first. `isCut` means that the lines before the chunk are gone. */
+  /**
+   * Yields the stored lines in chunks, the newest chunk first. `isCut` means that the lines before the chunk are gone.
+   */
   chunks(): AsyncIterable<{ readonly bytes: Buffer; readonly isCut: boolean }>;
 }
 

@@ -67,8 +67,8 @@ const ORDERS: Readonly<Record<TopOrder, (a: SummedRow, b: SummedRow) => number>>
 };
 
 /**
- * Returns the part of a name that related locks share, such as `app:order:` of `app:order:17:line`. It ends with the last
- * `:` or `/` before a later segment that has a digit. Names without these characters are cut at `.`, `_` or `-`.
+ * Returns the part of a name that related locks share, such as `app:order:` of `app:order:17:line`. It ends with the
+ * last `:` or `/` before a later segment that has a digit. Names without these characters are cut at `.`, `_` or `-`.
  */
 export function prefixOf(name: string): string | undefined {
   return /^[^:/]*[:/](?:[^:/\d]*[:/])*|^[^._-]+[._-]/.exec(name)?.[0];

@@ -23,7 +23,9 @@ export function hasPlainValue({ session }: LockRequest): boolean {
   return (adapterLockOf(session)?.value.length ?? 0) < MIN_RANDOM_LENGTH;
 }
 
-/** The adapter retries a refused acquire with a read. This separates such polls from a holder's reads of its own lock. */
+/**
+ * The adapter retries a refused acquire with a read. This separates such polls from a holder's reads of its own lock.
+ */
 export class PollDetector {
   /** The identity that last extended a lock. After a hand-over, it differs from the one that acquired it. */
   readonly #extenders = new WeakMap<Session, readonly string[]>();

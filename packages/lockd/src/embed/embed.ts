@@ -124,7 +124,10 @@ async function chooseDirectory(settings: InstanceSettings): Promise<string> {
   return dataDir;
 }
 
-/** Creates the directory, and checks that it is writable. Resolves to the real path, so that two paths of one directory share an instance. */
+/**
+ * Creates the directory, and checks that it is writable. Resolves to the real path, so that two paths of one directory
+ * share an instance.
+ */
 async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<string> {
   try {
     await mkdir(dataDir, { recursive: true, mode: 0o700 });

@@ -1,4 +1,7 @@
-/** Explains the state of a lock for people. The CLI and the dashboard share this wording, so it must run in a browser too. */
+/**
+ * Explains the state of a lock for people. The CLI and the dashboard share this wording, so it must run in a browser
+ * too.
+ */
 import {
   type BlockedBy,
   HOLD_METADATA,
@@ -53,8 +56,8 @@ export function keyList(keys: readonly string[], total: number): string {
 }
 
 /**
- * An edge of the wait-for graph. It leads to the lock that a holder certainly waits for, or else to the lock that blocks the next
- * waiter's `acquireAll`.
+ * An edge of the wait-for graph. It leads to the lock that a holder certainly waits for, or else to the lock that
+ * blocks the next waiter's `acquireAll`.
  */
 interface Link {
   readonly name: string;

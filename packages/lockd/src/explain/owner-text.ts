@@ -1,8 +1,9 @@
 import { type Identity, metadataWords, type Owner, printable } from '@lockd/client/protocol';
 
 /**
- * Describes a holder, waiter or session for people, such as `worker.js on web-1 (pid 42, 10.0.0.7, job=mail, session 17…)`. Names come first, because IDs
- * have 16 digits. `more` goes at the end of the parentheses.
+ * Describes a holder, waiter or session for people, such as
+ * `worker.js on web-1 (pid 42, 10.0.0.7, job=mail, session 17…)`. Names come first, because IDs have 16 digits. `more`
+ * goes at the end of the parentheses.
  */
 export function ownerText(owner: Owner, ...more: readonly string[]): string {
   const [first = '', ...rest] = [...ownerParts(owner), ...more];

@@ -41,7 +41,9 @@ export interface TickReport extends Omit<TickInfo, 'state'> {
 
 /** What the records contribute to the state. It does not change with time alone, so the node caches it. */
 export interface Progress {
-  /** The tick after the recorded ones. Of two patterns it is the later, so that no false alert fires. Null if unknown. */
+  /**
+   * The tick after the recorded ones. Of two patterns it is the later, so that no false alert fires. Null if unknown.
+   */
   readonly due: number | null;
   /** The tick that has started and not ended, with its latest run. */
   readonly open: ({ readonly scheduledAt: number } & Partial<TickInfo['runs'][number]>) | undefined;

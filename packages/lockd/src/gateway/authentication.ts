@@ -1,6 +1,7 @@
 /**
  * Decides who may use the client port, for WebSocket and HTTP alike. `ClientPolicy` checks the certificate and the
- * origin of a connection. `Authenticator` then checks the auth token or the access file, and returns the `Caller` of all requests.
+ * origin of a connection. `Authenticator` then checks the auth token or the access file, and returns the `Caller` of
+ * all requests.
  */
 import { type Member, printableJson } from '@lockd/client/protocol';
 import { asksForToken, siteOf, type TokenSettings } from '../config/config.ts';
@@ -34,7 +35,9 @@ export interface SocketRequest {
   readonly address: string | undefined;
   /** Whether the connection was accepted beyond the listener's connection limit. */
   readonly isOverflow: boolean;
-  /** Origin of the web page that opened the connection. Only browsers send it. They omit it only for a GET without CORS. */
+  /**
+   * Origin of the web page that opened the connection. Only browsers send it. They omit it only for a GET without CORS.
+   */
   readonly origin: string | undefined;
   /** Host and port by which the client reached this node. */
   readonly host: string | undefined;
@@ -60,7 +63,9 @@ export function toArrival(given: Arrival | string = {}): Arrival {
 
 /** What the listener knows about a new HTTP request. */
 export interface HttpArrival extends Arrival {
-  /** The request's origin, if `--allow-origin` lists it. Only then may a web page of another origin read the response. */
+  /**
+   * The request's origin, if `--allow-origin` lists it. Only then may a web page of another origin read the response.
+   */
   readonly allowedOrigin?: string | undefined;
 }
 

@@ -138,8 +138,8 @@ export class ClientTokens {
 }
 
 /**
- * Returns a function that gives the auth token for clients in the node's own process. An auth token from a file is read again each
- * time.
+ * Returns a function that gives the auth token for clients in the node's own process. An auth token from a file is read
+ * again each time.
  */
 export function ownCredentials({
   clientToken,

@@ -23,8 +23,8 @@ const AUTH_FAILURES = {
 export type AuthFailure = keyof typeof AUTH_FAILURES;
 
 /**
- * Reports the clients that failed to authenticate, and never their auth tokens. Each address is logged once a minute for
- * each cause. After ten lines in a minute, only the first client of each further cause is logged.
+ * Reports the clients that failed to authenticate, and never their auth tokens. Each address is logged once a minute
+ * for each cause. After ten lines in a minute, only the first client of each further cause is logged.
  */
 export class RefusalLog {
   readonly #log: Logger;
@@ -39,7 +39,9 @@ export class RefusalLog {
     this.#clock = clock;
   }
 
-  /** `address` is undefined for a client in this process. `certificate` is the subject that the client has presented. */
+  /**
+   * `address` is undefined for a client in this process. `certificate` is the subject that the client has presented.
+   */
   refused(cause: AuthFailure, address = 'this process', certificate?: string): void {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#minuteStartMs >= MINUTE_MS) {

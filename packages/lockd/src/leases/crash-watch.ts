@@ -55,8 +55,8 @@ interface TickDelay {
 }
 
 /**
- * Implements `onCrash: 'release'` on the node of `'this-machine'`: expires a session as soon as its process is proved to
- * have ended. Any doubt or failure leaves the session to its TTL.
+ * Implements `onCrash: 'release'` on the node of `'this-machine'`: expires a session as soon as its process is proved
+ * to have ended. Any doubt or failure leaves the session to its TTL.
  */
 export class CrashWatch {
   readonly #dependencies: CrashWatchDependencies;

@@ -20,7 +20,10 @@ export class DeadlineHeap<Entry extends Timed> {
   #endedCount = 0;
   readonly #changes: { count: number };
 
-  /** Each change of the heap raises `changes.count`, so that the owner of several heaps can cache what it derives from them. */
+  /**
+   * Each change of the heap raises `changes.count`, so that the owner of several heaps can cache what it derives from
+   * them.
+   */
   constructor(changes: { count: number } = { count: 0 }) {
     this.#changes = changes;
   }

@@ -15,7 +15,10 @@ export interface LeaseDriverDependencies {
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: Proposer;
   readonly metrics: MetricsRegistry;
-  /** `flushAll` proposes the client commands that this node has read and still holds back (see ../requests/group-commit.ts). */
+  /**
+   * `flushAll` proposes the client commands that this node has read and still holds back (see
+   * ../requests/group-commit.ts).
+   */
   readonly route: { flushAll(): void };
 }
 

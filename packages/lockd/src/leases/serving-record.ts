@@ -20,8 +20,8 @@ export interface Machine {
   /** Returns undefined if the file is missing or unreadable. */
   readRecord(): string | undefined;
   /**
-   * Overwrites the start of the file, or throws. Once it has returned, only a reboot can lose the write. A write that fails
-   * or is interrupted may leave a part of the text.
+   * Overwrites the start of the file, or throws. Once it has returned, only a reboot can lose the write. A write that
+   * fails or is interrupted may leave a part of the text.
    */
   writeRecord(text: string): void;
   /** Throws unless the file is gone afterwards. */

@@ -123,8 +123,9 @@ export interface RecordCounts {
 }
 
 /**
- * The lock table: the sessions, locks and waiters that result from the log. It is deterministic and uses no clock and no random numbers. Two tables that
- * applied the same entries are equal, even if one of them was restored from a snapshot.
+ * The lock table: the sessions, locks and waiters that result from the log. It is deterministic and uses no clock and
+ * no random numbers. Two tables that applied the same entries are equal, even if one of them was restored from a
+ * snapshot.
  */
 export class LockTable {
   /** Notified of each changed lock. Set it only while needed: without a listener, commands skip that work. */
@@ -146,8 +147,9 @@ export class LockTable {
   }
 
   /**
-   * Applies the command that `bytes` hold from `start` up to `end`, without its kind byte. `index` and `term` are those of its entry. Never throws, whatever
-   * the bytes are. A command that cannot be read is counted and does nothing, on every replica.
+   * Applies the command that `bytes` hold from `start` up to `end`, without its kind byte. `index` and `term` are those
+   * of its entry. Never throws, whatever the bytes are. A command that cannot be read is counted and does nothing, on
+   * every replica.
    */
   applyEntry(
     bytes: Uint8Array,
@@ -598,7 +600,10 @@ export class LockTable {
     return requestState(this.#state, session, handle);
   }
 
-  /** The whole replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are equal. */
+  /**
+   * The whole replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are
+   * equal.
+   */
   describe(): string[] {
     return stateLines(this.#state);
   }

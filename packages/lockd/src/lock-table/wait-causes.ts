@@ -78,7 +78,10 @@ function shownWait(state: TableState, wait: LockRequest, isCertain: boolean, wor
   };
 }
 
-/** For a waiting acquire-all, returns a name other than `except` that is taken, or else one for which another waiter is ahead. */
+/**
+ * For a waiting acquire-all, returns a name other than `except` that is taken, or else one for which another waiter is
+ * ahead.
+ */
 export function blockedName(
   state: TableState,
   { extra }: LockRequest,

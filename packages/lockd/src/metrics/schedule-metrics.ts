@@ -10,8 +10,8 @@ const SLICES_IN_SCRAPE = 16;
 type Counts = Readonly<Record<'all' | 'paused', ScheduleCounts>>;
 
 /**
- * Declares the gauges of the schedules. Each scrape starts a count. A count that takes longer than a few slices continues in
- * the background, and the scrape reports the previous one.
+ * Declares the gauges of the schedules. Each scrape starts a count. A count that takes longer than a few slices
+ * continues in the background, and the scrape reports the previous one.
  */
 export function declareScheduleMetrics(
   metrics: MetricsRegistry,

@@ -21,7 +21,10 @@ export interface DeadlockDetectorDependencies {
   readonly turns: { wake(): void };
 }
 
-/** Searches, on the leader, for callers that have waited for each other for some time, and proposes to break each deadlock. */
+/**
+ * Searches, on the leader, for callers that have waited for each other for some time, and proposes to break each
+ * deadlock.
+ */
 export class DeadlockDetector {
   readonly #dependencies: DeadlockDetectorDependencies;
   #nextMs = 0;

@@ -117,7 +117,9 @@ export interface ServiceEnvironment extends Partial<EmbedNodeSettings> {
   readonly observe?: (machine: StateMachine, table: LockTable) => StateMachine;
 }
 
-/** An `instance` of `embed()` on several machines, the `single` node of `'this-machine'`, or a node with an operator. */
+/**
+ * An `instance` of `embed()` on several machines, the `single` node of `'this-machine'`, or a node with an operator.
+ */
 export type NodeKind = 'instance' | 'single' | 'standalone';
 
 /** Converts the released flags. The parts of a node read only the kind. */

@@ -76,7 +76,10 @@ const WARNINGS: ReadonlySet<string> = new Set<ConditionCode>([
   'records-full',
 ]);
 
-/** The only place that decides what is wrong with this node: for `lockd status`, the dashboard, the metrics, its peers, the probes and the log. */
+/**
+ * The only place that decides what is wrong with this node: for `lockd status`, the dashboard, the metrics, its peers,
+ * the probes and the log.
+ */
 export class Health implements StatusSource {
   readonly #dependencies: HealthDependencies;
   /** Whether shutdown has started. */
@@ -154,7 +157,10 @@ export class Health implements StatusSource {
     return unapplied > UNAPPLIED_MAX ? `catching up: ${unapplied} log entries to apply` : undefined;
   }
 
-  /** Returns everything that is wrong with this node, the worst first. With `isAsked`, files are checked now instead of at their next reload. */
+  /**
+   * Returns everything that is wrong with this node, the worst first. With `isAsked`, files are checked now instead of
+   * at their next reload.
+   */
   conditions(isAsked = false): Condition[] {
     const { requests, refusedClients, accessFile, fileConditions } = this.#dependencies;
     const { records, refusals } = requests;

@@ -44,8 +44,8 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
 }
 
 /**
- * Resolves to whether a server at `host:port` answers a TLS handshake, with whatever certificate. No data is sent. Never
- * rejects, and gives up after `PEER_LIMITS.handshakeTimeoutMs` of silence.
+ * Resolves to whether a server at `host:port` answers a TLS handshake, with whatever certificate. No data is sent.
+ * Never rejects, and gives up after `PEER_LIMITS.handshakeTimeoutMs` of silence.
  */
 export function speaksTls(address: string): Promise<boolean> {
   const { connect } = process.getBuiltinModule('node:tls');

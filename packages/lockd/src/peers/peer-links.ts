@@ -418,8 +418,8 @@ export class PeerLinks {
   }
 
   /**
-   * Returns the log level of a refusal. If the autopilot manages all members, unknown and removed nodes are routine, and
-   * so is a new member at the address of one that has lost its disk.
+   * Returns the log level of a refusal. If the autopilot manages all members, unknown and removed nodes are routine,
+   * and so is a new member at the address of one that has lost its disk.
    */
   #levelOf(code: string): 'info' | 'error' {
     return this.#options.isInstance === true && ['unknown-node', 'removed', 'wrong-address'].includes(code)

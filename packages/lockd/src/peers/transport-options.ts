@@ -61,7 +61,10 @@ export interface TransportDependencies {
   readonly software: NodeVersion;
   /** Whether this node's disk is too full to grant locks. Sent to every peer, a few times a second. */
   readonly isDiskFull?: () => boolean;
-  /** Returns this node's encoded `HealthReport`. It is called a few times a second for each peer, and sent if it has changed. */
+  /**
+   * Returns this node's encoded `HealthReport`. It is called a few times a second for each peer, and sent if it has
+   * changed.
+   */
   readonly health?: () => string;
   /** Returns the current cluster level. A peer that does not support it is refused. */
   readonly requiredLevel: () => number;

@@ -73,7 +73,9 @@ export class Audit {
     this.#clock = clock;
   }
 
-  /** Logs that a client takes a lock by force. `holder` had the lock when the request arrived, as far as this node knew. */
+  /**
+   * Logs that a client takes a lock by force. `holder` had the lock when the request arrived, as far as this node knew.
+   */
   tookByForce(lock: string, holder: Victim | undefined, caller: Caller, statement: Statement): void {
     this.#record(
       forcedBy(caller),
@@ -87,7 +89,10 @@ export class Audit {
     );
   }
 
-  /** Logs that a client deletes a lock of the Redis adapter that was not its own when the request arrived, as far as this node knew. */
+  /**
+   * Logs that a client deletes a lock of the Redis adapter that was not its own when the request arrived, as far as
+   * this node knew.
+   */
   deleted(lock: string, holder: Victim | undefined, caller: Caller): void {
     const message = `a client deletes a Redis lock ${holder === undefined ? 'that is free' : 'of another credential'}`;
     this.#record(forcedBy(caller), message, caller, {}, { lock: originalName(lock) }, holder);

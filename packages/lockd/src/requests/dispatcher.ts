@@ -119,14 +119,19 @@ export class Dispatcher {
     this.#dependencies = dependencies;
   }
 
-  /** Handles a message that `parseClientMessage` has accepted. The answer goes to `responder`, now or later. Throws ProtocolError. */
+  /**
+   * Handles a message that `parseClientMessage` has accepted. The answer goes to `responder`, now or later. Throws
+   * ProtocolError.
+   */
   dispatch(responder: Responder, message: ClientMessage): void {
     const entry = entryOf(message);
     if (entry.kind === 'operation') this.#operate(responder, entry, message as OperationMessage);
     else if (this.#authorize(responder, entry, message)) entry.handle(this.#dependencies, responder, message);
   }
 
-  /** Call this when the client's rights have changed. Only its watches end: it keeps its locks and its places in queues. */
+  /**
+   * Call this when the client's rights have changed. Only its watches end: it keeps its locks and its places in queues.
+   */
   reauthorize(responder: Responder, credential: Credential): void {
     const { watches, table } = this.#dependencies;
     watches.recheck(responder, (name) =>

@@ -310,7 +310,8 @@ export class KeyedRequests {
     for (const own of this.#byResponder.values()) for (const each of own) this.#retry(each);
   }
 
-  // From the table, in log order (see TableSink) -----------------------------------------------------------------------
+  // From the table, in log order (see TableSink)
+  // -----------------------------------------------------------------------
 
   granted(lock: number): void {
     for (const pending of this.#byLock.get(lock) ?? []) {

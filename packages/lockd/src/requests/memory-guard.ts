@@ -52,7 +52,9 @@ export interface MemoryGuardDependencies {
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: Pick<LockTable, 'estimatedBytes' | 'answerBytes' | 'recordBytes'>;
-  /** Returns the bytes that a member has for the lock table. Undefined if it is not connected, or does not report them. */
+  /**
+   * Returns the bytes that a member has for the lock table. Undefined if it is not connected, or does not report them.
+   */
   readonly budgetOf: (member: NodeId) => number | undefined;
 }
 
@@ -69,8 +71,8 @@ interface Pending {
 }
 
 /**
- * Refuses new state before the lock table outgrows the heap of any member. The check is in the gateway, because `apply` must give the
- * same result on all replicas, whatever their heaps are.
+ * Refuses new state before the lock table outgrows the heap of any member. The check is in the gateway, because `apply`
+ * must give the same result on all replicas, whatever their heaps are.
  */
 export class MemoryGuard {
   readonly #dependencies: MemoryGuardDependencies;

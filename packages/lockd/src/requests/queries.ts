@@ -299,7 +299,10 @@ export function storedName(name: string): string {
   return escapeLoneSurrogates(name.slice(0, LIMITS.maxNameBytes + 1));
 }
 
-/** Returns the name of the credential of a lock's first holder. Undefined if the lock is free, or its holder has no entry in the access file. */
+/**
+ * Returns the name of the credential of a lock's first holder. Undefined if the lock is free, or its holder has no
+ * entry in the access file.
+ */
 export function credentialHolding(table: LockTable, name: string): string | undefined {
   return table.firstHolder(storedName(name))?.identity?.credential;
 }

@@ -1,4 +1,7 @@
-/** Every request that a client can send, declared once. The dispatcher runs the entries; a message without an entry is a compile error. */
+/**
+ * Every request that a client can send, declared once. The dispatcher runs the entries; a message without an entry is a
+ * compile error.
+ */
 import { type ClientMessage, OPERATION, ProtocolError, REQUEST, type RequestOf, TYPE } from '@lockd/client/protocol';
 import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
@@ -36,7 +39,8 @@ import {
 import type { Watches } from './watches.ts';
 
 /**
- * The right that a request needs, for each lock that it names. A request that names none must filter its answer with `visibleTo`.
+ * The right that a request needs, for each lock that it names. A request that names none must filter its answer with
+ * `visibleTo`.
  * - `own`: it touches only the caller's own session and grants, or nothing.
  * - `see`: it reads. `use`: it acquires or changes. `force`: it takes from others. `admin`: it changes or copies the cluster.
  */
@@ -67,7 +71,10 @@ interface Rule<Message> {
 /** An operation of a session. It goes into the log, and the lock table answers it. */
 export interface OperationEntry<Message> extends Rule<Message> {
   readonly kind: 'operation';
-  /** Validates the request, and returns its command. Throws `Invalid`. `level` is the cluster level that this node has applied. */
+  /**
+   * Validates the request, and returns its command. Throws `Invalid`. `level` is the cluster level that this node has
+   * applied.
+   */
   command(
     message: Message,
     session: number,
@@ -84,8 +91,8 @@ export interface OperationEntry<Message> extends Rule<Message> {
 }
 
 /**
- * A request with a handler of its own. A `query` needs no session, so the node answers it even beyond its connection limit. A `keyed` request needs
- * none either, but it changes locks.
+ * A request with a handler of its own. A `query` needs no session, so the node answers it even beyond its connection
+ * limit. A `keyed` request needs none either, but it changes locks.
  */
 interface HandledEntry<Message> extends Rule<Message> {
   readonly kind: 'session' | 'query' | 'keyed';
@@ -154,7 +161,10 @@ function isOwnRedisLock(
   return REDIS.names(message).every((name) => credentialHolding(table, name) === credential.name);
 }
 
-/** Returns the name of the credential if it may delete only its own locks, because it lacks the right `force` for one of the names. */
+/**
+ * Returns the name of the credential if it may delete only its own locks, because it lacks the right `force` for one of
+ * the names.
+ */
 function requiredOwner(
   credential: Credential | undefined,
   names: readonly string[],

@@ -35,7 +35,9 @@ export interface ResponderNode {
   readonly refusals?: Pick<Refusals, 'noteLimit'>;
 }
 
-/** Where the answers to a client's requests go, and what the node keeps for that client. Each transport has a subclass. */
+/**
+ * Where the answers to a client's requests go, and what the node keeps for that client. Each transport has a subclass.
+ */
 export abstract class Responder {
   caller: Caller = {};
   /** Sessions that are attached here or being attached, by id. */

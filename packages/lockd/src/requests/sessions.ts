@@ -264,7 +264,8 @@ export class Sessions {
     local.responder.send(['renewed', session, stamp]);
   }
 
-  // From the table, in log order (see TableSink) -----------------------------------------------------------------------
+  // From the table, in log order (see TableSink)
+  // -----------------------------------------------------------------------
 
   sessionOpened(session: number, nonce: string, ttlMs: number): void {
     this.#onOpenApplied(nonce);

@@ -38,9 +38,9 @@ interface Watch {
 }
 
 /**
- * Answers each `watch` request once, as soon as the name's state differs from the one that the client has. The client sends the next request when it is ready
- * for another state, so nothing is queued for a slow watcher. Each request begins with a linearizable read, so no answer is older than an earlier one of any
- * node.
+ * Answers each `watch` request once, as soon as the name's state differs from the one that the client has. The client
+ * sends the next request when it is ready for another state, so nothing is queued for a slow watcher. Each request
+ * begins with a linearizable read, so no answer is older than an earlier one of any node.
  */
 export class Watches implements ChangeListener {
   readonly #dependencies: WatchDependencies;
@@ -207,7 +207,10 @@ function watchResult({ table, clock }: WatchDependencies, name: string, scope: W
   return { result: { version: versionOf(info, scope), state: info }, rows };
 }
 
-/** Hashes the parts of a state whose changes a watch reports. They are equal on all nodes, and do not change with time alone. */
+/**
+ * Hashes the parts of a state whose changes a watch reports. They are equal on all nodes, and do not change with time
+ * alone.
+ */
 export function versionOf(state: NameInfo, scope: WatchScope): string {
   const holders = state.holders.map(({ session, handle, token, mode }) => [session, handle, token, mode]);
   const parts =

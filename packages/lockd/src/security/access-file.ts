@@ -142,7 +142,10 @@ export class AccessFile {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Writes an audit line for each credential. Call this at startup, because the file may have changed while the node was down. */
+  /**
+   * Writes an audit line for each credential. Call this at startup, because the file may have changed while the node
+   * was down.
+   */
   logCredentials(): void {
     const log = auditLoggerOf(this.#dependencies.log);
     for (const { fields } of entriesOf(this.#proofs).values()) log.info('the access file has a credential', fields);

@@ -1,7 +1,9 @@
 import type { Condition, NodeStatus } from '@lockd/client/protocol';
 import type { Credential } from './credential.ts';
 
-/** Whether a caller may learn of a credential's existence and usage. `viewer` is undefined for a caller with all rights. */
+/**
+ * Whether a caller may learn of a credential's existence and usage. `viewer` is undefined for a caller with all rights.
+ */
 export function mayKnow(viewer: Credential | undefined, credential: string | null): boolean {
   return viewer === undefined || viewer.isAdmin || viewer.seesAll || viewer.name === credential;
 }

@@ -3,8 +3,8 @@ import { mkdir } from 'node:fs/promises';
 import { lockDirectory, StorageError } from '@lockd/raft/node';
 
 /**
- * Runs `work` under the lock of `directory`, which is created if necessary. Resolves to false, without running `work`, if
- * this or another process has the lock.
+ * Runs `work` under the lock of `directory`, which is created if necessary. Resolves to false, without running `work`,
+ * if this or another process has the lock.
  */
 export async function withDirectoryLock(directory: string, work: () => Promise<void>): Promise<boolean> {
   await mkdir(directory, { recursive: true, mode: 0o700 });

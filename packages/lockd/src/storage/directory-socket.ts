@@ -71,7 +71,9 @@ export async function listenInDirectory(
   });
 }
 
-/** Removes a host's own socket. A node whose storage has failed has lost the directory lock, and may have a successor. */
+/**
+ * Removes a host's own socket. A node whose storage has failed has lost the directory lock, and may have a successor.
+ */
 export function unlinkSocket(dataDir: string, id: string): void {
   const path = socketPath(dataDir);
   try {
@@ -92,7 +94,9 @@ export async function isListeningInDirectory(dataDir: string): Promise<boolean> 
   return process.platform === 'linux' && (await dialErrorCode(dataDir)) === undefined;
 }
 
-/** Resolves to why the directory's socket cannot be reached, with the error code. Undefined if it can, or is not used. */
+/**
+ * Resolves to why the directory's socket cannot be reached, with the error code. Undefined if it can, or is not used.
+ */
 export async function socketProblem(dataDir: string): Promise<string | undefined> {
   const code = process.platform === 'linux' ? await dialErrorCode(dataDir) : undefined;
   if (code === undefined) return undefined;
@@ -112,7 +116,9 @@ export async function dialErrorCode(dataDir: string): Promise<string | undefined
   }
 }
 
-/** Returns an agent that tries the directory's socket before a request's port. Undefined on other systems than Linux. */
+/**
+ * Returns an agent that tries the directory's socket before a request's port. Undefined on other systems than Linux.
+ */
 export function directoryAgent(dataDir: string): Agent | undefined {
   if (process.platform !== 'linux') return undefined;
   return Object.assign(new Agent(), {

@@ -1,7 +1,7 @@
 /**
  * A second guard of the data directory, for file systems whose locks may not reach other containers. The host keeps
- * changing the file `heartbeat`, and no other process opens the log meanwhile. This misses a paused host, so no guarantee
- * depends on it.
+ * changing the file `heartbeat`, and no other process opens the log meanwhile. This misses a paused host, so no
+ * guarantee depends on it.
  */
 import { closeSync, constants, fchmodSync, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

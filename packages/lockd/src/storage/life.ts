@@ -2,9 +2,9 @@
  * The proof that a process has ended, for `onCrash: 'release'`. A client states its *life* to the node: a subject, a
  * space, and the place in which that subject has a meaning.
  *
- * On Linux, the subject is a socket in the folder `life`, on which the client listens. Only the end of the process makes
- * that file refuse connections. Process IDs would miss containers and zombies. On macOS, a full accept queue refuses
- * connections too, so there and on Windows the subject is the process ID.
+ * On Linux, the subject is a socket in the folder `life`, on which the client listens. Only the end of the process
+ * makes that file refuse connections. Process IDs would miss containers and zombies. On macOS, a full accept queue
+ * refuses connections too, so there and on Windows the subject is the process ID.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

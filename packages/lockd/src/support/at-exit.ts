@@ -1,8 +1,8 @@
 const tasks = new Set<() => void>();
 
 /**
- * Runs `task` once when the process exits, which is before its worker threads end. Returns a function that cancels this. All
- * tasks share one listener, because Node.js warns of more than ten.
+ * Runs `task` once when the process exits, which is before its worker threads end. Returns a function that cancels
+ * this. All tasks share one listener, because Node.js warns of more than ten.
  */
 export function atExit(task: () => void): () => void {
   if (tasks.size === 0) process.on('exit', onExit);

@@ -51,14 +51,20 @@ export function wallMsOf(time: string): number {
   return Date.parse(time);
 }
 
-/** Resolves after `delayMs`, and keeps the process alive until then. The CLI needs this, because it has nothing else open while it waits. */
+/**
+ * Resolves after `delayMs`, and keeps the process alive until then. The CLI needs this, because it has nothing else
+ * open while it waits.
+ */
 export function pause(delayMs: number): Promise<void> {
   return new Promise((resolve) => {
     systemTime.startTimer(delayMs, resolve, true);
   });
 }
 
-/** Keeps the process alive until the returned function is called. A command that waits for a lock may have no socket open for a moment. */
+/**
+ * Keeps the process alive until the returned function is called. A command that waits for a lock may have no socket
+ * open for a moment.
+ */
 export function keepAlive(): () => void {
   const renew = (): void => {
     cancel = systemTime.startTimer(Number.POSITIVE_INFINITY, renew, true);

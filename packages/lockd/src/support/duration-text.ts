@@ -7,7 +7,9 @@ export function durationText(ms: number): string {
   return `${Math.round(seconds / 86_400)} days`;
 }
 
-/** Formats the time from `sinceMs` to `nowMs`. The two may come from different machines, so a negative time counts as 0. */
+/**
+ * Formats the time from `sinceMs` to `nowMs`. The two may come from different machines, so a negative time counts as 0.
+ */
 export function elapsedText(sinceMs: number, nowMs: number): string {
   return durationText(Math.max(0, nowMs - sinceMs));
 }

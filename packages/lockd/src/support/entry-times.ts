@@ -102,7 +102,10 @@ export class EntryTimes {
   }
 }
 
-/** Returns the position of the last value that is at most `bound`, or -1. Fastest near the end, where most searches stop. */
+/**
+ * Returns the position of the last value that is at most `bound`, or -1. Fastest near the end, where most searches
+ * stop.
+ */
 function lastAtMost(ascending: readonly number[], bound: number): number {
   let high = ascending.length;
   let low = high - 1;

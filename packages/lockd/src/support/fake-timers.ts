@@ -138,7 +138,9 @@ export function applicationTimeOf(globals: Globals, system: TimeSource): TimeSou
   };
 }
 
-/** Whether the streams of Node.js wait for fake timers. Jest fakes only its own copy of `process`, which does no harm. */
+/**
+ * Whether the streams of Node.js wait for fake timers. Jest fakes only its own copy of `process`, which does no harm.
+ */
 export function isNextTickFaked(): boolean {
   const { clock } = Reflect.get(process, 'nextTick') as Fake;
   // A clock with an interval advances by itself.

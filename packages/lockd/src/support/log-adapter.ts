@@ -18,7 +18,9 @@ interface LibraryLogger extends Record<LogLevel, (...args: unknown[]) => void> {
 
 type Arguments = (log: LibraryLogger, message: string, fields: LogFields) => readonly unknown[];
 
-/** Wraps pino (also as Fastify's logger), winston and `console`. Returns any other logger as it is, also a wrapped one. */
+/**
+ * Wraps pino (also as Fastify's logger), winston and `console`. Returns any other logger as it is, also a wrapped one.
+ */
 export function adaptLogger(given: Logger): Logger {
   const log = given as LibraryLogger;
   const argumentsOf = conventionOf(log);

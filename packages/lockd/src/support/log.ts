@@ -6,8 +6,8 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 /**
- * Receives a node's log. Each entry has a message and optional structured fields. You can pass `console`, or a logger of
- * pino, Fastify or winston.
+ * Receives a node's log. Each entry has a message and optional structured fields. You can pass `console`, or a logger
+ * of pino, Fastify or winston.
  */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;

@@ -126,7 +126,9 @@ export class RequestConnection {
     this.#fail(new RequestFailure(this.#options.describeClose('')));
   }
 
-  /** Resolves to the result. Any server may listen at the address, so `isValid` must check what the caller depends on. */
+  /**
+   * Resolves to the result. Any server may listen at the address, so `isValid` must check what the caller depends on.
+   */
   protected async send<Value>(
     build: (id: number) => ClientMessage,
     timeoutMs: number,

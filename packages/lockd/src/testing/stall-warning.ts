@@ -7,7 +7,8 @@ import type { Clock } from '../support/clock.ts';
 const TIMEOUT_MS = 1000;
 
 /**
- * Warns once if a test is stuck because it does not advance the cluster's time. The test runner would only report a timeout.
+ * Warns once if a test is stuck because it does not advance the cluster's time. The test runner would only report a
+ * timeout.
  */
 export class StallWarning {
   readonly #clock: Pick<Clock, 'after'>;

@@ -150,7 +150,10 @@ export class TestCluster {
     return this.#nodes.some((node) => node.isServing && node.service?.status().level === LATEST_LEVEL);
   }
 
-  /** Starts a cluster at this level, or the latest. `lockd/testing` exports only the type of this class, not this method. */
+  /**
+   * Starts a cluster at this level, or the latest. `lockd/testing` exports only the type of this class, not this
+   * method.
+   */
   static async open(clusterLevel?: number): Promise<Required<OpenTestCluster>> {
     const cluster = new TestCluster(1, clusterLevel, true);
     await cluster.restartNodes();
@@ -199,8 +202,9 @@ export class TestCluster {
   }
 
   /**
-   * Sets the wall clocks of all clients and nodes, without advancing the virtual clock. Use it to reach the next tick of a
-   * schedule. As after a suspension of its machine, a client loses its locks if its clock jumps past its session TTL.
+   * Sets the wall clocks of all clients and nodes, without advancing the virtual clock. Use it to reach the next tick
+   * of a schedule. As after a suspension of its machine, a client loses its locks if its clock jumps past its session
+   * TTL.
    */
   async setDate(date: Date | string | number): Promise<void> {
     this.#clock.jumpedMs += instantOf(date, 'a date') - this.#clock.now().wallMs;

@@ -158,8 +158,8 @@ test.each(LEVELS)(
     fc.assert(
       fc.property(history, (steps) => {
         const { table, term, apply, operate, requests } = play(level, steps);
-        // Cancel waiters and confirm grants first. Unlike a recovery, a session expiry would grant locks to waiters, and
-        // would leave no reservation for an unconfirmed grant.
+        // Cancel waiters and confirm grants first. Unlike a recovery, a session expiry would grant locks to waiters,
+        // and would leave no reservation for an unconfirmed grant.
         for (const [, session, handle, , flags] of requests())
           if ((flags & FLAG.granted) === 0) operate(OP.cancel, session, handle);
         for (const [, session, handle, , flags] of requests())

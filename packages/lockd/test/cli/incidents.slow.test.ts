@@ -149,7 +149,8 @@ test('lockd history shows who held a lock at a given time, even after a failover
   const [ann, bob] = [await client('ann'), await client('bob')];
   await ann.withLock('report', () => {});
   const at = await ann.withLock('report', async () => {
-    // The nodes record a hold only if it is long by their clock, which skips stalls. They count its start back from its end.
+    // The nodes record a hold only if it is long by their clock, which skips stalls. They count its start back from its
+    // end.
     await sleep(clock, 1400);
     return new Date(Date.now() - 700).toISOString();
   });

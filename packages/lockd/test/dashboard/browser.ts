@@ -33,8 +33,8 @@ export interface Tab {
 }
 
 /**
- * Runs a Chromium for the tests of a file. Each page reaches its node through a port of its own and under a path prefix. A test fails if its page reports an
- * error, or requests any other URL.
+ * Runs a Chromium for the tests of a file. Each page reaches its node through a port of its own and under a path
+ * prefix. A test fails if its page reports an error, or requests any other URL.
  */
 export function useBrowser(): { open(node: { readonly clientUrl: string }, options?: OpenOptions): Promise<Tab> } {
   let browser: Browser;

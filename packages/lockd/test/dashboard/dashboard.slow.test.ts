@@ -1,4 +1,7 @@
-/** Drives the dashboard of a busy cluster in Chromium. With SCREENSHOTS=DIR it also makes the README's image, `dashboard.png`. */
+/**
+ * Drives the dashboard of a busy cluster in Chromium. With SCREENSHOTS=DIR it also makes the README's image,
+ * `dashboard.png`.
+ */
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';

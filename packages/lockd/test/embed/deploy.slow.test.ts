@@ -94,7 +94,9 @@ async function init(...args: readonly string[]) {
 
 const statusOf = (pod: Pod): Promise<InstanceStatus> => pod.call('status');
 
-/** Expects that `settled()` resolves with 'ready'. If it does not, the error has the state and log of every instance. */
+/**
+ * Expects that `settled()` resolves with 'ready'. If it does not, the error has the state and log of every instance.
+ */
 async function expectReady(pod: Pod): Promise<void> {
   const state = await pod.call<string>('settled');
   if (state === 'ready') return;
@@ -149,7 +151,10 @@ async function expectGrant(pod: Pod): Promise<void> {
   lastToken = token;
 }
 
-/** Takes a lock with a client outside the instances. The returned function expects that it is still held, and releases it. */
+/**
+ * Takes a lock with a client outside the instances. The returned function expects that it is still held, and releases
+ * it.
+ */
 async function hold(name = 'held throughout', secret = SECRET): Promise<() => Promise<void>> {
   const witness: LockClient = await connect({ endpoints: [`dns:${NAME}:${port}`], secret, sessionTtl: '60s' });
   onTestFinished(() => witness.close());

@@ -1,4 +1,6 @@
-/** Mixes kills, stalls, takeovers and failing probes on one simulated machine. `FC_RUNS` sets the number of histories. */
+/**
+ * Mixes kills, stalls, takeovers and failing probes on one simulated machine. `FC_RUNS` sets the number of histories.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Chance } from '@lockd/raft/testing';

@@ -10,7 +10,10 @@ import { text } from 'node:stream/consumers';
 import { freePorts, until } from '@lockd/testkit';
 import { TestAuthority } from './certificates.ts';
 
-/** Whether tests that need `kube-apiserver` and `etcd` on the PATH are skipped. With CI_REQUIRE_ALL=1 they run, and fail. */
+/**
+ * Whether tests that need `kube-apiserver` and `etcd` on the PATH are skipped. With CI_REQUIRE_ALL=1 they run, and
+ * fail.
+ */
 export const lacksKubernetes: boolean =
   process.env['CI_REQUIRE_ALL'] !== '1' &&
   ['etcd', 'kube-apiserver'].some((program) => spawnSync(program, ['--version']).error !== undefined);
@@ -66,7 +69,9 @@ export class KubeApiServer {
     return (answer.startsWith('{') ? JSON.parse(answer) : {}) as ApiObject;
   }
 
-  /** Writes the files that the kubelet mounts into a pod, with a token that is bound to it. Resolves to their directory. */
+  /**
+   * Writes the files that the kubelet mounts into a pod, with a token that is bound to it. Resolves to their directory.
+   */
   async mountServiceAccount(namespace: string, account: string, pod: ApiObject['metadata']): Promise<string> {
     const boundObjectRef = { apiVersion: 'v1', kind: 'Pod', name: pod.name, uid: pod.uid };
     const path = `/api/v1/namespaces/${namespace}/serviceaccounts/${account}/token`;

@@ -15,7 +15,9 @@ const TIMING = {
   several: { electionTimeoutMs: 1000, heartbeatMs: 50 },
 };
 
-/** Nodes in this process, with real sockets and LevelDB in a temporary folder. Their clock skips stalls of the process. */
+/**
+ * Nodes in this process, with real sockets and LevelDB in a temporary folder. Their clock skips stalls of the process.
+ */
 export class TestNodes {
   readonly nodes = new Map<string, LockNode>();
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockd-test-'));

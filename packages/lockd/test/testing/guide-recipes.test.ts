@@ -1,4 +1,6 @@
-/** Runs the programs and recipes of the guides, as they are printed there. A warning of unprotected work fails a test. */
+/**
+ * Runs the programs and recipes of the guides, as they are printed there. A warning of unprotected work fails a test.
+ */
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';

@@ -132,7 +132,8 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
     await scene.cluster.advance('22s');
     await end();
     await scene.cluster.advance('10s');
-    // These report the outage instead of a wait timeout: one cannot know whether it was queued, and the rest read first.
+    // These report the outage instead of a wait timeout: one cannot know whether it was queued, and the rest read
+    // first.
     const unqueued = ['keyed.acquire', 'client.forgetSchedule', 'client.pauseSchedule', 'client.resumeSchedule'];
     for (const title of unqueued) expect(results[title]).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
     expectStates(

@@ -325,7 +325,8 @@ export class NodeState {
   }
 
   /**
-   * Whether this node has lost entries that it acknowledged. It then sends no more messages, because any of them could be wrong.
+   * Whether this node has lost entries that it acknowledged. It then sends no more messages, because any of them could
+   * be wrong.
    */
   get isMute(): boolean {
     return this.#forgotten !== undefined;

@@ -189,7 +189,9 @@ export class RaftNode {
     return this.#leader === undefined || this.#leader.hasDuties || this.#state.hasDuties;
   }
 
-  /** Whether this node is a follower whose `takeReady` would return nothing but messages, as after most of its writes. */
+  /**
+   * Whether this node is a follower whose `takeReady` would return nothing but messages, as after most of its writes.
+   */
   get hasOnlyMessages(): boolean {
     const state = this.#state;
     return state.role === 'follower' && !state.isMute && !state.hasLocalDuties;

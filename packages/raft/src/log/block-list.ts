@@ -7,7 +7,9 @@ import { DIGEST_BYTES, equalBytes, NO_DIGEST } from './digest.ts';
 import type { DatabaseOperation } from './disk.ts';
 import { blockKey, firstIndexOfKey } from './log-records.ts';
 
-/** Converts between a digest and two integers. Buffer's own methods would validate their arguments in each log write. */
+/**
+ * Converts between a digest and two integers. Buffer's own methods would validate their arguments in each log write.
+ */
 const digestBytes = new Uint8Array(DIGEST_BYTES);
 const digestView = new DataView(digestBytes.buffer);
 

@@ -6,8 +6,8 @@ import { openingError } from './level-disk.ts';
 
 /**
  * Takes a lock that the system frees when the process ends. Node.js has no file locks, so this keeps an empty LevelDB
- * open in `directory`, which must exist. Resolves to a function that frees the lock. Rejects with a `StorageError`, whose
- * code is `STORAGE_LOCKED` if the lock is taken.
+ * open in `directory`, which must exist. Resolves to a function that frees the lock. Rejects with a `StorageError`,
+ * whose code is `STORAGE_LOCKED` if the lock is taken.
  */
 export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   const release = await claimDirectory(directory);

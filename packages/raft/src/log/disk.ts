@@ -42,8 +42,8 @@ export interface Disk {
   openStream(name: string): Promise<FileSource | undefined>;
 
   /**
-   * Space that this process could still use on the device, in bytes. Rejects with `STORAGE_DAMAGED` if the open database is no longer in the directory: writes
-   * to it are lost without an error.
+   * Space that this process could still use on the device, in bytes. Rejects with `STORAGE_DAMAGED` if the open
+   * database is no longer in the directory: writes to it are lost without an error.
    */
   freeBytes(): Promise<number>;
   /** Rejects like `freeBytes`, but measures nothing. Without it, `freeBytes` is called instead. */

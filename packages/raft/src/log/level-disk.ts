@@ -507,7 +507,10 @@ class LevelFileSource implements FileSource {
   }
 }
 
-/** Opens and reads the database in another process. Rejects with a {@link StorageError} if that crashes, is killed or times out. */
+/**
+ * Opens and reads the database in another process. Rejects with a {@link StorageError} if that crashes, is killed or
+ * times out.
+ */
 async function openElsewhere(databasePath: string): Promise<void> {
   const program = `
     const { Level } = await import(${JSON.stringify(import.meta.resolve('level'))});

@@ -69,7 +69,9 @@ interface OpenStore {
   snapshot: NamedSnapshot | undefined;
 }
 
-/** The log, hard state and snapshots of one node on a {@link Disk}; see block-codec.ts and recovery.ts for the layout. */
+/**
+ * The log, hard state and snapshots of one node on a {@link Disk}; see block-codec.ts and recovery.ts for the layout.
+ */
 export class LogStore implements LogStorage {
   readonly latestFormat: number;
   readonly checkDirectory: LogStorage['checkDirectory'];

@@ -190,7 +190,10 @@ async function readIdentity(
   return undefined;
 }
 
-/** Creates a directory. Each step is durable before the next. The identity is written last, and marks the directory as complete. */
+/**
+ * Creates a directory. Each step is durable before the next. The identity is written last, and marks the directory as
+ * complete.
+ */
 async function createDirectory(disk: Disk, instanceId: string): Promise<OpenDirectory> {
   const database = await disk.openDatabase({ create: true });
   try {

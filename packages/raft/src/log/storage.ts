@@ -28,15 +28,18 @@ export interface Recovered {
   readonly instanceId: string;
   /** How often a node has been started on this directory, including this start. */
   readonly incarnation: number;
-  /** Random ids of this start and of earlier ones, newest first. They distinguish the directory from an older copy of it. */
+  /**
+   * Random ids of this start and of earlier ones, newest first. They distinguish the directory from an older copy of
+   * it.
+   */
   readonly starts: readonly string[];
   /** Whether the log and the hard state were empty, so that this directory has never voted or acknowledged anything. */
   readonly isEmpty: boolean;
   /** The cluster id that `rememberClusterId` was last given. */
   readonly clusterId: string | undefined;
   /**
-   * The directory was copied or moved since it was last used, or was marked with `setDoubt`. It may lack acknowledged entries, or another node may be running
-   * with a copy.
+   * The directory was copied or moved since it was last used, or was marked with `setDoubt`. It may lack acknowledged
+   * entries, or another node may be running with a copy.
    */
   readonly isInDoubt?: boolean | undefined;
   /** The member that has committed entries beyond this log, as given to `setDoubt`. */

@@ -17,14 +17,17 @@ const PRELOAD_FLAGS: ReadonlySet<string> = new Set([
   '--loader',
   '--experimental-loader',
 ]);
-/** One argument of `NODE_OPTIONS`. Only spaces separate arguments, and a backslash escapes only between double quotes. */
+/**
+ * One argument of `NODE_OPTIONS`. Only spaces separate arguments, and a backslash escapes only between double quotes.
+ */
 const ARGUMENT = /(?:"(?:\\.|[^"\\])*"?|[^ "])+/gs;
 const QUOTED = /"((?:\\.|[^"\\])*)"?/gs;
 const RENAME_RETRIES_MS = [10, 40, 150, 600, 2200];
 
 /**
- * Returns a copy of `environment` for a thread or child process of lockd. Its `NODE_OPTIONS` has no preloads or loaders,
- * which may open ports, start timers or replace `node:fs`. All other flags, such as heap limits, keep their spelling.
+ * Returns a copy of `environment` for a thread or child process of lockd. Its `NODE_OPTIONS` has no preloads or
+ * loaders, which may open ports, start timers or replace `node:fs`. All other flags, such as heap limits, keep their
+ * spelling.
  */
 export function withoutPreloads(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const copy = { ...environment };
@@ -75,7 +78,10 @@ export async function syncDirectory(directory: string): Promise<void> {
   }
 }
 
-/** Renames a file. Windows refuses that while another program, such as a virus scanner, has either file open, so it is retried there. */
+/**
+ * Renames a file. Windows refuses that while another program, such as a virus scanner, has either file open, so it is
+ * retried there.
+ */
 export async function replaceFile(from: string, to: string): Promise<void> {
   for (const delayMs of process.platform === 'win32' ? RENAME_RETRIES_MS : []) {
     try {
@@ -89,8 +95,8 @@ export async function replaceFile(from: string, to: string): Promise<void> {
 }
 
 /**
- * Loads LevelDB in this thread. Call it before a worker thread opens a log: Node.js unloads a native addon with the last
- * thread that has loaded it, although LevelDB's own background thread never ends.
+ * Loads LevelDB in this thread. Call it before a worker thread opens a log: Node.js unloads a native addon with the
+ * last thread that has loaded it, although LevelDB's own background thread never ends.
  */
 export async function loadLevelDb(): Promise<void> {
   await import('level');

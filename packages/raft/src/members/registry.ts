@@ -27,7 +27,10 @@ export interface MemberAddress {
   readonly peer: string | undefined;
   /** URL for clients. */
   readonly client: string | undefined;
-  /** Whether an operator has set this address. It then overrides the address that the member advertises, and any node's own settings. */
+  /**
+   * Whether an operator has set this address. It then overrides the address that the member advertises, and any node's
+   * own settings.
+   */
   readonly isGiven: boolean;
 }
 
@@ -315,7 +318,9 @@ function parseObject(body: Uint8Array): Record<string, unknown> | undefined {
   }
 }
 
-/** Returns the addresses that these entries record, by member. A node knows them only once it has applied the entries. */
+/**
+ * Returns the addresses that these entries record, by member. A node knows them only once it has applied the entries.
+ */
 export function addressesIn(runs: readonly EntryRun[]): ReadonlyMap<string, MemberAddress> {
   const registry = new Registry();
   for (const run of runs) registry.apply(run);

@@ -101,7 +101,10 @@ export interface RaftDriver {
    * reports stalled disks of the other members.
    */
   readonly isDiskStalled: boolean;
-  /** Whether the condition is `disk-full`, or the free space is below `minFreeBytes` in another condition, such as `joining`. */
+  /**
+   * Whether the condition is `disk-full`, or the free space is below `minFreeBytes` in another condition, such as
+   * `joining`.
+   */
   readonly isDiskFull: boolean;
   /** Free space on the device at the last measurement, in bytes. Undefined if it was never measured. */
   readonly freeBytes: number | undefined;

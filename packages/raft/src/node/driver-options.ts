@@ -27,7 +27,8 @@ export interface DriverOptions {
    */
   readonly found?: boolean;
   /**
-   * Declares that the data directory was moved here and is not a copy. The node serves at once, without waiting for a leader to admit it. Default false.
+   * Declares that the data directory was moved here and is not a copy. The node serves at once, without waiting for a
+   * leader to admit it. Default false.
    */
   readonly moved?: boolean;
   /**
@@ -198,5 +199,8 @@ export interface ManualDriver extends OpenDriver {
   isCompacting(): boolean;
 }
 
-/** Recovers the storage and starts the node. Rejects with a `StorageError` when the directory cannot be used at all (locked, newer format). A damaged one resolves, with `condition() === 'damaged'`. */
+/**
+ * Recovers the storage and starts the node. Rejects with a `StorageError` when the directory cannot be used at all
+ * (locked, newer format). A damaged one resolves, with `condition() === 'damaged'`.
+ */
 export type OpenDriverFunction = (options: DriverOptions, dependencies: DriverDependencies) => Promise<OpenDriver>;

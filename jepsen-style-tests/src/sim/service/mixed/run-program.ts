@@ -25,7 +25,9 @@ export interface RunSettings {
   readonly trace?: ((line: string) => void) | undefined;
 }
 
-/** Resolves if the program keeps all guarantees. Rejects with a `Violation`, or with an error of the code under test. */
+/**
+ * Resolves if the program keeps all guarantees. Rejects with a `Violation`, or with an error of the code under test.
+ */
 export async function runProgram(program: Program, settings: RunSettings = {}): Promise<void> {
   const opened = await TestCluster.open(settings.level);
   try {

@@ -266,7 +266,10 @@ export class Operator {
     return true;
   }
 
-  /** Lets time pass until `work` is done. Resolves to undefined if that takes too long, for example because the node has ended. */
+  /**
+   * Lets time pass until `work` is done. Resolves to undefined if that takes too long, for example because the node has
+   * ended.
+   */
   async #done<Result>(work: Promise<Result>): Promise<Result | undefined> {
     let result: Result | undefined;
     let isDone = false;

@@ -166,7 +166,8 @@ export interface ConnectOptions {
   /**
    * Whether to track which `withLock` callbacks enclose each call, and so which locks the caller already holds.
    * `reentrant: true` and deadlock detection use this information, and so does `once` to detect an interrupted job.
-   * Node.js only. Before Node 24, tracking makes every `await` of the process slower while a callback runs under a lock.
+   * Node.js only. Before Node 24, tracking makes every `await` of the process slower while a callback runs under a
+   * lock.
    *
    * @defaultValue true
    */

@@ -141,7 +141,9 @@ function ticksFitPattern({ ticks, nowMs, times }: Situation): boolean {
   return run?.next === undefined || run.next === times.next(run.scheduledAt);
 }
 
-/** A tick's own time is not enough to tell its pattern, because the ticks of a daily pattern also match an hourly one. */
+/**
+ * A tick's own time is not enough to tell its pattern, because the ticks of a daily pattern also match an hourly one.
+ */
 function isOfPattern({ scheduledAt, next }: TickInfo, { times }: Situation): boolean {
   return times.latest(scheduledAt) === scheduledAt && next === times.next(scheduledAt);
 }

@@ -134,7 +134,8 @@ export class Recorder {
 
   async #run({ scheduledAt: tick, attempt, next }: Extract<Decision, { type: 'run' }>): Promise<boolean> {
     const { shutdown, sections, times } = this.#schedule;
-    // `close()` and `maxHold` record their outcome at once, because the function may never return. The first one counts.
+    // `close()` and `maxHold` record their outcome at once, because the function may never return. The first one
+    // counts.
     let early: Promise<void> | undefined;
     const interrupt = (): void => {
       if (early !== undefined) return;

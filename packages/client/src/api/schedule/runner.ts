@@ -203,8 +203,8 @@ export class ScheduleRunner implements ScheduledJob {
   }
 
   /**
-   * Acquires the lock, reads the records, and calls `action`. If `purpose` is a tick, resolves with undefined instead as
-   * soon as that tick has finished. Rejects after `stop()`.
+   * Acquires the lock, reads the records, and calls `action`. If `purpose` is a tick, resolves with undefined instead
+   * as soon as that tick has finished. Rejects after `stop()`.
    */
   async #underLock<Value>(
     purpose: number | 'runNow' | 'notes',

@@ -42,7 +42,9 @@ function identityOf(settings: Settings): Access {
   };
 }
 
-/** Derives the client certificate and the trusted CAs from `--secret`. Throws a usage error if the secret is invalid. */
+/**
+ * Derives the client certificate and the trusted CAs from `--secret`. Throws a usage error if the secret is invalid.
+ */
 export function tlsFromSecret(secret: string): ReturnType<typeof secretTls> {
   const read = readSecrets(secret);
   if ('problem' in read) throw usage(`--secret (or LOCKD_SECRET) ${read.problem}`);

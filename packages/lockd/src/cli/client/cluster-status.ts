@@ -318,7 +318,10 @@ function unreachableRow(
   };
 }
 
-/** Removes the slash of an empty path. Other paths stay as they are, because proxies distinguish `/locks` from `/locks/`. */
+/**
+ * Removes the slash of an empty path. Other paths stay as they are, because proxies distinguish `/locks` from
+ * `/locks/`.
+ */
 export function normalUrl(address: string): string {
   const url = address.includes('://') ? address : `ws://${address}`;
   return url.replace(/^([^/]*\/\/[^/]*)\/$/, '$1');

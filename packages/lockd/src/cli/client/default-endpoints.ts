@@ -32,7 +32,9 @@ export async function noteRefusedDefaults(settings: Settings): Promise<void> {
   for (const flags of suggestions) printError(`  ${commandWith(settings.words, ['--peers', THIS_MACHINE, ...flags])}`);
 }
 
-/** The further flags that select each instance of this user, the latest first. Only reads files, and connects to none. */
+/**
+ * The further flags that select each instance of this user, the latest first. Only reads files, and connects to none.
+ */
 function instanceFlags(settings: Settings): string[][] {
   const [givenDirectory, givenPort] = [settings.text('data-dir'), settings.text('port')];
   if (givenDirectory !== undefined) return hasIdentity(givenDirectory) ? [[]] : [];

@@ -111,7 +111,9 @@ function holderText(holder: HolderInfo): string {
   return ownerText(holder, `fencing token ${holder.token}`);
 }
 
-/** Returns the one holder of permits that `named` selects: `SESSION`, or `SESSION/HANDLE` if the session has several. */
+/**
+ * Returns the one holder of permits that `named` selects: `SESSION`, or `SESSION/HANDLE` if the session has several.
+ */
 function permitHolder({ name, kind, holders, holderCount }: NameInfo, named: string | undefined): HolderInfo {
   if (named !== undefined && !/^\d+(?:\/\d+)?$/.test(named))
     throw usage(`--holder ${named}: expected SESSION or SESSION/HANDLE, as lockd inspect NAME shows them`);

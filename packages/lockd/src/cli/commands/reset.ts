@@ -8,7 +8,10 @@ import { zonedTime } from '../common/local-time.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 
-/** `lockd reset NAME --key KEY` and `lockd reset NAME --latch`. Fails if there is nothing to reset, which is usually a typo. */
+/**
+ * `lockd reset NAME --key KEY` and `lockd reset NAME --latch`. Fails if there is nothing to reset, which is usually a
+ * typo.
+ */
 export async function reset(name: string, settings: Settings): Promise<number> {
   const key = settings.text('key');
   if ((key === undefined) !== settings.flag('latch'))

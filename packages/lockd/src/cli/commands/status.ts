@@ -120,7 +120,9 @@ function describeQuorumLoss({ leader, clusterId, nodes }: ClusterStatus): string
     : undefined;
 }
 
-/** Names the members without a vote. After `lockd recover` these are all but one. Returns undefined if there are none. */
+/**
+ * Names the members without a vote. After `lockd recover` these are all but one. Returns undefined if there are none.
+ */
 export function describeLearners(nodes: readonly StatusRow[]): string | undefined {
   const learners = nodes.filter(({ role }) => role === 'learner').map(({ name }) => name);
   const [first] = learners;

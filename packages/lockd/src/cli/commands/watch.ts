@@ -9,7 +9,10 @@ import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
-/** `lockd watch NAME`: prints the state of a lock, and again after each change, until it is interrupted or its output is closed. */
+/**
+ * `lockd watch NAME`: prints the state of a lock, and again after each change, until it is interrupted or its output is
+ * closed.
+ */
 export async function watch(name: string, settings: Settings): Promise<number> {
   await withClient(settings, async (client) => {
     const stopped = new AbortController();
@@ -40,7 +43,9 @@ export async function watch(name: string, settings: Settings): Promise<number> {
   return EXIT.ok;
 }
 
-/** Resolves when stdout has taken all earlier output. Resolves with false if it is closed, or if `signal` aborts first. */
+/**
+ * Resolves when stdout has taken all earlier output. Resolves with false if it is closed, or if `signal` aborts first.
+ */
 function isWritten(signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
     const abort = (): void => resolve(false);

@@ -40,7 +40,10 @@ interface Pending {
   readonly timer: number;
 }
 
-/** The page's only connection, to the node or command that served it. It is opened again by the next request after a failure. */
+/**
+ * The page's only connection, to the node or command that served it. It is opened again by the next request after a
+ * failure.
+ */
 export class Connection {
   #refusalListener: ((error: RequestError) => void) | undefined;
   #credentials = stored(() => sessionStorage.getItem(STORAGE_KEY)) ?? null;

@@ -1,4 +1,7 @@
-/** Components and formats that several views share. Users' text is only ever inserted as text, escaped as in the output of the CLI. */
+/**
+ * Components and formats that several views share. Users' text is only ever inserted as text, escaped as in the output
+ * of the CLI.
+ */
 import { type Owner, printable } from '@lockd/client/protocol';
 import type { ComponentChildren, JSX } from 'preact';
 import { ownerParts } from '../../explain/owner-text.ts';

@@ -20,8 +20,8 @@ interface PollOptions {
 }
 
 /**
- * Calls `load` now and at each interval, and starts over when `key` changes. The data of the former key stays until the first load has ended, so that typing in
- * a search field does not flicker.
+ * Calls `load` now and at each interval, and starts over when `key` changes. The data of the former key stays until the
+ * first load has ended, so that typing in a search field does not flicker.
  */
 export function usePoll<Data>(
   key: string,

@@ -63,8 +63,8 @@ export interface EmbeddedCluster {
    * With `minVoters: 3` and no instance to take the vote, the method resolves after about a second, and the instance
    * remains a voter.
    *
-   * With `onDisconnect: 'release'`, a client that is connected to its own instance would lose its locks in the handover.
-   * The handover therefore starts when that client holds none.
+   * With `onDisconnect: 'release'`, a client that is connected to its own instance would lose its locks in the
+   * handover. The handover therefore starts when that client holds none.
    *
    * @example
    * ```ts

@@ -76,7 +76,9 @@ function absolutePath(read: () => string): string | undefined {
   }
 }
 
-/** Returns advice for a data directory that cannot be written. In a container, it must not lead away from the volume. */
+/**
+ * Returns advice for a data directory that cannot be written. In a container, it must not lead away from the volume.
+ */
 export function unwritableRemedy(dataDir: string): string {
   const elsewhere = 'set `dataDir` to a writable directory';
   let nearest = dataDir;

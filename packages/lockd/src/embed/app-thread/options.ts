@@ -25,8 +25,9 @@ const TARGET_OPTIONS = [
 ] as const;
 
 /**
- * Misspellings and synonyms of the options of `embed`, in lower case and without separators. They are rejected, because a
- * process that falls back to another port or directory may not share its locks. `connect` warns about other unknown names.
+ * Misspellings and synonyms of the options of `embed`, in lower case and without separators. They are rejected, because
+ * a process that falls back to another port or directory may not share its locks. `connect` warns about other unknown
+ * names.
  */
 const MEANT = {
   peers: /^(peer\w*|nodes|hosts|members|seeds|initialcluster)$/,
@@ -62,8 +63,8 @@ export type SessionOptions = Omit<ConnectOptions, (typeof TARGET_OPTIONS)[number
 /** Options of `embed`, including those of `connect` that it passes on. */
 export interface EmbedOptions extends SessionOptions {
   /**
-   * How the instances of the application find each other: `'this-machine'`, `'kubernetes:SELECTOR'` (the pods of the own
-   * namespace that match a label selector, which create their cluster by themselves), `'dns:NAME'` (A and AAAA
+   * How the instances of the application find each other: `'this-machine'`, `'kubernetes:SELECTOR'` (the pods of the
+   * own namespace that match a label selector, which create their cluster by themselves), `'dns:NAME'` (A and AAAA
    * records), a list of `HOST` or `HOST:PORT` (an array, or one string with commas), or a function that returns such a
    * list. `undefined`, as from an unset environment variable, is rejected.
    */
@@ -95,8 +96,8 @@ export interface EmbedOptions extends SessionOptions {
   readonly port?: number | string | undefined;
   /**
    * Address at which the other instances reach this one, if it cannot listen there, as in a container with published
-   * ports. Either `HOST`, or `HOST:PORT` if `port` is published under another number. The peer port must be published as
-   * `PORT` plus 100, and `PORT` is the default for the addresses of `peers`. Ignored if `peers` is `'this-machine'`.
+   * ports. Either `HOST`, or `HOST:PORT` if `port` is published under another number. The peer port must be published
+   * as `PORT` plus 100, and `PORT` is the default for the addresses of `peers`. Ignored if `peers` is `'this-machine'`.
    *
    * @default `host` and `port`
    */
@@ -118,8 +119,9 @@ export interface EmbedOptions extends SessionOptions {
   readonly minVoters?: number | string | undefined;
   /**
    * With `'release'`, this client's locks are freed as soon as its process is proved to have ended, instead of after
-   * `sessionTtl`. Child processes and SQL statements may still be running then: fence them, or set `lockDelay`. A frozen
-   * process keeps its locks for the TTL, and an interrupted tick resumes no sooner. Needs `peers: 'this-machine'`.
+   * `sessionTtl`. Child processes and SQL statements may still be running then: fence them, or set `lockDelay`. A
+   * frozen process keeps its locks for the TTL, and an interrupted tick resumes no sooner. Needs
+   * `peers: 'this-machine'`.
    *
    * @default 'keep'
    */

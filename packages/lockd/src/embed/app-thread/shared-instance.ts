@@ -18,7 +18,10 @@ export interface InstanceStatus {
   readonly state: SettledState | 'pending';
   /** Why this process cannot get locks, and how to fix that. Null if `state` is `'ready'`. */
   readonly reason: string | null;
-  /** Risks, such as a cluster with only one voter, and the conditions of the members, such as a full disk or refused jobs. */
+  /**
+   * Risks, such as a cluster with only one voter, and the conditions of the members, such as a full disk or refused
+   * jobs.
+   */
   readonly warnings: readonly string[];
   readonly clusterId: string | null;
   /**
@@ -111,7 +114,9 @@ function sharedInstances(): Map<string, Shared> {
   return global[name];
 }
 
-/** Returns a reference to the instance of `settings.dataDir`, which must be a real path. Calls `start` if there is none. */
+/**
+ * Returns a reference to the instance of `settings.dataDir`, which must be a real path. Calls `start` if there is none.
+ */
 export async function referenceInstance(
   settings: InstanceSettings,
   start: () => Promise<Instance>,

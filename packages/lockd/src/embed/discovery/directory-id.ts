@@ -1,6 +1,6 @@
 /**
- * The ID by which a process recognizes that an instance uses its data directory. A path proves nothing, because containers
- * mount one volume at different paths, and different volumes at one path.
+ * The ID by which a process recognizes that an instance uses its data directory. A path proves nothing, because
+ * containers mount one volume at different paths, and different volumes at one path.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';

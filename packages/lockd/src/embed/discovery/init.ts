@@ -1,4 +1,6 @@
-/** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
+/**
+ * Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`.
+ */
 
 import { createHash } from 'node:crypto';
 import { thrownText, withGrace } from '@lockd/client/protocol';
@@ -427,8 +429,8 @@ export class Init {
 
 /**
  * Comparator for choosing the instance that creates the cluster. The most up-to-date log comes first. Ties go to an
- * instance with free disk space, then to one that has not left or is not leaving, and then to the oldest version, which all others can
- * join.
+ * instance with free disk space, then to one that has not left or is not leaving, and then to the oldest version, which
+ * all others can join.
  */
 function byFitness(one: Reserved, other: Reserved): number {
   const rank = ({ report, summary }: Reserved): number[] => {

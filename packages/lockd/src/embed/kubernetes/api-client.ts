@@ -191,7 +191,10 @@ export class ApiClient implements PodApi {
   }
 }
 
-/** Resolves to the addresses of the started pods that match a selector in the caller's namespace. Rejects if there is none. */
+/**
+ * Resolves to the addresses of the started pods that match a selector in the caller's namespace. Rejects if there is
+ * none.
+ */
 export async function podAddresses(selector: string): Promise<readonly string[]> {
   const account = readServiceAccount();
   const addresses = addressesIn(await new ApiClient(account).list({ selector }));

@@ -46,8 +46,8 @@ export interface PodWatchDependencies {
 }
 
 /**
- * Watches this pod. Resolves to true when the watch reports its deletion, and to false when `signal` aborts. Only an open
- * watch can report the deletion, because the service account token ends with the pod.
+ * Watches this pod. Resolves to true when the watch reports its deletion, and to false when `signal` aborts. Only an
+ * open watch can report the deletion, because the service account token ends with the pod.
  */
 export async function watchOwnPod(
   { api, self, clock, random, onProblem, onRead }: PodWatchDependencies,

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 
 const TTL_FILE = /^session-ttl-(\d+)$/;
 
-/** Records the session TTL of a client, which may be in another process than the instance. Throws file system errors. */
+/**
+ * Records the session TTL of a client, which may be in another process than the instance. Throws file system errors.
+ */
 export function recordSessionTtl(dataDir: string, ttlMs: number): void {
   writeFileSync(join(dataDir, `session-ttl-${Math.ceil(ttlMs)}`), '', { mode: 0o600 });
 }

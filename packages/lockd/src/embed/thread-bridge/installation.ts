@@ -32,7 +32,10 @@ export function installationError(cause?: NodeJS.ErrnoException): NodeStartError
   return needsWorkingDirectory && !hasWorkingDirectory() ? errorFor('its working directory was deleted') : undefined;
 }
 
-/** Loads LevelDB's addon, unless it may be that of another build. Rejects with a {@link NodeStartError}, and can be repeated. */
+/**
+ * Loads LevelDB's addon, unless it may be that of another build. Rejects with a {@link NodeStartError}, and can be
+ * repeated.
+ */
 export async function loadOwnAddon(): Promise<void> {
   const replaced = installationError();
   if (replaced !== undefined) throw replaced;

@@ -1,4 +1,6 @@
-/** The protocol between the application's thread and the thread of a server, which is a node or an embedded instance. */
+/**
+ * The protocol between the application's thread and the thread of a server, which is a node or an embedded instance.
+ */
 
 import type { NodeStatus } from '@lockd/client/protocol';
 import { type WarningCode } from '@lockd/client/protocol';

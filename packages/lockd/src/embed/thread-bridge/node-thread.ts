@@ -13,8 +13,8 @@ import { ServerThread, STOP_MS } from './server-thread.ts';
 export type NodeThread = EmbeddedNode & Pick<LockNode, 'trimLog'>;
 
 /**
- * Starts a node in a worker thread. Rejects with a {@link NodeStartError} if it cannot run as configured, and then leaves
- * nothing open.
+ * Starts a node in a worker thread. Rejects with a {@link NodeStartError} if it cannot run as configured, and then
+ * leaves nothing open.
  */
 export async function startNodeThread(
   configuration: NodeConfiguration,

@@ -122,8 +122,8 @@ export class ServerThread<Type extends keyof Servers> {
   }
 
   /**
-   * Stops the server, and terminates the thread after `timeoutMs` at the latest. Rejects if the server fails to stop, for
-   * example because its storage cannot write. Repeated calls return the same promise.
+   * Stops the server, and terminates the thread after `timeoutMs` at the latest. Rejects if the server fails to stop,
+   * for example because its storage cannot write. Repeated calls return the same promise.
    */
   stop(reason: string, timeoutMs: number = STOP_MS): Promise<void> {
     this.#stopping ??= within(realClock, timeoutMs, this.#call('stop', [reason])).then(

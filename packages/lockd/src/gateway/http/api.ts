@@ -41,7 +41,10 @@ export interface HttpApiDependencies {
 export class HttpApi {
   readonly #dependencies: HttpApiDependencies;
   readonly #events: ExchangeEvents;
-  /** Requests without a response. A pipelined request is not notified when its connection closes, so the sockets are watched. */
+  /**
+   * Requests without a response. A pipelined request is not notified when its connection closes, so the sockets are
+   * watched.
+   */
   readonly #bySocket = new Map<Socket, Set<Exchange>>();
   /** The open acquire requests with `waitMs` above 0. */
   readonly #waits = new Set<Exchange>();

@@ -275,7 +275,9 @@ function passesOptions(
   return false;
 }
 
-/** Whether the holder of the name runs a job with another key. A job that has completed is about to release the lock. */
+/**
+ * Whether the holder of the name runs a job with another key. A job that has completed is about to release the lock.
+ */
 function runsAnotherKey(state: TableState, record: NameRecord, onceKey: string): boolean {
   const holder = record.firstHolding;
   const runningKey = holder === undefined || holder.session.isDead ? '' : (holder.extra?.onceKey ?? '');
@@ -503,7 +505,10 @@ export function holderInfo(holder: LockRequest): HolderInfo {
   return metadata.length === 0 ? info : { ...info, metadata: metadataOf(metadata) };
 }
 
-/** Turns the list key, value, key, value into an object. `fromEntries` defines own properties, so a key `__proto__` is harmless. */
+/**
+ * Turns the list key, value, key, value into an object. `fromEntries` defines own properties, so a key `__proto__` is
+ * harmless.
+ */
 export function metadataOf(flat: readonly string[]): Readonly<Record<string, string>> {
   const entries: [string, string][] = [];
   for (let position = 0; position + 1 < flat.length; position += 2) {

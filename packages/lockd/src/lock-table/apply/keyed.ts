@@ -1,5 +1,6 @@
 /**
- * Commands of keyed locks. They belong to no session, and may arrive more than once and in any order: each is answered from the state of its key.
+ * Commands of keyed locks. They belong to no session, and may arrive more than once and in any order: each is answered
+ * from the state of its key.
  */
 
 import type { ErrorCode, ErrorDetail } from '@lockd/client/protocol';

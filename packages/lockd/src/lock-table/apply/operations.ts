@@ -125,7 +125,10 @@ export function downgrade(state: TableState, session: Session, seq: number, hand
   state.done(session, seq, { token: holder.token });
 }
 
-/** Makes a shared hold exclusive, with a new fencing token, if nobody else shares the name. Never waits: two waiting upgrades would deadlock. */
+/**
+ * Makes a shared hold exclusive, with a new fencing token, if nobody else shares the name. Never waits: two waiting
+ * upgrades would deadlock.
+ */
 export function upgrade(state: TableState, session: Session, seq: number, handle: number): void {
   const request = heldBy(state, session, seq, handle);
   if (request === undefined) return;

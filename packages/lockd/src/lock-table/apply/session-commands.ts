@@ -115,8 +115,8 @@ export function identify(state: TableState, command: CommandOf<'identify'>): voi
 }
 
 /**
- * Marks a session as ending: its waits are cancelled, and it gets no more grants or renewals. It keeps its locks until it is closed or expires, because its
- * client may rely on them until then.
+ * Marks a session as ending: its waits are cancelled, and it gets no more grants or renewals. It keeps its locks until
+ * it is closed or expires, because its client may rely on them until then.
  */
 export function beginEnding(state: TableState, command: CommandOf<'beginEnding'>): void {
   const session = liveSession(state, command[COMMAND.beginEnding.session]);

@@ -1,4 +1,7 @@
-/** The encoding of commands: a byte with the cluster level that introduced the command, then its tuple (definitions.ts) as MessagePack. */
+/**
+ * The encoding of commands: a byte with the cluster level that introduced the command, then its tuple (definitions.ts)
+ * as MessagePack.
+ */
 import { type MsgpackRules, readMsgpack } from '@lockd/client/protocol';
 import { Packr } from 'msgpackr';
 import { COMMAND, type Command, LEVELS, OP, OPCODE, OPTION_LEVELS, type Options, SHAPES } from './definitions.ts';
@@ -9,8 +12,9 @@ import { hasShape } from './shape.ts';
 const packr = new Packr({ useRecords: false });
 
 /**
- * Rules for reading the log and snapshots. The reader must decode these bytes as released versions do, because all replicas have to reach the same state. Only
- * the extension types of msgpackr are not read: no version has written them, and some hundred bytes of them can take a minute.
+ * Rules for reading the log and snapshots. The reader must decode these bytes as released versions do, because all
+ * replicas have to reach the same state. Only the extension types of msgpackr are not read: no version has written
+ * them, and some hundred bytes of them can take a minute.
  */
 export const STORED_RULES: MsgpackRules = {
   maxDepth: 16,
@@ -26,7 +30,10 @@ export const STORED_RULES: MsgpackRules = {
 export const WRITTEN_COMMAND_BYTES_MAX: number = FLAT_BYTES_MAX;
 const scratch = new Uint8Array(WRITTEN_COMMAND_BYTES_MAX);
 
-/** Returns the body of an `ENTRY_KIND.command` entry, after the kind byte. Strings must be well-formed: lone surrogates do not survive. */
+/**
+ * Returns the body of an `ENTRY_KIND.command` entry, after the kind byte. Strings must be well-formed: lone surrogates
+ * do not survive.
+ */
 export function encodeCommand(command: Command): Uint8Array {
   const end = writeCommand(command, scratch, 0);
   if (end !== undefined) return scratch.slice(0, end);
@@ -38,8 +45,8 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /**
- * Writes what `encodeCommand` returns into `target`, which must have room for WRITTEN_COMMAND_BYTES_MAX from `start` on. Returns the end position, or undefined
- * for the few commands that only `encodeCommand` can encode.
+ * Writes what `encodeCommand` returns into `target`, which must have room for WRITTEN_COMMAND_BYTES_MAX from `start`
+ * on. Returns the end position, or undefined for the few commands that only `encodeCommand` can encode.
  */
 export function writeCommand(command: Command, target: Uint8Array, start: number): number | undefined {
   return writeFlat(levelOf(command), command, target, start);

@@ -1,7 +1,9 @@
 /**
- * Every command of the lock table, declared once. Its tuple type, its shape check and the positions of its fields derive from this declaration.
+ * Every command of the lock table, declared once. Its tuple type, its shape check and the positions of its fields
+ * derive from this declaration.
  *
- * Old logs contain these forms, so a command never changes its number or its meaning. To change what a command does, add a cluster level (levels.ts).
+ * Old logs contain these forms, so a command never changes its number or its meaning. To change what a command does,
+ * add a cluster level (levels.ts).
  */
 import { ACQUIRE_OPTIONS, type Positions, positionsOf } from '@lockd/client/protocol';
 
@@ -82,7 +84,8 @@ const DEFINITIONS = {
   /** Starts to end a session at an operator's request. `metadata` names the operator and the reason. */
   beginEnding: { op: 44, level: 3, fields: ['session: count', 'metadata: strings'] },
 
-  // Keyed locks. `key` is the hash of the names and the secret key. `attempt` identifies the command for the node that waits for its answer.
+  // Keyed locks. `key` is the hash of the names and the secret key. `attempt` identifies the command for the node that
+  // waits for its answer.
   keyedAcquire: {
     op: 50,
     level: 3,

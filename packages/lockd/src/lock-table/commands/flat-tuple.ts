@@ -28,8 +28,8 @@ const floatBytes = new Uint8Array(float.buffer);
 const isLittleEndian = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1;
 
 /**
- * Writes `first` and the encoded tuple into `target`, which must have room for FLAT_BYTES_MAX from `start` on. Returns the end position, or undefined for a
- * tuple of another form. A part of that tuple may have been written.
+ * Writes `first` and the encoded tuple into `target`, which must have room for FLAT_BYTES_MAX from `start` on. Returns
+ * the end position, or undefined for a tuple of another form. A part of that tuple may have been written.
  */
 export function writeFlat(
   first: number,
@@ -87,7 +87,10 @@ function writeInteger(value: number, target: Uint8Array, at: number): number {
 // decoding.
 let cursor = 0;
 
-/** Decodes the tuple in `bytes` from `start` up to `end`. Returns undefined for anything else, which may be a tuple of another form. */
+/**
+ * Decodes the tuple in `bytes` from `start` up to `end`. Returns undefined for anything else, which may be a tuple of
+ * another form.
+ */
 export function decodeFlat(bytes: Uint8Array, start: number, end: number): unknown[] | undefined {
   const lead = bytes[start] as number;
   if (start >= end || (lead & 0xf0) !== LIST) return undefined;

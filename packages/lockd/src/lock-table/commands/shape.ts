@@ -1,6 +1,7 @@
 /**
- * Checks the types of lists from the log and from snapshots. A shape has a letter for each element: `i` is a safe integer of 0 or more, `n` any safe integer,
- * `s` a string, `S` a list of strings, `I` a list of `i`, `o` the options of an acquire. The elements after `?` are all there, or none of them.
+ * Checks the types of lists from the log and from snapshots. A shape has a letter for each element: `i` is a safe
+ * integer of 0 or more, `n` any safe integer, `s` a string, `S` a list of strings, `I` a list of `i`, `o` the options
+ * of an acquire. The elements after `?` are all there, or none of them.
  */
 import { MODE, OPTION, OPTIONS_SHAPE } from './definitions.ts';
 

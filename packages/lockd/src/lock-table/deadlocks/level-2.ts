@@ -1,4 +1,7 @@
-/** How cluster level 2 checks a proposed deadlock. Logs of that level must replay to the same state, so these rules cannot change. */
+/**
+ * How cluster level 2 checks a proposed deadlock. Logs of that level must replay to the same state, so these rules
+ * cannot change.
+ */
 
 import { overtakingOf } from '../apply/overtaking.ts';
 import { MODE } from '../commands/definitions.ts';

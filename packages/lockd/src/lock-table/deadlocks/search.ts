@@ -210,7 +210,10 @@ class StuckWaits {
     return undefined;
   }
 
-  /** Returns stuck waits that block each other and depend on no other wait: the first strongly connected component that Tarjan's algorithm finds. */
+  /**
+   * Returns stuck waits that block each other and depend on no other wait: the first strongly connected component that
+   * Tarjan's algorithm finds.
+   */
   *#closedSetFrom(start: LockRequest): Steps<readonly LockRequest[]> {
     const visited: LockRequest[] = [start];
     const numbers = new Map([[start, 0]]);

@@ -135,7 +135,10 @@ export function canBeServed(wait: LockRequest): boolean {
   );
 }
 
-/** Follows `blockers` from `start` until a wait comes up again, and returns the cycle. Every wait on the way must have a blocker. */
+/**
+ * Follows `blockers` from `start` until a wait comes up again, and returns the cycle. Every wait on the way must have a
+ * blocker.
+ */
 export function cycleFrom(start: LockRequest, blockers: ReadonlyMap<LockRequest, LockRequest>): LockRequest[] {
   const path = new Set<LockRequest>();
   let next = start;

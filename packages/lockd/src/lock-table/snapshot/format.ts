@@ -4,9 +4,10 @@ import { STORED_RULES } from '../commands/command.ts';
 import type { StateRecord } from '../state/records.ts';
 
 /**
- * A snapshot is a sequence of blocks. Each has the length of its payload and the CRC-32 of the payload (four bytes each, big-endian), then the payload: a
- * MessagePack list of records (records.ts). The first block is the header. It has the cluster level that a reader must support. The last record is the trailer.
- * It has the number of records, so that a truncated snapshot is detected.
+ * A snapshot is a sequence of blocks. Each has the length of its payload and the CRC-32 of the payload (four bytes
+ * each, big-endian), then the payload: a MessagePack list of records (records.ts). The first block is the header. It
+ * has the cluster level that a reader must support. The last record is the trailer. It has the number of records, so
+ * that a truncated snapshot is detected.
  */
 export const SNAPSHOT_NAME = 'lockd-table';
 export const TRAILER = 'end';

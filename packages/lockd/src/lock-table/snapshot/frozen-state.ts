@@ -3,8 +3,9 @@ import type { CopyOnWrite, TableState } from '../state/state.ts';
 import { walk } from './walk.ts';
 
 /**
- * Reads the records of the state as it was when this object was created, while the table keeps changing. Before an unread record changes, the table saves a
- * copy here, and `next` returns that copy. A table can have only one FrozenState at a time. The records come in no particular order.
+ * Reads the records of the state as it was when this object was created, while the table keeps changing. Before an
+ * unread record changes, the table saves a copy here, and `next` returns that copy. A table can have only one
+ * FrozenState at a time. The records come in no particular order.
  */
 export class FrozenState {
   readonly #state: TableState;

@@ -33,8 +33,8 @@ import { sortedInSteps } from './sorted-in-steps.ts';
 type RequestGroups = NameMap<{ readonly name: string; readonly record: NameRecord; readonly requests: LockRequest[] }>;
 
 /**
- * Rebuilds the state of a table from the records of a snapshot, which may come in any order. Time and memory are proportional to the records. Throws on
- * invalid records, so the table can continue with any state that this returns.
+ * Rebuilds the state of a table from the records of a snapshot, which may come in any order. Time and memory are
+ * proportional to the records. Throws on invalid records, so the table can continue with any state that this returns.
  */
 export class Restoration {
   readonly #state: TableState;

@@ -1,7 +1,10 @@
 /** Number of items that are sorted or merged between two yields. */
 const STEP_ITEMS = 64;
 
-/** A stable merge sort that yields between short steps. Sorting a million items at once would block the node. May reorder `items`. */
+/**
+ * A stable merge sort that yields between short steps. Sorting a million items at once would block the node. May
+ * reorder `items`.
+ */
 export function* sortedInSteps<Item>(
   items: Item[],
   compare: (a: Item, b: Item) => number,

@@ -5,8 +5,8 @@ import { walk } from './walk.ts';
 const EVERYTHING = { take: (): boolean => true, takeNonce: (): boolean => true };
 
 /**
- * All of the replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are. For comparing replicas and for debugging.
- * Takes time in proportion to the state.
+ * All of the replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are.
+ * For comparing replicas and for debugging. Takes time in proportion to the state.
  */
 export function stateLines(state: TableState): string[] {
   const lines = new Set<string>();

@@ -10,8 +10,8 @@ import type { Restoration } from './restoration.ts';
 const SETTLED_AT_ONCE = 300;
 
 /**
- * Restores a state from a snapshot. The chunks must come in order, but may be cut anywhere. Throws on anything that is not a whole, undamaged snapshot of a
- * version this program knows. Has the methods of `SnapshotWriter` in @lockd/raft.
+ * Restores a state from a snapshot. The chunks must come in order, but may be cut anywhere. Throws on anything that is
+ * not a whole, undamaged snapshot of a version this program knows. Has the methods of `SnapshotWriter` in @lockd/raft.
  */
 export class TableSnapshotWriter {
   readonly #restoration: Restoration;

@@ -2,8 +2,9 @@ import type { EndReason, ErrorCode, ErrorDetail } from '@lockd/client/protocol';
 import { BYTES, type Footprint, textBytes, textsBytes } from './footprint.ts';
 
 /**
- * Result of a session's operation. It is kept until the client has acknowledged it, so that a repeated operation gets the same answer. `live` means an acquire
- * whose request still waits or holds. Its answer is the state of the request when the client asks.
+ * Result of a session's operation. It is kept until the client has acknowledged it, so that a repeated operation gets
+ * the same answer. `live` means an acquire whose request still waits or holds. Its answer is the state of the request
+ * when the client asks.
  */
 export type Answer =
   | { readonly type: 'live' }
@@ -100,7 +101,8 @@ export class AnswerWindow {
   /** Visits the stored responses by ascending `seq`. */
   forEach(visit: (seq: number, answer: Answer) => void): void {
     const length = this.#slots.length;
-    // Logs of the first release may have numbers up to 2^53 - 1. At 2^53 `seq++` changes nothing, so the loop would not end.
+    // Logs of the first release may have numbers up to 2^53 - 1. At 2^53 `seq++` changes nothing, so the loop would not
+    // end.
     const last = Math.min(this.acked + length, Number.MAX_SAFE_INTEGER);
     for (let seq = this.acked + 1; seq <= last; seq++) {
       const answer = this.#slots[seq % length];

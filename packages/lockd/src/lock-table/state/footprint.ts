@@ -1,9 +1,11 @@
 /**
- * Estimates the heap that the table's state needs on a leader, including its deadlines. The estimate is not replicated and never
- * affects `apply`: only the gateway uses it, to refuse new state. `npm run bench -- limits` compares it with the real heap.
+ * Estimates the heap that the table's state needs on a leader, including its deadlines. The estimate is not replicated
+ * and never affects `apply`: only the gateway uses it, to refuse new state. `npm run bench -- limits` compares it with
+ * the real heap.
  *
- * Objects of a fixed size are estimated from the table's counts (`TableState.estimatedBytes`). The rest is added to a `Footprint` when it enters the state, and
- * subtracted when it leaves. So the fields that these functions read must not change in between.
+ * Objects of a fixed size are estimated from the table's counts (`TableState.estimatedBytes`). The rest is added to a
+ * `Footprint` when it enters the state, and subtracted when it leaves. So the fields that these functions read must not
+ * change in between.
  */
 import { RECORDS_PER_RUN, tickRecordType } from '@lockd/client/protocol';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../commands/definitions.ts';

@@ -33,7 +33,10 @@ export function identityFrom(flat: readonly string[]): Identity | undefined {
   return entries.length === 0 ? undefined : (Object.fromEntries(entries) as Identity);
 }
 
-/** Describes the author of a forced operation, from its metadata and the identity of its session. Returns undefined if nothing is known. */
+/**
+ * Describes the author of a forced operation, from its metadata and the identity of its session. Returns undefined if
+ * nothing is known.
+ */
 export function forcedBy(metadata: readonly string[], identity: readonly string[]): ForcedBy | undefined {
   const process = ['program', 'host'].flatMap((key) => valueIn(identity, key) ?? []).join(' on ');
   const entries = Object.entries({

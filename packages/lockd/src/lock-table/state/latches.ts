@@ -1,6 +1,7 @@
 /**
- * A latch opens when a given number of different keys have been counted. It stays open until its record is forgotten. The keys are kept in a completion record,
- * like the work of `once`. Requests that wait for the same number of keys share a queue, so a whole queue is answered at the same time.
+ * A latch opens when a given number of different keys have been counted. It stays open until its record is forgotten.
+ * The keys are kept in a completion record, like the work of `once`. Requests that wait for the same number of keys
+ * share a queue, so a whole queue is answered at the same time.
  */
 import type { LockRequest } from './lock-request.ts';
 import type { TableState } from './state.ts';

@@ -1,8 +1,8 @@
 import { LIMITS } from '@lockd/client/protocol';
 
 /**
- * Bounds of the replicated state. They decide what a command does, so every replica must have the same ones. They are constants of the program, and only tests
- * pass others.
+ * Bounds of the replicated state. They decide what a command does, so every replica must have the same ones. They are
+ * constants of the program, and only tests pass others.
  */
 export interface TableLimits {
   readonly maxSessions: number;

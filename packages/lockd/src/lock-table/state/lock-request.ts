@@ -69,7 +69,10 @@ export class RequestExtra {
   /** The longest `minHold` of a re-entry, and the log's elapsed time (`TableState.steps`) when it began. */
   innerMinHoldMs = 0;
   innerStep = 0;
-  /** For a reservation: the session whose grant was revoked, and whose client may still rely on it. The reservation ends when that client has acknowledged the revocation. */
+  /**
+   * For a reservation: the session whose grant was revoked, and whose client may still rely on it. The reservation ends
+   * when that client has acknowledged the revocation.
+   */
   revokedFrom = 0;
   maxHoldMs = 0;
   minHoldMs = 0;
@@ -97,7 +100,10 @@ export class RequestExtra {
   moreSlots: readonly number[] = NO_SLOTS;
   onceKey = '';
   metadata: readonly string[] = [];
-  /** Handles that the caller declares it holds. Deadlock detection follows them. For a reservation: the handles whose revocation `revokedFrom` has yet to acknowledge. */
+  /**
+   * Handles that the caller declares it holds. Deadlock detection follows them. For a reservation: the handles whose
+   * revocation `revokedFrom` has yet to acknowledge.
+   */
   holding: readonly number[] = [];
   /**
    * For an acquire-all: one request object per name, in the order requested. Only the first is in `Session.requests`.
@@ -112,8 +118,8 @@ export class RequestExtra {
 }
 
 /**
- * A request for a name: first a waiter in the name's queue, then a grant in its list of holders. Most locks are this one small object and nothing else, because
- * a node holds hundreds of thousands.
+ * A request for a name: first a waiter in the name's queue, then a grant in its list of holders. Most locks are this
+ * one small object and nothing else, because a node holds hundreds of thousands.
  */
 export class LockRequest {
   #session: Session;
@@ -246,7 +252,10 @@ export class LockRequest {
   }
 }
 
-/** How many permits may be held at once, according to this request: the limit it asked for, or the one that `setLimit` has set since. */
+/**
+ * How many permits may be held at once, according to this request: the limit it asked for, or the one that `setLimit`
+ * has set since.
+ */
 export function limitOf({ extra, record }: LockRequest): number {
   const { sharing } = record;
   if (extra === undefined || (sharing !== undefined && extra.askedAt <= sharing.limitSetAt)) return sharing?.limit ?? 0;

@@ -1,9 +1,9 @@
 /**
- * The codec of snapshot records. Records contain all replicated state: snapshots consist of them, and replicas compare them. Everything else in a table is
- * derived from them.
+ * The codec of snapshot records. Records contain all replicated state: snapshots consist of them, and replicas compare
+ * them. Everything else in a table is derived from them.
  *
- * Released snapshots contain these forms. A new field goes at the end of its record and is omitted while it has its default, so that older logs still replay
- * to the same bytes.
+ * Released snapshots contain these forms. A new field goes at the end of its record and is omitted while it has its
+ * default, so that older logs still replay to the same bytes.
  */
 import { type EndReason, type ErrorCode, type ErrorDetail, type Positions, positionsOf } from '@lockd/client/protocol';
 import { type Field, shapeOf, type Values } from '../commands/definitions.ts';
@@ -17,7 +17,8 @@ import type { Completion, TableState, WorkItem } from './state.ts';
 import { TimeNotes } from './time-notes.ts';
 
 /**
- * Every record, declared once. Its tuple type, its shape check and the positions of its fields derive from this declaration.
+ * Every record, declared once. Its tuple type, its shape check and the positions of its fields derive from this
+ * declaration.
  * - `kind` is the first element of the tuple.
  * - Each group of `optional` fields is present or absent as a whole, and needs the groups before it.
  * - `checkRecord` does not check the `tail`. Only this file reads it.
@@ -184,7 +185,10 @@ export class InvalidRecord extends Error {
   }
 }
 
-/** Throws InvalidRecord if the record has an unknown kind or a field of the wrong type. Allows further fields, which a later version may add. */
+/**
+ * Throws InvalidRecord if the record has an unknown kind or a field of the wrong type. Allows further fields, which a
+ * later version may add.
+ */
 export function checkRecord(record: StateRecord): asserts record is RecordOf<RecordName> {
   const shape = SHAPES.get(record[KIND]);
   if (shape === undefined) throw new InvalidRecord(record, 'unknown kind');
@@ -220,7 +224,8 @@ export function sessionRecords(session: Session): StateRecord[] {
   return records;
 }
 
-// Values and details are stored as JSON: clients choose the keys of metadata, and MessagePack libraries rename `__proto__`.
+// Values and details are stored as JSON: clients choose the keys of metadata, and MessagePack libraries rename
+// `__proto__`.
 function answerFields(answer: Answer): readonly unknown[] {
   switch (answer.type) {
     case 'live':

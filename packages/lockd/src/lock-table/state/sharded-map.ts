@@ -5,8 +5,9 @@ const FEW = 4096;
 const SPREAD = 0x9e3779b1;
 
 /**
- * A Map for millions of entries. One such Map blocks the thread for 50 ms and more when it grows or compacts its deleted entries, so
- * this class uses many small Maps. Few entries share one Map, because small Maps that are often empty shrink and grow each time.
+ * A Map for millions of entries. One such Map blocks the thread for 50 ms and more when it grows or compacts its
+ * deleted entries, so this class uses many small Maps. Few entries share one Map, because small Maps that are often
+ * empty shrink and grow each time.
  */
 export class ShardedMap<Key extends string | number, Value> {
   /** The single Map. Undefined once the entries are spread over shards, which is never undone. */
@@ -40,8 +41,8 @@ export class ShardedMap<Key extends string | number, Value> {
   }
 
   /**
-   * Yields the values in no particular order. The map may change meanwhile: entries that are there all the time are visited. Entries
-   * that were added, or even deleted, may be visited.
+   * Yields the values in no particular order. The map may change meanwhile: entries that are there all the time are
+   * visited. Entries that were added, or even deleted, may be visited.
    */
   *values(): Generator<Value, void, void> {
     for (const map of this.maps()) yield* map.values();

@@ -17,7 +17,10 @@ export interface Force {
 export interface LockObserver {
   /** Called after the grant. `request.grantIndex` is the index of the current entry. */
   holdBegan(request: LockRequest): void;
-  /** Called before anything changes. `reason` is undefined for a release. `isUnclean` means that the owner may still act as the holder. */
+  /**
+   * Called before anything changes. `reason` is undefined for a release. `isUnclean` means that the owner may still act
+   * as the holder.
+   */
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void;
   /** Called before a held lock is upgraded or downgraded. */
   modeChanging?(request: LockRequest): void;
@@ -35,7 +38,10 @@ export interface LockObserver {
   redisRefused?(lock: Session, to: Session): void;
 }
 
-/** Gets the names whose state may have changed. It must not read the table during a call, because the change may still be in progress. */
+/**
+ * Gets the names whose state may have changed. It must not read the table during a call, because the change may still
+ * be in progress.
+ */
 export interface ChangeListener {
   /**
    * Called when a name's holders, waiters, reservations, limit, job records or latch may have changed. Duplicate and
@@ -53,7 +59,10 @@ export interface ChangeListener {
  * nodes that send no response allocate nothing. Implementations must not call back into the table.
  */
 export interface TableSink extends Partial<LockObserver> {
-  /** `nonce` identifies the connection that asked. If a live session is opened again, this is called again with the same id. */
+  /**
+   * `nonce` identifies the connection that asked. If a live session is opened again, this is called again with the same
+   * id.
+   */
   sessionOpened(session: number, nonce: string, ttlMs: number): void;
   openRefused(nonce: string, code: ErrorCode, message: string): void;
   sessionAttached(session: number, epoch: number, ttlMs: number): void;
@@ -82,8 +91,9 @@ export interface TableSink extends Partial<LockObserver> {
   wanted(session: number, handle: number): void;
 
   /**
-   * Answers the command `attempt` of a keyed lock, or ends the wait that it began. `lock` is the lock's id, or 0 if there is none. A waiter's grant is reported
-   * by `granted`, with the lock's id as session and `KEYED_HANDLE` as handle.
+   * Answers the command `attempt` of a keyed lock, or ends the wait that it began. `lock` is the lock's id, or 0 if
+   * there is none. A waiter's grant is reported by `granted`, with the lock's id as session and `KEYED_HANDLE` as
+   * handle.
    */
   keyedAnswered?(lock: number, attempt: number, answer: KeyedAnswer): void;
   /**
@@ -92,7 +102,10 @@ export interface TableSink extends Partial<LockObserver> {
    */
   keyedExtended?(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
 
-  /** A deadline that the leader tracks was started, or restarted with another length. {@link DeadlineKind} describes what identifies it. */
+  /**
+   * A deadline that the leader tracks was started, or restarted with another length. {@link DeadlineKind} describes
+   * what identifies it.
+   */
   deadlineStarted(
     kind: DeadlineKind,
     session: number,

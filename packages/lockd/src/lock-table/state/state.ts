@@ -77,7 +77,10 @@ export type WorkItem =
   /** Answers the requests that wait for the completed job `key`. From cluster level 3 on. */
   | { readonly type: 'answer'; readonly key: string };
 
-/** A snapshot or state hash that is in progress while the table keeps changing. It needs a copy of each record before that record changes. */
+/**
+ * A snapshot or state hash that is in progress while the table keeps changing. It needs a copy of each record before
+ * that record changes.
+ */
 export interface CopyOnWrite {
   /**
    * The snapshot's id. A record whose `stamp` equals it needs no copy: it was read or copied already, or is newer than
@@ -238,7 +241,10 @@ export class TableState {
     this.rules = rulesAt(level);
   }
 
-  /** Returns the holders and waiters of a name, or undefined if it has none. Makes the record if one request has held the name alone until now. */
+  /**
+   * Returns the holders and waiters of a name, or undefined if it has none. Makes the record if one request has held
+   * the name alone until now.
+   */
   recordOf(name: string): NameRecord | undefined {
     const found = this.names.get(name);
     if (!(found instanceof LockRequest)) return found;
@@ -385,7 +391,9 @@ export class TableState {
     if (this.copyOnWrite?.wantsNonce(endedAt) === true) this.copyOnWrite.save(nonceRecord(forgottenNonce, endedAt));
   }
 
-  /** Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`. */
+  /**
+   * Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`.
+   */
   acknowledge(session: Session, seq: number): void {
     session.answers.set(seq, DONE);
     this.sink.answered(session.id, seq, null);

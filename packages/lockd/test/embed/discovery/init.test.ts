@@ -42,7 +42,10 @@ function survivor(client: string, log: readonly Command[], more: Partial<Report>
   return Object.assign(socket, { send: respond, terminate: () => {} }) as unknown as FrameSocket;
 }
 
-/** Starts `init --replaces` with one instance for each log. Resolves to its output up to the line that begins with `last`. */
+/**
+ * Starts `init --replaces` with one instance for each log. Resolves to its output up to the line that begins with
+ * `last`.
+ */
 function outputUntil(last: string, logs: readonly Command[][], pauseMs?: number): Promise<string> {
   const lines: string[] = [];
   return new Promise((resolve, reject) => {

@@ -9,7 +9,10 @@ import type { RoleBehaviour, Transitions } from './role.ts';
 /** A rough upper bound on the entries that a node applies per millisecond. */
 const APPLIED_PER_MS = 1000;
 
-/** Replicates a leader's log, and campaigns after an election timeout without one (§5.2). Learners are followers that may not campaign. */
+/**
+ * Replicates a leader's log, and campaigns after an election timeout without one (§5.2). Learners are followers that
+ * may not campaign.
+ */
 export class Follower implements RoleBehaviour {
   readonly #state: NodeState;
   readonly #transitions: Transitions;

@@ -1,4 +1,7 @@
-/** One test per claim about the log: replication (§5.3), commitment (§5.4.2), persistence (§5, figure 2; thesis §10.2.1), reads (§8, thesis §6.4). */
+/**
+ * One test per claim about the log: replication (§5.3), commitment (§5.4.2), persistence (§5, figure 2; thesis
+ * §10.2.1), reads (§8, thesis §6.4).
+ */
 import { describe, expect, test } from 'vitest';
 import { ENTRY_KIND, runOf } from '../../../src/core/entry-run.ts';
 import type { Message } from '../../../src/core/message.ts';

@@ -10,8 +10,8 @@ import { StorageError } from '../../../src/log/storage-error.ts';
 import { realClock } from '../../../src/node/clock.ts';
 
 /*
- * Tests a full disk (known bug 41) on a small, real volume. Once space is freed, every acknowledged write must be present, a
- * refused write may be present, and the directory must not be damaged.
+ * Tests a full disk (known bug 41) on a small, real volume. Once space is freed, every acknowledged write must be
+ * present, a refused write may be present, and the directory must not be damaged.
  */
 
 const VOLUME_MB = 16;

@@ -82,7 +82,9 @@ export function refuseOrchestrator({ isDataDirGiven }: InstanceSettings): void {
     );
 }
 
-/** Returns warnings about which replicas would not share this process's locks. `mount` is undefined outside a container. */
+/**
+ * Returns warnings about which replicas would not share this process's locks. `mount` is undefined outside a container.
+ */
 export function replicaWarnings(directory: Directory, mount: Mount | undefined): ReplicaWarning[] {
   const ofMount = mount === undefined ? [] : [mountWarning(directory, mount)];
   const platform = PLATFORMS.find(isCurrent);

@@ -45,9 +45,9 @@ const NO_QUORUM_MS = 30_000;
 const TRIM_MS = 10_000;
 
 /**
- * Implements `peers: 'this-machine'`. Every process is a client of one node, through the socket in the data directory or
- * on loopback. A process that finds both closed tries to start that node, and succeeds if it gets the directory lock and
- * the port. A frozen host process keeps them, so no other process can take over.
+ * Implements `peers: 'this-machine'`. Every process is a client of one node, through the socket in the data directory
+ * or on loopback. A process that finds both closed tries to start that node, and succeeds if it gets the directory lock
+ * and the port. A frozen host process keeps them, so no other process can take over.
  */
 export class ThisMachine implements Instance {
   readonly #settings: InstanceSettings;
@@ -298,7 +298,9 @@ export class ThisMachine implements Instance {
     return `the node does not respond. ${frozenRemedy(this.#settings)}`;
   }
 
-  /** Resolves when this process hosts the node, or `isRunning` finds it in another. Rejects if the node cannot start. */
+  /**
+   * Resolves when this process hosts the node, or `isRunning` finds it in another. Rejects if the node cannot start.
+   */
   async #findOrHost(isRunning: () => Promise<boolean>): Promise<void> {
     await this.#election.findOrHost(isRunning);
     if (this.#election.server !== undefined) this.#unansweredSinceMs = undefined;

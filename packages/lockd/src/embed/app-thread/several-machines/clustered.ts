@@ -318,7 +318,9 @@ export class Clustered implements Instance {
     if (!this.#isStopped) void this.#check();
   });
 
-  /** Reads the instance's report, and first starts the instance if no process hosts it. Resolves to the error, if any. */
+  /**
+   * Reads the instance's report, and first starts the instance if no process hosts it. Resolves to the error, if any.
+   */
   readonly #check: () => Promise<unknown> = shared(async () => {
     const error = await this.#findOrHost().catch((thrown: unknown) => thrown);
     if (error !== undefined) this.#apply({ type: 'failed', reason: (error as Error).message });

@@ -32,7 +32,9 @@ export interface StartupTimes {
 
 export interface ProcessState {
   readonly phase: Phase;
-  /** When the phase began. Timeouts count from the start of `leaving`, so `close` does not repeat the wait of `leave`. */
+  /**
+   * When the phase began. Timeouts count from the start of `leaving`, so `close` does not repeat the wait of `leave`.
+   */
   readonly sinceMs: number;
   /** Whether a wait for the handover has ended since the process asked to leave. */
   readonly hasWaited: boolean;

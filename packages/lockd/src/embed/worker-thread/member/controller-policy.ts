@@ -1,4 +1,6 @@
-/** The decisions of an instance's `Controller`, as pure functions of its state. The controller only carries them out. */
+/**
+ * The decisions of an instance's `Controller`, as pure functions of its state. The controller only carries them out.
+ */
 
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
 import type { Commit, Unreachable } from '../../discovery/control-connection.ts';
@@ -123,7 +125,9 @@ export interface InstanceState {
   readonly contact: (MembershipAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
   /** Whether a leader has reached this instance's peer port. */
   readonly isReached: boolean;
-  /** When this instance last had a leader. It lags while the controller rests, so durations come from `leaderlessMs`. */
+  /**
+   * When this instance last had a leader. It lags while the controller rests, so durations come from `leaderlessMs`.
+   */
   readonly ledMs: number;
   /** Whether the node had a leader at the last iteration. The loss of a leader causes another one. */
   readonly wasLed: boolean;
@@ -366,7 +370,8 @@ export function afterInit(state: InstanceState, nowMs: number): InstanceState {
 
 /**
  * Returns the state after another instance has called this one, which has a fixed list of peers and no leader. The list
- * may lack every member of the cluster. With other kinds of `peers`, a call proves nothing, because addresses are reused.
+ * may lack every member of the cluster. With other kinds of `peers`, a call proves nothing, because addresses are
+ * reused.
  */
 export function withCaller(state: InstanceState, { client, leader }: Report, atMs: number): InstanceState {
   const others = state.discovery.callers.filter((caller) => caller.client !== client);

@@ -601,8 +601,8 @@ export class Controller {
   }
 
   /**
-   * Stops the node permanently. On the losing side of a fork, the leader also stops its followers, which would otherwise
-   * elect a new leader and continue.
+   * Stops the node permanently. On the losing side of a fork, the leader also stops its followers, which would
+   * otherwise elect a new leader and continue.
    */
   async #yield({ cause, reason }: Verdict): Promise<void> {
     const member = this.#member;

@@ -15,7 +15,10 @@ import type { MemberRecord, MemberStore } from './member.ts';
 const RECORD_FILE = 'member.json';
 /** Stores the instance's last cluster. The file is outside the member's directory, and version 0.3 ignores it. */
 const CLUSTER_FILE = 'cluster.json';
-/** Names the family of clusters that `DIR/history` belongs to. It is outside that folder, which may be deleted at any time. */
+/**
+ * Names the family of clusters that `DIR/history` belongs to. It is outside that folder, which may be deleted at any
+ * time.
+ */
 const HISTORY_FILE = 'history-family.json';
 /** The presence of this empty file records that the member's directory was detected as a copy. */
 const COPY_FILE = 'copied';

@@ -252,8 +252,8 @@ export class Member {
 
   /**
    * Creates a cluster with this member as its only voter. A replacement cluster is recovered from the instance's best
-   * log, which must end at `replaced.index` if that is set. The new log starts after `above`, the highest index that any
-   * instance has seen.
+   * log, which must end at `replaced.index` if that is set. The new log starts after `above`, the highest index that
+   * any instance has seen.
    */
   bootstrap(
     name: string,
@@ -323,8 +323,9 @@ export class Member {
   }
 
   /**
-   * Stops the node, gives up its directory, and stores `cluster` as the instance's last cluster. The directory of a node
-   * that had failed is moved aside for an operator, that of a leaver becomes `member.left`, and any other is deleted.
+   * Stops the node, gives up its directory, and stores `cluster` as the instance's last cluster. The directory of a
+   * node that had failed is moved aside for an operator, that of a leaver becomes `member.left`, and any other is
+   * deleted.
    */
   vacate(cluster: ClusterRecord, reason: string, isLeaver = false): Promise<void> {
     return this.#enqueue(async () => {

@@ -21,7 +21,9 @@ export class Pause {
     this.#current = undefined;
   }
 
-  /** Ends the current pause, or shortens the next one. That one stays brief, so that clients cannot make the loop spin. */
+  /**
+   * Ends the current pause, or shortens the next one. That one stays brief, so that clients cannot make the loop spin.
+   */
   wake(): void {
     this.#endWithin(this.#current === undefined ? TIMING.minRepeatMs : 0);
   }

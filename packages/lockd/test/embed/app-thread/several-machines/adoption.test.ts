@@ -5,7 +5,9 @@ import { adoptDirectory } from '../../../../src/embed/app-thread/several-machine
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { processWarnings, temporaryDirectory } from '../../helpers.ts';
 
-/** Leaves a directory with `entry` for each host. `adopts` starts the host `vm`, and tells whether it got that entry. */
+/**
+ * Leaves a directory with `entry` for each host. `adopts` starts the host `vm`, and tells whether it got that entry.
+ */
 function leftBy(hosts: string[], entry = 'member') {
   const root = temporaryDirectory();
   const at = (host: string) => join(root, `cluster-80-${host}`);

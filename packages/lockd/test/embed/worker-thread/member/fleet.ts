@@ -34,7 +34,9 @@ export interface Volume {
 
 export type Instance = Awaited<ReturnType<Fleet['start']>>;
 
-/** Real instances on a simulated network, disk and clock. Unlike the simulator, it does only what a test tells it to. */
+/**
+ * Real instances on a simulated network, disk and clock. Unlike the simulator, it does only what a test tells it to.
+ */
 export class Fleet {
   readonly time = new VirtualTime();
   readonly #chance = Chance.of(1, 'fleet');

@@ -398,7 +398,9 @@ it.each([
 describe('the platform of a scripted instance', () => {
   const LED = voter('a', 0, { leader: clientOf('a') });
 
-  /** Runs only the platform of pod `a`. `become` changes the instance's report, and announces it as a controller does. */
+  /**
+   * Runs only the platform of pod `a`. `become` changes the instance's report, and announces it as a controller does.
+   */
   async function startPlatform(world: World) {
     const open = vi.spyOn(Controller, 'open').mockResolvedValue({ run() {}, stop() {} } as never);
     const { printed } = await startInstance(world);
