@@ -71,7 +71,7 @@ function unref(timer: Partial<NodeJS.Timeout> | undefined): void {
 /** The idle timeout of an unconnected socket is a timer that cannot be faked. It does not keep the process alive. */
 function startSocketTimer(delayMs: number, callback: () => void, keepsAlive: boolean): () => void {
   const socket = new (process.getBuiltinModule('node:net').Socket)();
-  const port = keepsAlive ? new MessageChannel().port1 : undefined;
+  const port = keepsAlive ? new (process.getBuiltinModule('node:worker_threads').MessageChannel)().port1 : undefined;
   port?.ref();
   const cancel = (): void => {
     socket.removeAllListeners('timeout').destroy();

@@ -28,7 +28,7 @@ test("a node's thread passes on results, errors, log lines and the node's failur
   const node = { trimLog: async (ms: number) => ms, stop: (reason: string) => Promise.reject(new Error(reason)) };
   const start = vi.spyOn(LockNode, 'start').mockResolvedValue(node as never);
   const mode = { singleNode: { clusterId: 'id' } };
-  const { posted, send } = await runWorker({ type: 'node', mode });
+  const { posted, send } = await runWorker({ type: 'node', configuration: { dataDir: 'data' }, mode });
   const options = start.mock.lastCall?.[1];
   expect(options).toMatchObject({ ...mode, isEmbedded: true });
   options?.log?.error('failed', { reason: 'EIO' });
