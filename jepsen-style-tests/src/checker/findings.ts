@@ -8,14 +8,15 @@ export class Findings {
   judged = 0;
   readonly #originNs: number;
   readonly #failures: Failure[] = [];
+  #total = 0;
 
-  constructor(lines: readonly HistoryLine[]) {
-    this.#originNs = originOf(lines);
+  constructor(lines: readonly HistoryLine[], originNs: number = originOf(lines)) {
+    this.#originNs = originNs;
   }
 
   /** Records a violation on the lock `key`. `window` has the history lines that show the violation. */
   add(key: string, what: string, window: readonly HistoryLine[]): void {
-    this.#failures.push(failure(key, what, window, this.#originNs));
+    if (++this.#total <= MAX_FAILURES_KEPT) this.#failures.push(failure(key, what, window, this.#originNs));
   }
 
   /** Returns the check's result. `unit` is the plural noun for the checked items in the summary, such as "requests". */
@@ -23,9 +24,9 @@ export class Findings {
     const { judged } = this;
     const [first] = this.#failures;
     if (first !== undefined) {
-      const total = this.#failures.length;
+      const total = this.#total;
       const summary = `${total} violation${total === 1 ? '' : 's'}; the first: ${first.what}`;
-      return { check, outcome: 'fail', summary, judged, failures: this.#failures.slice(0, MAX_FAILURES_KEPT) };
+      return { check, outcome: 'fail', summary, judged, failures: this.#failures };
     }
     if (judged === 0) return { check, outcome: 'nothing', summary: `no ${unit} to judge`, judged, failures: [] };
     const summary = `${judged.toLocaleString('en-US')} ${unit}, no violation`;

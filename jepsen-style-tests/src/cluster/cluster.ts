@@ -16,6 +16,11 @@ import { StatusPoller, type StatusSample } from './status-poller.ts';
 
 const POLL_MS = 200;
 
+interface Poller {
+  readonly last?: StatusSample | undefined;
+  close(): void;
+}
+
 export interface ClusterOptions {
   readonly nodes: number;
   /** Path of the built `lockd` program. */
@@ -57,12 +62,12 @@ export class Cluster {
   /** Set if the nodes are embedded instances. `bin` is the `lockd` program with which `lockd init` is run. */
   readonly embedded: { readonly secret: string; readonly bin: string } | undefined;
   readonly #founders: ReadonlyMap<string, NodeProcess>;
-  readonly #pollers = new Map<string, StatusPoller>();
+  readonly #pollers = new Map<string, Poller>();
   readonly #peerProxies = new Map<string, string>();
 
   readonly #namespaces: Namespaces | undefined;
 
-  private constructor(
+  protected constructor(
     network: Network,
     founders: ReadonlyMap<string, NodeProcess>,
     spare: NodeProcess,
@@ -154,14 +159,18 @@ export class Cluster {
       directory,
       random,
       clockFor,
-    }: Pick<ClusterOptions, 'nodes' | 'bin' | 'directory' | 'random' | 'clockFor'>,
+      adapt = (spec) => spec,
+    }: Pick<ClusterOptions, 'nodes' | 'bin' | 'directory' | 'random' | 'clockFor'> & {
+      /** Makes an instance run another program. */
+      readonly adapt?: (spec: NodeSpec) => NodeSpec;
+    },
   ): Promise<Cluster> {
     const names = nodeNames(nodes);
     const free = await freePorts(names.length, random, [0, PEER_PORT_OFFSET]);
     const ports = new Map(names.map((name, index) => [name, free[index] as number]));
     const secret = randomBytes(32).toString('hex');
     mkdirSync(directory, { recursive: true });
-    const specs = await instanceSpecs(network, { directory, secret, ports, clockFor });
+    const specs = (await instanceSpecs(network, { directory, secret, ports, clockFor })).map(adapt);
     const spare = new NodeProcess(specs.pop() as NodeSpec);
     const founders = new Map(specs.map((spec) => [spec.name, new NodeProcess(spec)]));
     return new Cluster(network, founders, spare, undefined, { secret, bin });
@@ -336,7 +345,7 @@ export class Cluster {
   #watch(name: string): void {
     let before = '';
     this.#pollers.get(name)?.close();
-    const onSample = (sample: StatusSample | undefined): void => {
+    const onSample = (sample?: StatusSample): void => {
       const status = this.status(name);
       const now = status === undefined ? 'silent' : `${status.role} ${status.term} ${status.leader}`;
       if (now === before) return;
@@ -350,7 +359,11 @@ export class Cluster {
             : { role: status.role, term: status.term, commitIndex: status.commitIndex, leader: status.leader },
       });
     };
-    this.#pollers.set(name, new StatusPoller(this.clientUrl(name), POLL_MS, onSample, this.embedded?.secret));
+    this.#pollers.set(name, this.poll(name, onSample));
+  }
+
+  protected poll(name: string, onSample: (sample?: StatusSample) => void): Poller {
+    return new StatusPoller(this.clientUrl(name), POLL_MS, onSample, this.embedded?.secret);
   }
 
   #dialerOf({ localPort, remoteAddress, remotePort }: Socket): string | undefined {

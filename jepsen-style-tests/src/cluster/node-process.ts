@@ -20,6 +20,8 @@ export interface NodeSpec {
   readonly environment?: Readonly<Record<string, string>>;
   /** The command prefix that runs the node in its own network namespace. */
   readonly prefix?: readonly string[] | undefined;
+  /** How long the process may take to start or to stop. It replaces the limits of the callers. */
+  readonly graceMs?: number;
 }
 
 export type NodeState = 'running' | 'stopped' | 'dead';
@@ -39,6 +41,8 @@ export class NodeProcess {
   onUnexpectedExit = (_code: number | null, _signal: NodeJS.Signals | null): void => {};
   /** The program that the next start runs. An upgrade sets another version of lockd. */
   bin: string;
+  /** The latest IPC message of the running process. */
+  lastMessage: unknown;
   #process: LockdProcess | undefined;
   #isPaused = false;
   #isEndExpected = false;
@@ -83,7 +87,11 @@ export class NodeProcess {
       this.#log.write(text);
       this.#readTime(text);
     });
+    child.on('message', (message) => {
+      if (this.#process === started) this.lastMessage = message;
+    });
     child.once('exit', (code, signal) => {
+      this.lastMessage = undefined;
       this.#process = undefined;
       this.#isPaused = false;
       this.#log.write(`--- ${name} exited: code ${code}, signal ${signal}\n`);
@@ -91,9 +99,13 @@ export class NodeProcess {
       this.unexpectedExits++;
       this.onUnexpectedExit(code, signal);
     });
-    await started.event('ready', timeoutMs).catch((error: Error) => {
+    await started.event('ready', this.spec.graceMs ?? timeoutMs).catch((error: Error) => {
       throw new Error(`${name}: ${error.message.trim()}`);
     });
+  }
+
+  send(message: number): void {
+    this.#process?.child.send(message);
   }
 
   #readTime(text: string): void {
@@ -113,7 +125,7 @@ export class NodeProcess {
     if (this.#process === undefined) return true;
     this.#isEndExpected = true;
     if (this.#isPaused) this.resume();
-    return await this.#process.stop(timeoutMs);
+    return await this.#process.stop(this.spec.graceMs ?? timeoutMs);
   }
 
   /** Marks the next exit of the process as expected, because a fault makes it stop itself. */

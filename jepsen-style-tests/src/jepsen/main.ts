@@ -12,6 +12,8 @@ import { historiesAt, readHistory } from '../history/history-reader.ts';
 import { ALL_FAULTS } from '../nemesis/nemesis.ts';
 import { Random } from '../random.ts';
 import { renderReport } from '../report/report.ts';
+import { SETUP_FAULTS } from '../soak/faults.ts';
+import { runSoak } from '../soak/run.ts';
 import { UsageError } from '../usage.ts';
 import { PROCESS_WORKLOADS } from '../workload/messages.ts';
 import { parseCommand, USAGE } from './options.ts';
@@ -40,6 +42,10 @@ async function main(args: readonly string[]): Promise<number> {
       print('faults');
       for (const { kind, track, what, only } of ALL_FAULTS)
         print(`  ${kind.padEnd(20)} ${track.padEnd(7)} ${what}${only === undefined ? '' : ` (${only} only)`}`);
+      for (const [setup, faults] of Object.entries(SETUP_FAULTS)) {
+        print(`faults of --setup ${setup}`);
+        for (const { kind, what } of faults) print(`  ${kind.padEnd(20)} ${what}`);
+      }
       print(`workloads\n  ${PROCESS_WORKLOADS.join(', ')}`);
       return 0;
     case 'list-planted':
@@ -84,7 +90,9 @@ async function main(args: readonly string[]): Promise<number> {
       process.once('exit', (code) => {
         if (code >= 128) process.stderr.write('interrupted by a signal: nothing was checked\n');
       });
-      const result = await runJepsen(options, print);
+      const result = await (options.setup === undefined
+        ? runJepsen(options, print)
+        : runSoak(options, options.setup, print));
       const page = join(result.directory, 'report.html');
       writeFileSync(page, renderReport(result));
       print('');
@@ -94,12 +102,14 @@ async function main(args: readonly string[]): Promise<number> {
       print(
         `faults that worked: ${[...kinds].map(([kind, records]) => `${kind} ${records.filter(({ worked }) => worked).length}/${records.length}`).join(', ') || 'none'}`,
       );
-      print(
-        `operations: ${[...result.collector.operations].map(([workload, count]) => `${workload} ${count}`).join(', ')}`,
-      );
+      if ('summary' in result) print(result.summary.join('\n'));
+      else
+        print(
+          `operations: ${[...result.collector.operations].map(([workload, count]) => `${workload} ${count}`).join(', ')}`,
+        );
       if (result.collector.errors.size > 0)
         print(
-          `errors returned to clients: ${[...result.collector.errors].map(([code, count]) => `${code} ${count}`).join(', ')}`,
+          `${'summary' in result ? 'warnings and errors' : 'errors returned to clients'}: ${[...result.collector.errors].map(([code, count]) => `${code} ${count}`).join(', ')}`,
         );
       for (const text of result.missing) print(`too little happened: ${text}`);
       print(`report: ${page}`);

@@ -1,9 +1,12 @@
 import { chooseFaults } from '../nemesis/nemesis.ts';
+import { SETUP_FAULTS, SETUPS, type Setup } from '../soak/faults.ts';
 import { readArguments, UsageError, wholeNumber } from '../usage.ts';
 import { PROCESS_WORKLOADS, type ProcessWorkload, WORKLOADS } from '../workload/messages.ts';
 import { PLANTED_IN_NODES } from './planted-bugs.ts';
 
 export interface JepsenOptions {
+  /** Set if applications both embed lockd and use it, without separate clients. */
+  readonly setup?: Setup | undefined;
   readonly seconds: number;
   readonly nodes: number;
   /** Whether the nodes are applications that call `embed()`. */
@@ -21,15 +24,17 @@ export interface JepsenOptions {
 
 export const USAGE: string = `npm run jepsen -- [options]
 
+  --setup NAME      standalone (default): nodes and separate clients
+                    machines, this-machine: applications that call embed(), with locks, jobs and schedules
   --seconds N       how long faults and clients run (default 60); longer if too little has happened by then
-  --nodes N         3 to 9 (default 3)
-  --embedded        the nodes are applications that call embed(), and the autopilot manages the members
+  --nodes N         3 to 9 (default 3, or 4 processes on this-machine)
+  --embedded        the separate clients use embedded instances, whose members the autopilot manages
   --seed N          schedule of faults and workload (default: random, printed first)
   --out DIR         histories, logs and report.html: missing or empty (default: a new one in ./jepsen-out)
   --workload A,B    ${PROCESS_WORKLOADS.join(', ')} (default: all)
   --faults A,B      all, none, kill, pause, partition, network, disk, members, clock, client, or single kinds (default: all)
   --clients N       client processes that mix all workloads, beside two for the protected sets (default 4)
-  --ttl MS          session TTL, at least four election time-outs (default 2500)
+  --ttl MS          session TTL, at least four election time-outs (default 2500, or 5000 in applications)
   --election-timeout MS   (default 500)
   --check FILE...   only judge these histories, of this harness or of another program; a directory for all in it
   --control etcd    the harness's own test: the protected sets under etcd's locks, where it must see what they lose
@@ -54,9 +59,14 @@ export function workloadsOf(isEmbedded: boolean): readonly ProcessWorkload[] {
   return isEmbedded ? WORKLOADS : PROCESS_WORKLOADS;
 }
 
+export function defaultTtlMs(setup: Setup | undefined): number {
+  return setup === undefined ? 2500 : 5000;
+}
+
 /** Parses the command line. Throws UsageError if it is wrong. `seed` is used if the command has none. */
 export function parseCommand(args: readonly string[], seed: number): Command {
   const { values, words } = readArguments(args, {
+    setup: { type: 'string' },
     seconds: { type: 'string' },
     nodes: { type: 'string' },
     embedded: { type: 'boolean' },
@@ -105,6 +115,15 @@ export function parseCommand(args: readonly string[], seed: number): Command {
   const planted = PLANTED_IN_NODES.find(({ name }) => name === values['planted']);
   if (values['planted'] !== undefined && planted === undefined)
     throw new UsageError(`unknown bug ${values['planted']}: see --planted list`);
+  const setupName = values['setup'] ?? planted?.setup ?? 'standalone';
+  const setup = SETUPS.find((name) => name === setupName);
+  if (setup === undefined && setupName !== 'standalone')
+    throw new UsageError(`unknown setup ${setupName}: choose from standalone, ${SETUPS.join(', ')}`);
+  if (planted !== undefined && (planted.setup === undefined) !== (setup === undefined))
+    throw new UsageError(`the bug ${planted.name} does not work with --setup ${setupName}`);
+  for (const name of ['embedded', 'workload', 'clients', 'election-timeout'])
+    if (setup !== undefined && values[name] !== undefined)
+      throw new UsageError(`--${name} does not work with --setup ${setup}`);
   const isEmbedded = values['embedded'] === true;
   for (const name of ['planted', 'election-timeout'])
     if (isEmbedded && values[name] !== undefined) throw new UsageError(`--${name} does not work with --embedded`);
@@ -118,17 +137,18 @@ export function parseCommand(args: readonly string[], seed: number): Command {
   }
   const faults = names('faults') ?? planted?.faults ?? ['all'];
   try {
-    chooseFaults(faults, isEmbedded);
+    chooseFaults(faults, isEmbedded, setup && SETUP_FAULTS[setup]);
   } catch (error) {
     throw new UsageError((error as Error).message);
   }
   const electionTimeoutMs = whole('election-timeout', 500, 50, 60_000);
-  const ttlMs = whole('ttl', Math.max(2500, 4 * electionTimeoutMs), 4 * electionTimeoutMs, 600_000);
+  const ttlMs = whole('ttl', Math.max(defaultTtlMs(setup), 4 * electionTimeoutMs), 4 * electionTimeoutMs, 600_000);
   return {
     type: 'run',
     options: {
       seconds: whole('seconds', planted?.seconds ?? 60, 5, 86_400),
-      nodes: whole('nodes', 3, 3, 9),
+      setup,
+      nodes: whole('nodes', setup === 'this-machine' ? 4 : 3, 3, 9),
       isEmbedded,
       seed: whole('seed', seed, 0, Number.MAX_SAFE_INTEGER),
       out: typeof values['out'] === 'string' ? values['out'] : undefined,

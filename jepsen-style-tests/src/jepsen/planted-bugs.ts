@@ -1,6 +1,7 @@
 import { RESERVED_FOR_TOO_LONG } from '../sim/planted/bugs/leases.ts';
 import { THEFT_NOT_TOLD } from '../sim/planted/bugs/sdk.ts';
 import type { Edit } from '../sim/planted/edit.ts';
+import type { Setup } from '../soak/faults.ts';
 
 /** A bug that is injected into the code of real nodes as they load it, to test that the harness detects it. */
 export interface PlantedInNodes {
@@ -12,6 +13,8 @@ export interface PlantedInNodes {
   /** The faults that a run must inject to expose the bug. */
   readonly faults: readonly string[];
   readonly seconds: number;
+  /** The default setup, for a bug that only applications can show. */
+  readonly setup?: Setup;
 }
 
 const NAME_RECORD = 'lockd/dist/lock-table/state/name-record';
@@ -20,6 +23,8 @@ const GRANTS = 'lockd/dist/lock-table/apply/grants';
 const KEYED = 'lockd/dist/lock-table/apply/keyed';
 const KEYED_REQUESTS = 'lockd/dist/requests/keyed-requests';
 const LEASES = 'lockd/dist/leases/lease-manager';
+const SCHEDULE = 'client/dist/api/schedule';
+const IN_APPLICATIONS = { setup: 'this-machine', faults: ['none'], seconds: 10 } as const;
 
 export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   {
@@ -102,4 +107,46 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   },
   { ...RESERVED_FOR_TOO_LONG, check: 'expiry upper bound', faults: ['none'], seconds: 20 },
   { ...THEFT_NOT_TOLD, check: 'stolen and told', faults: ['none'], seconds: 20 },
+  {
+    name: 'tick-not-recorded',
+    what: 'the end of a successful tick is not recorded',
+    edits: [
+      {
+        module: `${SCHEDULE}/recorder`,
+        find: "hasSucceeded ? this.#record(tick, { type: 'finished' }) : early",
+        replace: 'early',
+      },
+    ],
+    check: 'no job repeated',
+    ...IN_APPLICATIONS,
+  },
+  {
+    name: 'tick-dropped',
+    what: 'some ticks are neither run nor recorded',
+    edits: [
+      {
+        module: `${SCHEDULE}/plan`,
+        find: 'if (scheduledAt === undefined)',
+        replace: 'if (scheduledAt === undefined || scheduledAt % 6000 === 0)',
+      },
+    ],
+    check: 'no tick lost',
+    ...IN_APPLICATIONS,
+  },
+  {
+    name: 'pause-not-reserved',
+    what: 'pauseSchedule resolves without reserving the lock',
+    edits: [{ module: `${SCHEDULE}/pause`, find: 'await reserve(parts, lock, minHold);', replace: '' }],
+    check: 'no tick in a pause',
+    ...IN_APPLICATIONS,
+  },
+  {
+    name: 'false-warning',
+    what: 'a short run is reported as too long',
+    edits: [
+      { module: `${SCHEDULE}/recorder`, find: 'maxHoldMs === undefined && this.#nowMs >= next', replace: 'true' },
+    ],
+    check: 'messages explained',
+    ...IN_APPLICATIONS,
+  },
 ];

@@ -17,7 +17,7 @@ import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
 import { Random } from '../random.ts';
 import { ClientPool } from './client-pool.ts';
 import { Collector } from './collector.ts';
-import { type JepsenOptions, workloadsOf } from './options.ts';
+import { defaultTtlMs, type JepsenOptions, workloadsOf } from './options.ts';
 import { judgeRun } from './run-checks.ts';
 import { Store } from './store.ts';
 import { type Enough, isEnough, judgedTooLittle } from './thresholds.ts';
@@ -59,10 +59,7 @@ export interface RunResult {
  */
 export async function runJepsen(options: JepsenOptions, print: (line: string) => void): Promise<RunResult> {
   const command = commandOf(options);
-  const directory = emptyDirectory(
-    options.out ??
-      join('jepsen-out', `${new Date(wallMs()).toISOString().replaceAll(/[:.]/g, '-')}-seed-${options.seed}`),
-  );
+  const directory = directoryOf(options);
   const { seed, ttlMs } = options;
 
   const network = new Network(Random.split(seed, 'network'));
@@ -266,20 +263,29 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
   };
 }
 
-function preloadOf(planted: string): NodeSpec['preload'] {
+/** Creates the directory of a run. */
+export function directoryOf(options: JepsenOptions): string {
+  return emptyDirectory(
+    options.out ??
+      join('jepsen-out', `${new Date(wallMs()).toISOString().replaceAll(/[:.]/g, '-')}-seed-${options.seed}`),
+  );
+}
+
+export function preloadOf(planted: string): NodeSpec['preload'] {
   return { module: new URL('./plant-process.js', import.meta.url).href, environment: { JEPSEN_PLANTED: planted } };
 }
 
 /** The command that repeats a run. */
 export function commandOf(options: JepsenOptions): string {
   const parts = [`--seconds ${options.seconds}`, `--nodes ${options.nodes}`, `--seed ${options.seed}`];
+  if (options.setup !== undefined) parts.unshift(`--setup ${options.setup}`);
   if (options.isEmbedded) parts.push('--embedded');
   if (options.planted !== undefined) parts.push(`--planted ${options.planted}`);
   if (options.faults.join() !== 'all') parts.push(`--faults ${options.faults.join(',')}`);
   if (options.workloads.length < workloadsOf(options.isEmbedded).length)
     parts.push(`--workload ${options.workloads.join(',')}`);
   if (options.clients !== 4) parts.push(`--clients ${options.clients}`);
-  if (options.ttlMs !== 2500) parts.push(`--ttl ${options.ttlMs}`);
+  if (options.ttlMs !== defaultTtlMs(options.setup)) parts.push(`--ttl ${options.ttlMs}`);
   if (options.electionTimeoutMs !== 500) parts.push(`--election-timeout ${options.electionTimeoutMs}`);
   return `npm run jepsen -- ${parts.join(' ')}`;
 }

@@ -7,6 +7,7 @@ import { atExit, registerChild } from '../cluster/child-registry.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';
 
+const PTRACE_SCOPE = '/proc/sys/kernel/yama/ptrace_scope';
 const SYNC_CALLS = 'fsync,fdatasync';
 /**
  * How long to wait for the expected effect of a disk fault. The limit is generous, because it only guards against a
@@ -19,6 +20,9 @@ let straceWorks: boolean | undefined;
 /** Why strace cannot be used on this machine. `undefined` if it can. */
 function straceProblem(): string | undefined {
   straceWorks ??= ((): boolean => {
+    // With Yama, as on Ubuntu, only root may attach to a process that is not its child.
+    if (process.getuid?.() !== 0 && existsSync(PTRACE_SCOPE) && Number(readFileSync(PTRACE_SCOPE, 'utf8')) > 0)
+      return false;
     const probe = spawnSync('strace', ['-f', '-qq', '-e', 'trace=none', 'true'], { stdio: 'ignore', timeout: 5000 });
     return probe.status === 0;
   })();

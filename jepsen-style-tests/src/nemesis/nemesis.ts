@@ -26,8 +26,8 @@ export const ALL_FAULTS: readonly Fault[] = [
  * Finds faults by kind or by group (`kill`, `pause`, `partition`, `disk`, `members`, `clock`, `client`, `network`,
  * `all`, `none`). Throws if a name is unknown, or does not apply to this kind of cluster.
  */
-export function chooseFaults(names: readonly string[], isEmbedded = false): readonly Fault[] {
-  const usable = ALL_FAULTS.filter(({ only }) => only !== (isEmbedded ? 'standalone' : 'embedded'));
+export function chooseFaults(names: readonly string[], isEmbedded = false, among?: readonly Fault[]): readonly Fault[] {
+  const usable = among ?? ALL_FAULTS.filter(({ only }) => only !== (isEmbedded ? 'standalone' : 'embedded'));
   const groups: Readonly<Record<string, (fault: Fault) => boolean>> = {
     all: () => true,
     none: () => false,
@@ -45,7 +45,7 @@ export function chooseFaults(names: readonly string[], isEmbedded = false): read
   for (const name of names) {
     const matches = usable.filter((fault) => groups[name]?.(fault) ?? fault.kind === name);
     if (matches.length === 0 && name !== 'none') {
-      if (ALL_FAULTS.some(({ kind }) => kind === name))
+      if (among === undefined && ALL_FAULTS.some(({ kind }) => kind === name))
         throw new Error(`the fault ${name} ${isEmbedded ? 'does not work with' : 'needs'} --embedded`);
       throw new Error(
         `unknown fault ${name}: choose from ${[...Object.keys(groups), ...usable.map(({ kind }) => kind)].join(', ')}`,
@@ -82,6 +82,8 @@ export interface NemesisOptions {
   readonly seed: number;
   readonly onFault: (record: FaultRecord) => void;
   readonly onBegin: (fault: Fault) => void;
+  /** Replaces the wait for a healthy cluster after each node fault. */
+  readonly recover?: (fault: Fault) => Promise<void>;
   /** Called after a fault has been undone, even if the end of the run cut the fault short. */
   readonly onOver: (span: Pick<FaultRecord, 'track' | 'target' | 'startNs' | 'endNs'>) => void;
   /** Called when a fault threw, or the cluster did not recover. Such a run must not pass. */
@@ -152,7 +154,8 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
         `after ${fault.kind} a node could not be started: ${error instanceof Error ? error.message : String(error)}`,
       );
     }
-    if (!(await cluster.waitForHealth(20_000)) && !signal.aborted) {
+    if (options.recover !== undefined) await options.recover(fault);
+    else if (!(await cluster.waitForHealth(20_000)) && !signal.aborted) {
       const roles = cluster.names.map((name) => `${name} ${cluster.status(name)?.role ?? 'silent'}`).join(', ');
       onTrouble(`20 s after ${fault.kind} the cluster was not whole again: ${roles}`);
     }

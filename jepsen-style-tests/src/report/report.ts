@@ -5,6 +5,7 @@ import { groupBy } from '../group-by.ts';
 import type { HistoryLine } from '../history/history-line.ts';
 import type { FaultRecord } from '../nemesis/fault.ts';
 import { escapeHtml, scriptJson } from './html.ts';
+import { resourceCharts, type Sample } from './resource-charts.ts';
 import { timelineData } from './timeline-data.ts';
 import { END, type End, type TimelineData } from './timeline-format.ts';
 import { windowSvg } from './window-svg.ts';
@@ -27,6 +28,11 @@ export interface ReportInput {
     readonly operationCount: number;
     readonly errors: ReadonlyMap<string, number>;
   };
+  /** Set for a run of applications. `collector` then has only the end of the history. */
+  readonly applications?: {
+    readonly totals: readonly (readonly [count: number, name: string])[];
+    readonly resources: readonly { readonly title: string; readonly samples: readonly Sample[] }[];
+  };
   readonly faults: readonly FaultRecord[];
   readonly events: readonly ClusterEvent[];
   readonly startNs: number;
@@ -43,10 +49,10 @@ const ORDER = { fail: 0, undecided: 1, pass: 2, nothing: 3 } as const;
 
 /** The report as one HTML page. It needs no other file and no network. */
 export function renderReport(input: ReportInput): string {
-  const { options, exitCode, verdicts } = input;
+  const { options, exitCode, verdicts, applications } = input;
   // Failure messages give times relative to the first request, so the page uses the same origin.
   const startNs = input.collector.lines.reduce((first, { call }) => Math.min(first, call), Infinity);
-  const originNs = startNs === Infinity ? input.startNs : startNs;
+  const originNs = startNs === Infinity || applications !== undefined ? input.startNs : startNs;
   const data = timelineData({
     lines: input.collector.lines,
     faults: input.faults,
@@ -77,6 +83,13 @@ export function renderReport(input: ReportInput): string {
         ? ''
         : `<h2>What went wrong</h2>${failed.some(hasWindow) ? WINDOW_HINT : ''}${failed.map((verdict) => failuresOf(verdict, originNs)).join('')}`,
     verdicts: inOrder.map(verdictCard).join(''),
+    resources: (applications?.resources ?? [])
+      .map(({ title, samples }) => resourceCharts(title, samples, originNs, input.endNs))
+      .join(''),
+    excerpt:
+      applications === undefined
+        ? ''
+        : `<p class="hint">It shows the last ${data.holds.length.toLocaleString('en-US')} holds of contended locks. The history file has all of them.</p>`,
     faults: faultTable(input, data),
     errors: errorTable(input),
     data: `<script type="application/json" id="data">${scriptJson(data)}</script>`,
@@ -92,13 +105,21 @@ function numbers(input: ReportInput, data: TimelineData): readonly (readonly [va
   const terms = new Set(input.events.flatMap(({ status }) => (status?.role === 'leader' ? [status.term] : [])));
   const endedBy = (wanted: End): string => String(data.holds.filter(([, , , , , , end]) => end === wanted).length);
   const worked = input.faults.filter(({ worked }) => worked).length;
-  return [
+  const common = [
     [String(input.options.seed), 'seed'],
-    [String(input.options.nodes), 'nodes'],
+    [String(input.options.nodes), input.applications === undefined ? 'nodes' : 'applications'],
     [`${((input.endNs - input.startNs) / 1e9).toFixed(0)} s`, 'duration'],
+    [`${worked}<small> / ${input.faults.length}</small>`, 'effective faults'],
+  ] as const;
+  if (input.applications !== undefined)
+    return [
+      ...common,
+      ...input.applications.totals.map(([count, name]) => [count.toLocaleString('en-US'), name] as const),
+    ];
+  return [
+    ...common,
     [input.collector.operationCount.toLocaleString('en-US'), 'completed operations'],
     [data.holds.length.toLocaleString('en-US'), 'grants'],
-    [`${worked}<small> / ${input.faults.length}</small>`, 'effective faults'],
     [String(terms.size), 'terms with a leader'],
     [endedBy(END.lost), 'lost, holder notified'],
     [endedBy(END.expired), 'expired as requested'],
@@ -161,5 +182,5 @@ function errorTable(input: ReportInput): string {
   const rows = [...input.collector.errors]
     .sort((a, b) => b[1] - a[1])
     .map(([code, count]) => `<tr><td><code>${escapeHtml(code)}</code></td><td class="n">${count}</td></tr>`);
-  return `<h2>Errors returned to clients</h2><table><thead><tr><th>code</th><th>count</th></tr></thead><tbody>${rows.join('')}</tbody></table>`;
+  return `<h2>${input.applications === undefined ? 'Errors returned to clients' : 'Warnings and errors'}</h2><table><thead><tr><th>code</th><th>count</th></tr></thead><tbody>${rows.join('')}</tbody></table>`;
 }

@@ -1,0 +1,32 @@
+/** What the harness and its application processes share. */
+import type { NodeStatus } from '@lockd/client/protocol';
+import type { NodeProcess } from '../cluster/node-process.ts';
+
+export const SCHEDULES = [
+  { name: 'reminders', everyMs: 2000, workMs: 100 },
+  { name: 'invoices', everyMs: 3000, workMs: 1500 },
+] as const;
+
+export interface ApplicationSettings {
+  readonly name: string;
+  readonly journal: string;
+  readonly seed: number;
+  readonly ttlMs: number;
+  readonly sampleMs: number;
+}
+
+/** What an application sends to the harness, several times a second. */
+export interface Progress {
+  /** Set if this process hosts a node. */
+  node: NodeStatus | undefined;
+  /** When it requested the latest lock that it got. */
+  servedNs: number;
+  /** When it last finished a tick, by schedule. */
+  readonly tickedNs: Record<string, number>;
+  /** When its event loop last resumed after `block-application`. */
+  unblockedNs: number;
+}
+
+export function progressOf(application: NodeProcess): Progress | undefined {
+  return application.lastMessage as Progress | undefined;
+}

@@ -1,0 +1,110 @@
+import { waitFor } from '@lockd/testkit';
+import { monotonicNs, sleep } from '../clock.ts';
+import { type Fault, LEADER_WITHIN_MS, NOBODY_LEADS } from '../nemesis/fault.ts';
+import { ALL_FAULTS } from '../nemesis/nemesis.ts';
+import { progressOf } from './application.ts';
+import type { Cause } from './journal.ts';
+
+export const SETUPS = ['machines', 'this-machine'] as const;
+export type Setup = (typeof SETUPS)[number];
+
+/** Only guards against a hang, so it is long enough for an overloaded machine. */
+export const HANG_MS = 120_000;
+
+function stopOfAll(kind: string, what: string, isWiped: boolean): Fault {
+  return {
+    kind,
+    track: 'server',
+    what,
+    async run({ cluster, signal }, random) {
+      const all = [...cluster.nodes.values()];
+      const ended = await Promise.all(all.map((node) => node.terminate()));
+      if (ended.includes(false)) throw new Error('a process did not exit after SIGTERM');
+      if (isWiped) for (const name of cluster.names) cluster.wipe(name);
+      const downMs = random.between(100, 4000);
+      await sleep(downMs, signal);
+      await Promise.all(all.map((node) => node.start()));
+      return { target: 'all', worked: true, evidence: `all exited by themselves, and started ${downMs} ms later` };
+    },
+  };
+}
+
+const stopAll = stopOfAll('stop-all', 'SIGTERM of all processes at the same moment', false);
+const stopAndWipe = stopOfAll('stop-and-wipe', 'all processes stop, and start with an empty data directory', true);
+
+const reload: Fault = {
+  kind: 'deploy',
+  track: 'server',
+  what: 'one more process starts, and every other one is replaced in turn',
+  async run({ cluster }, random) {
+    const before = cluster.leader()?.term ?? Infinity;
+    await cluster.startSpare();
+    for (const node of random.shuffle([...cluster.nodes.values()])) {
+      if (!(await node.terminate())) throw new Error(`${node.spec.name} did not exit after SIGTERM`);
+      await node.start();
+    }
+    await cluster.stopSpare();
+    await cluster.waitForLeader(LEADER_WITHIN_MS);
+    const after = cluster.leader()?.term ?? 0;
+    return { target: 'all', worked: after > before, evidence: `the node has moved (term ${before} to ${after})` };
+  },
+};
+
+const pauseHost: Fault = {
+  kind: 'pause-host',
+  track: 'server',
+  what: 'SIGSTOP of the hosting process for longer than the session TTL',
+  async run({ cluster, ttlMs, signal }, random) {
+    const target = await cluster.waitForLeader(LEADER_WITHIN_MS);
+    if (target === undefined) return NOBODY_LEADS;
+    const forMs = ttlMs + random.between(200, 2000);
+    const isStopped = await cluster.node(target).pause();
+    await sleep(forMs, signal);
+    cluster.node(target).resume();
+    return { target, worked: isStopped && !signal.aborted, evidence: `stopped for ${forMs} ms (TTL ${ttlMs} ms)` };
+  },
+};
+
+const blockApplication: Fault = {
+  kind: 'block-application',
+  track: 'server',
+  what: "an application's event loop is blocked for longer than the session TTL, while its node runs on",
+  async run({ cluster, ttlMs }, random) {
+    const target = random.pick(cluster.names);
+    const forMs = ttlMs + random.between(200, 2000);
+    const startNs = monotonicNs();
+    cluster.node(target).send(forMs);
+    const hasEnded = await waitFor(
+      () => (progressOf(cluster.node(target))?.unblockedNs ?? 0) > startNs,
+      forMs + HANG_MS,
+    );
+    return { target, worked: hasEnded === true, evidence: `blocked for ${forMs} ms (TTL ${ttlMs} ms)` };
+  },
+};
+
+function reused(...kinds: readonly string[]): readonly Fault[] {
+  return ALL_FAULTS.filter(({ kind }) => kinds.includes(kind));
+}
+
+const OF_BOTH = [
+  ...reused('kill-leader', 'kill-follower', 'kill-all', 'rolling-restart'),
+  ...reused('stall-leader', 'pause-follower', 'pause-all', 'disk-stall'),
+  stopAll,
+  blockApplication,
+];
+
+export const SETUP_FAULTS: Readonly<Record<Setup, readonly Fault[]>> = {
+  machines: [
+    ...OF_BOTH,
+    ...reused('deploy', 'kill-and-wipe', 'pause-leader', 'disk-hang'),
+    ...reused('isolate-leader', 'partition-minority', 'one-way', 'bridge', 'slow-links', 'half-open', 'mid-frame-cut'),
+  ],
+  'this-machine': [...OF_BOTH, reload, stopAndWipe, pauseHost],
+};
+
+/** A deploy is no outage, so it must not cost a session or a lock. */
+export function causesOf({ kind }: Fault): readonly Cause[] {
+  if (kind === 'deploy' || kind === 'rolling-restart') return ['stop'];
+  if (kind.startsWith('stop')) return ['stop', 'outage'];
+  return kind.startsWith('disk') ? ['disk', 'outage'] : ['outage'];
+}

@@ -1,0 +1,157 @@
+import { writeFile } from 'node:fs/promises';
+import { availableParallelism, loadavg } from 'node:os';
+import { join } from 'node:path';
+import { waitFor } from '@lockd/testkit';
+import { monotonicNs, sleep } from '../clock.ts';
+import type { JepsenOptions } from '../jepsen/options.ts';
+import { commandOf, directoryOf } from '../jepsen/run.ts';
+import type { FaultContext, FaultRecord } from '../nemesis/fault.ts';
+import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
+import type { ReportInput } from '../report/report.ts';
+import { memoryNotes } from '../report/resource-charts.ts';
+import { causesOf, SETUP_FAULTS, type Setup } from './faults.ts';
+import { Site } from './site.ts';
+
+/** From this length on, a second cluster runs without faults, because restarts hide the growth of memory. */
+const UNDISTURBED_FROM_SECONDS = 300;
+/** With `--faults all`, one more kind of fault must have worked for each such period. */
+const SECONDS_PER_KIND = 60;
+const OVERTIME_MS = 600_000;
+/** Half of an election timeout. */
+const STALL_MS = 250;
+
+export interface SoakResult extends ReportInput {
+  readonly directory: string;
+  readonly summary: readonly string[];
+}
+
+type Print = (line: string) => void;
+
+/** Runs applications that embed lockd under faults. When the promise settles, all started processes have ended. */
+export async function runSoak(options: JepsenOptions, setup: Setup, print: Print): Promise<SoakResult> {
+  const directory = directoryOf(options);
+  const startNs = monotonicNs();
+  const progress: Print = (line) => print(`${((monotonicNs() - startNs) / 1e9).toFixed(0).padStart(4)} s  ${line}`);
+  const site = await Site.create(options, directory);
+  const isLong = options.seconds >= UNDISTURBED_FROM_SECONDS && options.faults.join() !== 'none';
+  const undisturbed = isLong ? await Site.create(options, join(directory, 'undisturbed')) : undefined;
+  const sites = undisturbed === undefined ? [site] : [site, undisturbed];
+  const ended = new AbortController();
+  const watching = watchMachine(sites, directory, ended.signal);
+  let injected: Injected;
+  try {
+    for (const each of sites) await each.start();
+    progress(`${options.nodes} applications run`);
+    injected = await injectFaults(site, options, setup, progress);
+    await undisturbed?.recover('the run');
+  } finally {
+    await Promise.all(sites.map((each) => each.stop()));
+    ended.abort();
+    await watching;
+  }
+  const endNs = monotonicNs();
+
+  const { grants, ticks, lines, messages, ...own } = await site.judge(startNs, options.ttlMs);
+  const other = await undisturbed?.judge(startNs, options.ttlMs);
+  const verdicts = [
+    ...own.verdicts,
+    ...(other?.verdicts ?? []).map((verdict) => ({ ...verdict, check: `undisturbed: ${verdict.check}` })),
+  ];
+  const missing = [
+    ...injected.missing,
+    ...verdicts.filter(({ outcome }) => outcome === 'undecided').map(({ check, summary }) => `${check}: ${summary}`),
+  ];
+  const resources = [
+    { title: 'Resources', samples: own.samples },
+    ...(other === undefined ? [] : [{ title: 'Resources of the undisturbed cluster', samples: other.samples }]),
+  ];
+  const totals = [
+    [grants, 'grants'],
+    [ticks.finished, 'ticks finished'],
+    [ticks.restarted, 'ticks restarted'],
+    [ticks.reported, 'ticks reported as skipped or failed'],
+  ] as const;
+  return {
+    ...injected,
+    options,
+    command: commandOf(options),
+    directory,
+    verdicts,
+    missing,
+    collector: { lines, operationCount: grants, errors: messages },
+    applications: { totals, resources },
+    events: site.cluster.events,
+    startNs,
+    endNs,
+    summary: [
+      totals.map((total) => total.join(' ')).join(', '),
+      ...resources.flatMap(({ title, samples }) => [`${title}:`, ...memoryNotes(samples).map((note) => `  ${note}`)]),
+    ],
+    exitCode: verdicts.some(({ outcome }) => outcome === 'fail') ? 1 : missing.length > 0 ? 2 : 0,
+  };
+}
+
+type Injected = Pick<ReportInput, 'faults' | 'skipped' | 'missing'>;
+
+async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, print: Print): Promise<Injected> {
+  const ending = new AbortController();
+  const { signal } = ending;
+  const context: FaultContext = {
+    cluster: site.cluster,
+    ttlMs: options.ttlMs,
+    signal,
+    // There are no separate clients.
+    victims: () => [],
+    holderAtWork: () => Promise.resolve(undefined),
+    writesByOthers: () => 0,
+    isAtWork: () => false,
+    hasFakeClocks: false,
+    packets: 'applications run on loopback',
+    smallVolume: undefined,
+  };
+  const chosen = chooseFaults(options.faults, true, SETUP_FAULTS[setup]);
+  const skipped = chosen.flatMap((fault) => {
+    const why = fault.unavailable?.(context);
+    return why === undefined ? [] : [{ kind: fault.kind, why }];
+  });
+  for (const { kind, why } of skipped) print(`${kind} is skipped: ${why}`);
+  const faults = chosen.filter(({ kind }) => !skipped.some((skip) => skip.kind === kind));
+  const records: FaultRecord[] = [];
+  const untried = new Set(faults.map(({ kind }) => kind));
+  const needed = options.faults.includes('all') ? Math.ceil(options.seconds / SECONDS_PER_KIND) : Infinity;
+  const isEnough = (): boolean => untried.size === 0 || faults.length - untried.size >= needed;
+  const nemesis = runNemesis({
+    context,
+    faults,
+    seed: options.seed,
+    onBegin: (fault) => site.journal({ type: 'fault', causes: causesOf(fault) }),
+    onFault: (record) => {
+      records.push(record);
+      if (record.worked) untried.delete(record.kind);
+      print(`${record.kind} on ${record.target}${record.worked ? '' : ' did not work'}: ${record.evidence}`);
+    },
+    recover: async ({ kind }) => {
+      if (!(await site.recover(kind))) ending.abort();
+    },
+    onOver: () => {},
+    onTrouble: (text) => site.trouble(text),
+  }).catch((error: unknown) => site.trouble(String(error)));
+  await sleep(options.seconds * 1000, signal);
+  await waitFor(isEnough, OVERTIME_MS, 100, signal);
+  ending.abort();
+  await nemesis;
+  if (faults.length === 0) await site.recover('the run');
+  return { faults: records, skipped, missing: isEnough() ? [] : [`no effective ${[...untried].join(', ')}`] };
+}
+
+/** Records when the machine itself is short of CPU time or its disk stalls, which is a fault that nobody injected. */
+async function watchMachine(sites: readonly Site[], directory: string, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    const sinceNs = monotonicNs();
+    await sleep(STALL_MS / 2, signal);
+    await writeFile(join(directory, 'disk-probe'), 'x', { flush: true });
+    const isStalled = monotonicNs() - sinceNs > 1.5 * STALL_MS * 1e6;
+    if (isStalled || (loadavg()[0] ?? 0) > 3 * availableParallelism())
+      for (const { journal } of sites) journal({ type: 'overload', sinceNs });
+  }
+}

@@ -1,0 +1,151 @@
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { LOCKD_BIN, reservePorts, waitFor } from '@lockd/testkit';
+import { Findings } from '../checker/findings.ts';
+import type { Verdict } from '../checker/verdict.ts';
+import { monotonicNs } from '../clock.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { Network } from '../cluster/network.ts';
+import type { NodeSpec } from '../cluster/node-process.ts';
+import type { HistoryLine } from '../history/history-line.ts';
+import { HistoryWriter } from '../history/history-writer.ts';
+import type { JepsenOptions } from '../jepsen/options.ts';
+import { preloadOf } from '../jepsen/run.ts';
+import { Random } from '../random.ts';
+import type { Sample } from '../report/resource-charts.ts';
+import { type ApplicationSettings, progressOf, SCHEDULES } from './application.ts';
+import { HANG_MS } from './faults.ts';
+import { HoldCheck } from './hold-check.ts';
+import { JobCheck } from './job-check.ts';
+import { type Journal, nameOf, openJournal, readJournal } from './journal.ts';
+import { MessageCheck } from './message-check.ts';
+import { OneMachine } from './one-machine.ts';
+
+const JOURNAL = 'journal.ndjson';
+const SAMPLES_PER_RUN = 500;
+const TIMELINE_HOLDS = 10_000;
+
+export interface Judgement {
+  readonly verdicts: readonly Verdict[];
+  readonly grants: number;
+  readonly ticks: JobCheck['ticks'];
+  readonly messages: ReadonlyMap<string, number>;
+  readonly samples: readonly Sample[];
+  /** The end of the history. */
+  readonly lines: readonly HistoryLine[];
+}
+
+/** One cluster of applications, with its journal. */
+export class Site {
+  readonly cluster: Cluster;
+  readonly journal: Journal;
+  readonly #directory: string;
+  readonly #troubles = new Findings([]);
+
+  private constructor(cluster: Cluster, journal: Journal, directory: string) {
+    this.cluster = cluster;
+    this.journal = journal;
+    this.#directory = directory;
+    for (const node of cluster.everyone.map((name) => cluster.node(name)))
+      node.onUnexpectedExit = (code, signal) =>
+        this.trouble(
+          `${node.spec.name} exited unexpectedly (code ${code}, signal ${signal}): see ${node.spec.logFile}`,
+        );
+  }
+
+  static async create(
+    { setup, nodes, seed, seconds, ttlMs, planted }: JepsenOptions,
+    directory: string,
+  ): Promise<Site> {
+    const adapt = (spec: Omit<NodeSpec, 'bin'>): NodeSpec => {
+      const sampleMs = 1000 * Math.ceil(seconds / SAMPLES_PER_RUN);
+      const settings: ApplicationSettings = {
+        name: spec.name,
+        journal: join(directory, JOURNAL),
+        seed,
+        ttlMs,
+        sampleMs,
+      };
+      return {
+        ...spec,
+        bin: fileURLToPath(new URL('./application-process.js', import.meta.url)),
+        args: [...spec.args, JSON.stringify(settings)],
+        preload: planted === undefined ? undefined : preloadOf(planted),
+        graceMs: HANG_MS,
+      };
+    };
+    const shared = { nodes, directory: join(directory, 'nodes'), adapt };
+    mkdirSync(shared.directory, { recursive: true });
+    const journal = openJournal(join(directory, JOURNAL), 'harness');
+    const network = new Network(Random.split(seed, 'network'));
+    const cluster =
+      setup === 'machines'
+        ? await Cluster.createEmbedded(network, { ...shared, bin: LOCKD_BIN, random: new Random(monotonicNs()) })
+        : new OneMachine(network, { ...shared, journal, port: await reservePorts(1) });
+    return new Site(cluster, journal, directory);
+  }
+
+  trouble(text: string): void {
+    this.#troubles.add('', text, []);
+  }
+
+  async start(): Promise<void> {
+    // Until `lockd init`, there is no cluster.
+    this.journal({ type: 'fault', causes: ['outage'] });
+    await this.cluster.start();
+    await this.recover('the start');
+  }
+
+  /** Waits until the cluster is whole, every application has got a lock, and every schedule has finished a tick. */
+  async recover(after: string): Promise<boolean> {
+    const sinceNs = monotonicNs();
+    const all = [...this.cluster.nodes.values()];
+    const lacking = (): string[] => [
+      ...all
+        .filter((node) => (progressOf(node)?.servedNs ?? 0) < sinceNs)
+        .map(({ spec }) => `${spec.name} got no lock`),
+      ...SCHEDULES.filter(({ name }) => all.every((node) => (progressOf(node)?.tickedNs[name] ?? 0) < sinceNs)).map(
+        ({ name }) => `${name} finished no tick`,
+      ),
+    ];
+    await waitFor(() => lacking().length === 0, HANG_MS, 100);
+    const problems = (await this.cluster.waitForHealth(HANG_MS)) ? lacking() : ['the cluster was not whole'];
+    this.#troubles.judged++;
+    if (problems.length > 0) this.trouble(`within ${HANG_MS / 1000} s after ${after}, ${problems.join(', and ')}`);
+    this.journal({ type: 'fault', causes: [] });
+    return problems.length === 0;
+  }
+
+  async stop(): Promise<void> {
+    this.journal({ type: 'fault', causes: ['outage'] });
+    await Promise.all(this.cluster.everyone.map((name) => this.cluster.node(name).kill()));
+    await this.cluster.stop();
+  }
+
+  /** Checks the journal, and writes the history. */
+  async judge(originNs: number, ttlMs: number): Promise<Judgement> {
+    const history = new HistoryWriter(join(this.#directory, 'history-applications.jsonl'));
+    const unwritten: HistoryLine[] = [];
+    const latest: (readonly HistoryLine[])[] = [];
+    const holds = new HoldCheck(originNs, (lines) => {
+      unwritten.push(...lines);
+      if (latest.push(lines) > TIMELINE_HOLDS) latest.shift();
+    });
+    const jobs = new JobCheck();
+    const messages = new MessageCheck(originNs, ttlMs * 1e6);
+    const checks = [holds, jobs, messages];
+    const samples: Sample[] = [];
+    let grants = 0;
+    for await (const entry of readJournal(join(this.#directory, JOURNAL))) {
+      for (const check of checks) check.add(entry);
+      if (entry.type === 'sample') samples.push({ ...entry, name: nameOf(entry.by) });
+      if (entry.type === 'enter' || entry.type === 'served') grants++;
+      for (const line of unwritten.splice(0)) await history.write(line);
+    }
+    const verdicts = [...checks.flatMap((check) => check.finish()), this.#troubles.verdict('recovery', 'recoveries')];
+    for (const line of unwritten) await history.write(line);
+    await history.close();
+    return { verdicts, grants, ticks: jobs.ticks, messages: messages.counts, samples, lines: latest.flat() };
+  }
+}
