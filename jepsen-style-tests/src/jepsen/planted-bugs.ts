@@ -24,7 +24,7 @@ const KEYED = 'lockd/dist/lock-table/apply/keyed';
 const KEYED_REQUESTS = 'lockd/dist/requests/keyed-requests';
 const LEASES = 'lockd/dist/leases/lease-manager';
 const SCHEDULE = 'client/dist/api/schedule';
-const IN_APPLICATIONS = { setup: 'this-machine', faults: ['none'], seconds: 10 } as const;
+const IN_APPLICATIONS = { setup: 'this-machine', faults: ['none'], seconds: 5 } as const;
 
 export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   {

@@ -65,7 +65,7 @@ export class MessageCheck {
 
   finish(): readonly Verdict[] {
     for (const message of this.#suspects) this.#fail(message);
-    const overload = this.#ofOverload === 0 ? '' : ` (${this.#ofOverload} only by an overloaded machine)`;
+    const overload = this.#ofOverload === 0 ? '' : ` (${this.#ofOverload} explained only by an overloaded machine)`;
     return [this.#findings.verdict('messages explained', `warnings and errors${overload}`)];
   }
 

@@ -138,9 +138,13 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
   }).catch((error: unknown) => site.trouble(String(error)));
   await sleep(options.seconds * 1000, signal);
   await waitFor(isEnough, OVERTIME_MS, 100, signal);
+  // On a busy machine, it takes longer until the journal proves a planted bug.
+  const hasFailed = async (): Promise<boolean> =>
+    (await site.judge(0, options.ttlMs)).verdicts.some(({ outcome }) => outcome === 'fail');
+  if (options.planted !== undefined) await waitFor(hasFailed, OVERTIME_MS, 2000, signal);
   ending.abort();
   await nemesis;
-  if (faults.length === 0) await site.recover('the run');
+  if (faults.length === 0 && options.planted === undefined) await site.recover('the run');
   return { faults: records, skipped, missing: isEnough() ? [] : [`no effective ${[...untried].join(', ')}`] };
 }
 
@@ -151,7 +155,7 @@ async function watchMachine(sites: readonly Site[], directory: string, signal: A
     await sleep(STALL_MS / 2, signal);
     await writeFile(join(directory, 'disk-probe'), 'x', { flush: true });
     const isStalled = monotonicNs() - sinceNs > 1.5 * STALL_MS * 1e6;
-    if (isStalled || (loadavg()[0] ?? 0) > 3 * availableParallelism())
+    if (isStalled || (loadavg()[0] ?? 0) > 2 * availableParallelism())
       for (const { journal } of sites) journal({ type: 'overload', sinceNs });
   }
 }

@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest';
+import { parseCommand } from '../src/jepsen/options.ts';
+import { commandOf } from '../src/jepsen/run.ts';
+import { memoryNotes } from '../src/report/resource-charts.ts';
+import { HoldCheck } from '../src/soak/hold-check.ts';
+import { JobCheck } from '../src/soak/job-check.ts';
+import type { Entry } from '../src/soak/journal.ts';
+import { MessageCheck } from '../src/soak/message-check.ts';
+
+/** The names of the checks that fail. The entries are one nanosecond apart. */
+function failed(...entries: readonly Entry[]): string[] {
+  const checks = [new HoldCheck(0, () => {}), new JobCheck(), new MessageCheck(0, 0)];
+  for (const [atNs, entry] of entries.entries()) for (const check of checks) check.add({ by: 'n1.1', atNs, ...entry });
+  return checks.flatMap((check) => check.finish()).flatMap(({ check, outcome }) => (outcome === 'fail' ? check : []));
+}
+
+const started = (key: string, token = 1): Entry => ({ type: 'started', name: 'job', key, isTick: true, token });
+const tick = (type: 'finished' | 'idle' | 'reported' | 'recorded', key: string): Entry => ({ type, name: 'job', key });
+const ran = (key: string, token = 1): Entry[] => [started(key, token), tick('finished', key)];
+const message = (kind: string, text = ''): Entry => ({ type: 'message', kind, text });
+const outage: Entry = { type: 'fault', causes: ['outage'] };
+const closed: Entry = { type: 'closed' };
+const lost = message('error LOCKD_LOST');
+
+type Case = [what: string, isViolation: boolean, entries: Entry[]];
+
+test.each<Case>([
+  ['a crash', false, []],
+  ['a grant that was requested earlier', false, [{ type: 'served', askedNs: 0 }]],
+  ['a later grant', true, [{ type: 'served', askedNs: 2 }]],
+  ['a later grant in a new session', false, [{ type: 'session-lost' }, { type: 'served', askedNs: 2 }]],
+  ['once() has resolved', true, [tick('recorded', 'a')]],
+  ['a silent close()', true, [closed]],
+  ['a warning', false, [outage, message('warning LOCKD_RESULT_UNRECORDED', '"job" (a)'), closed]],
+  ['a warning of another job', true, [outage, message('warning LOCKD_RESULT_UNRECORDED', '"job" (b)'), closed]],
+  ['the loss of all records', false, [closed, { type: 'records-wiped' }]],
+])('the repeat of a finished job after %s is a violation: %s', (_, isViolation, entries) => {
+  expect(failed(...ran('a'), ...entries, ...ran('a', 2))).toEqual(isViolation ? ['no job repeated'] : []);
+});
+
+test.each<Case>([
+  ['was idle once', false, [tick('idle', 'b')]],
+  ['stayed idle', true, [tick('idle', 'b'), tick('idle', 'b')]],
+  ['was reported', false, [tick('idle', 'b'), tick('idle', 'b'), tick('reported', 'b')]],
+  ['was interrupted', true, [started('b')]],
+  ['was resumed', false, [started('b'), ...ran('b', 2)]],
+])('a tick that %s is lost: %s', (_, isViolation, entries) => {
+  expect(failed(...ran('a'), ...entries, ...ran('c'))).toEqual(isViolation ? ['no tick lost'] : []);
+});
+
+test.each<Case>([
+  ['a lost lock in an outage', false, [outage, lost]],
+  ['a lost lock after the recovery', true, [outage, { type: 'fault', causes: [] }, lost]],
+  ['a lost lock in a deploy', true, [{ type: 'fault', causes: ['stop'] }, lost]],
+  ['a lost lock in a stall of the machine', false, [lost, { type: 'overload', sinceNs: 0 }]],
+  ['a lost lock before a stall', true, [lost, { type: 'overload', sinceNs: 1 }]],
+  ['an unlisted message', true, [outage, message('log refused a peer'), { type: 'overload', sinceNs: 0 }]],
+  ['a closed client without SIGTERM', true, [outage, message('error LOCKD_CLOSED')]],
+])('%s is unexplained: %s', (_, isViolation, entries) => {
+  expect(failed(...entries)).toEqual(isViolation ? ['messages explained'] : []);
+});
+
+test('two holders are detected at the border between two windows of the history', () => {
+  const holds = (late: number): Entry[] =>
+    Array.from({ length: 410 }, (_, at): Entry[] => [
+      { type: 'enter', owner: `${at}`, name: 'a', token: at + 1, limit: undefined, askedNs: 2 * at, heldNs: 2 * at },
+      { type: 'leave', owner: `${at}`, heldNs: 2 * at + (at === late ? 3 : 1), isLost: at === late },
+    ]).flat();
+  expect(failed(...holds(-1))).toEqual([]);
+  expect(failed(...holds(399))).toEqual(['linearizability']);
+});
+
+test('the report states the growth of memory only for a process that was never restarted', () => {
+  const samples = Array.from({ length: 20 }, (_, atNs) => {
+    const sample = { atNs, rssBytes: (91 + atNs) * 2 ** 20, heapBytes: 0, descriptors: 0, diskBytes: 0 };
+    return [
+      { ...sample, name: 'n1', by: 'n1.1' },
+      { ...sample, name: 'n2', by: `n2.${atNs}` },
+    ];
+  });
+  expect(memoryNotes(samples.flat())).toEqual([
+    'largest resident memory: 110 MiB',
+    'n1, never restarted: from 100 to 110 MiB in the second half (10.0 %)',
+  ]);
+});
+
+test('the printed command repeats a setup, and options that a setup would ignore are refused', () => {
+  const command = parseCommand(['--setup', 'this-machine', '--ttl', '2500'], 1);
+  expect(command.type === 'run' && parseCommand(commandOf(command.options).split(' ').slice(4), 2)).toEqual(command);
+  expect(() => parseCommand(['--setup', 'vms'], 1)).toThrow('unknown setup vms');
+  expect(() => parseCommand(['--setup', 'machines', '--clients', '2'], 1)).toThrow('does not work with --setup');
+  expect(() => parseCommand(['--setup', 'this-machine', '--faults', 'bridge'], 1)).toThrow('unknown fault bridge');
+});
