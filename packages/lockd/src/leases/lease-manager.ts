@@ -60,6 +60,8 @@ export class LeaseManager {
   readonly #acknowledgedRenewals: Counter;
   readonly #proposedExpiries: Counter;
   readonly #options: LeaseOptions;
+  /** The longest time for which a new leader may continue the reservation of a name. */
+  readonly #maxReservedMs: (name: string) => number;
   #table: LeaseTable | undefined;
   #starts: DeadlineStarts | undefined;
   /** Set if this node leads and has applied the first entry of its own term. */
@@ -107,7 +109,12 @@ export class LeaseManager {
   #stepEndsMs = 0;
   #stepProposedAt = -1;
 
-  constructor(options: LeaseOptions = DEFAULT_LEASE_OPTIONS, metrics: MetricsRegistry = new MetricsRegistry()) {
+  constructor(
+    options: LeaseOptions = DEFAULT_LEASE_OPTIONS,
+    metrics: MetricsRegistry = new MetricsRegistry(),
+    maxReservedMs: (name: string) => number = () => Number.POSITIVE_INFINITY,
+  ) {
+    this.#maxReservedMs = maxReservedMs;
     this.#options = options;
     this.#acknowledgedRenewals = metrics.counter(
       'lockd_renewals_acknowledged_total',
@@ -155,11 +162,13 @@ export class LeaseManager {
     this.#stepEndsMs = countsFromMs + STEP_MS;
     this.#unarmed = table.sessions();
     this.#unvisited = table.deadlines((kind, session, handle, key, restMs, generation, lengthMs, since) => {
+      const maxMs = kind === 'reserve' ? this.#maxReservedMs(key) : Number.POSITIVE_INFINITY;
       if (starts === undefined) {
-        this.deadlineStarted(kind, session, handle, key, restMs, generation, this.#visitedAtMs);
+        this.deadlineStarted(kind, session, handle, key, Math.min(restMs, maxMs), generation, this.#visitedAtMs);
       } else {
         const startMs = Math.min(this.#visitedAtMs, starts.startMs(kind, session, handle, generation, lengthMs, since));
-        this.deadlineStarted(kind, session, handle, key, lengthMs, generation, startMs);
+        const keptMs = Math.min(lengthMs, this.#visitedAtMs - startMs + maxMs);
+        this.deadlineStarted(kind, session, handle, key, keptMs, generation, startMs);
       }
     });
     this.#armSome(nowMs);

@@ -16,6 +16,7 @@ import { CrashWatch } from '../leases/crash-watch.ts';
 import { Downtime } from '../leases/downtime.ts';
 import { LeaseDriver } from '../leases/lease-driver.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../leases/lease-manager.ts';
+import { maxPausedMs } from '../leases/pause-limit.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { declareHeapMetrics, declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
@@ -102,7 +103,7 @@ async function openConsensus(configuration: ServiceConfiguration, environment: S
     dial: environment.dialPeer,
   });
   const table = new LockTable();
-  const leases = new LeaseManager(DEFAULT_LEASE_OPTIONS, metrics);
+  const leases = new LeaseManager(DEFAULT_LEASE_OPTIONS, metrics, (name) => maxPausedMs(table, name, clock.wallMs()));
   const sink = new NodeSink(leases, clock, metrics);
   const stateMachine = new LockStateMachine(table, sink, sink);
   const driver = await openManualDriver(driverOptions(configuration, environment), {

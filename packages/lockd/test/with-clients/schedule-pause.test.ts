@@ -98,6 +98,37 @@ test('a reservation that outlasts its note causes no gap and no missed tick', TH
   await expectQuiet();
 });
 
+test.each([
+  ['within it', '01T03:59:30', 90, '01T04:01'],
+  ['across its end', '01T06:00:30', 0, '01T06:00'],
+])('an outage %s does not lengthen a pause by more than a minute', THOROUGH, async (_, back, restSeconds, first) => {
+  const { cluster, a, schedule, starts, row, pause, errors } = await open();
+  schedule(a, MINUTELY);
+  await cluster.advance('13s');
+  const until = await pause(3600);
+  await cluster.killLeader();
+  await cluster.killLeader();
+  await cluster.setDate(`2027-03-${back}Z`);
+  await cluster.restartNodes();
+  if (restSeconds > 0) {
+    await cluster.advance(1000 * restSeconds);
+    expect([starts.length, (await row())?.pausedUntil]).toEqual([1, until.getTime() + 60_000]);
+  }
+  await cluster.advance('20s');
+  expect([starts, errors]).toEqual([['01T03:00', first], []]);
+});
+
+test('forgetSchedule names the pause that it waited for', async () => {
+  const { cluster, a, operator, schedule, pause } = await open();
+  schedule(a, DAILY);
+  await cluster.advance(100);
+  await pause(60);
+  await expect(cluster.advanceUntil(operator.forgetSchedule('job', { wait: 100 }))).rejects.toMatchObject({
+    code: 'LOCKD_WAIT_TIMEOUT',
+    message: expect.stringContaining('is paused: call resumeSchedule()'),
+  });
+});
+
 test('an interrupted tick resumes after a pause that outlasts its retention', THOROUGH, async () => {
   const { cluster, a, b, schedule, pause, expectQuiet } = await open();
   schedule(a, '@every 2s', untilAborted);

@@ -1,4 +1,5 @@
-import { HOLD_METADATA, LIMITS, noteKey } from '../../protocol/index.ts';
+import { LockdError } from '../../errors/errors.ts';
+import { HOLD_METADATA, LIMITS, noteKey, pauseOf } from '../../protocol/index.ts';
 import type { ForgetScheduleOptions } from '../options/schedule-options.ts';
 import { LOCK } from '../results.ts';
 import { lookUp } from './lookup.ts';
@@ -22,7 +23,23 @@ export async function forget(
   const onceKey = `${noteKey({ type: 'forgotten' })} index=${info.index}`;
   const signal = options?.signal;
   const metadata = { [HOLD_METADATA.purpose]: 'notes' };
-  const lock = await acquiring.acquire('forgetSchedule', LOCK, name, { wait, signal, metadata }, { onceKey });
+  const lock = await acquiring
+    .acquire('forgetSchedule', LOCK, name, { wait, signal, metadata }, { onceKey })
+    .catch((error: unknown) => {
+      // The node's refusal describes a pause as an ordinary reservation.
+      const isBlocked =
+        error instanceof LockdError && (error.code === 'LOCKD_BUSY' || error.code === 'LOCKD_WAIT_TIMEOUT');
+      if (isBlocked && error.holder === undefined && pauseOf(info, core.timers.now().wallMs) !== undefined) {
+        const message = `the schedule ${JSON.stringify(name)} is paused: call resumeSchedule() before forgetSchedule()`;
+        const { code, retryable, outcome, because, retryAfterMs } = error;
+        throw Object.assign(new LockdError(code, message, { retryable, outcome }), {
+          lockName: name,
+          because,
+          retryAfterMs,
+        });
+      }
+      throw error;
+    });
   if (lock !== undefined)
     await sections.within(lock, async () => {
       // Every instance may make this call, and one note is enough.

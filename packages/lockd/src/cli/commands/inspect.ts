@@ -1,5 +1,5 @@
 import type { NameInfo } from '@lockd/client';
-import { printable } from '@lockd/client/protocol';
+import { HOLD_METADATA, printable } from '@lockd/client/protocol';
 import { isBreak, keyList, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
@@ -74,7 +74,8 @@ function describe(info: NameInfo): readonly string[] {
     const cause = isBreak(reservation)
       ? 'break after a forced release'
       : `${reason} fencing token ${reservation.token}`;
-    lines.push(`  ${reservedText(reservation)}: ${cause}`);
+    const isPause = reservation.metadata?.[HOLD_METADATA.purpose] === 'pause';
+    lines.push(`  ${reservedText(reservation)}: ${isPause ? 'pause of the schedule' : cause}`);
   }
   for (const waiter of info.waiters)
     lines.push(`  ${waiter.position}. waiting (${waiter.mode})${ageText(waiter.since)}: ${ownerText(waiter)}`);

@@ -154,6 +154,7 @@ test('lockd schedules pause waits for a run, and the pause is shown until resume
     expect(await pausing).toMatchObject({ code: 0, stdout: expect.stringContaining('p is paused until') });
     expect((await lockd('schedules', 'p')).stdout).toMatch(/\np +paused .* paused by \S+@\S+, ends in /);
     expect((await lockd('why', 'p')).stdout).toMatch(/It is paused by \S+ until .*migration.*schedules resume p/s);
+    expect((await lockd('inspect', 'p')).stdout).toContain(': pause of the schedule');
     expect((await lockd('schedules', 'forget', 'p')).stderr).toContain('while it is paused');
     expect((await lockd('schedules', 'pause', 'p', '--for', '1h')).stderr).toContain('already paused');
     expect((await lockd(...end.split(' '))).stdout).toContain('is resumed');
