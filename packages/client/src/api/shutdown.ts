@@ -2,7 +2,7 @@ import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
 import type { Duration } from '../protocol/index.ts';
-import { type Instant, realClock } from '../time/clock.ts';
+import type { Instant } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { HeldLock } from './held-lock.ts';
@@ -178,8 +178,10 @@ export class Shutdown {
   }
 
   #resolve(): void {
-    // Node prints a warning asynchronously, so `process.exit()` right after `close()` would lose it.
-    if (this.#sections.jobs.results.report()) realClock.endOfTurn(this.#done.resolve);
+    // Node prints a warning asynchronously, so `process.exit()` right after `close()` would lose it. Virtual time
+    // would run on meanwhile.
+    const hasWarned = this.#sections.jobs.results.report();
+    if (hasWarned && this.#core.isOnRealTime) void this.#core.timers.endOfTurn().then(this.#done.resolve);
     else this.#done.resolve();
   }
 
