@@ -13,11 +13,15 @@ const deploy: Fault = {
   what: 'one more instance starts, and every other one is replaced in turn by one with an empty disk',
   async run({ cluster }: FaultContext, random: Random) {
     const before = cluster.voters();
+    const areVotersRunning = (): boolean =>
+      cluster.everyone.filter((name) => cluster.voters().includes(cluster.status(name)?.name ?? '')).length >= 3;
     await cluster.startSpare();
     for (const name of random.shuffle(cluster.names)) {
       await cluster.node(name).terminate();
       cluster.wipe(name);
       await cluster.node(name).start();
+      // On an overloaded machine the handover can time out, and a second wiped voter would then end the cluster.
+      await waitFor(areVotersRunning, cluster.node(name).spec.graceMs ?? HEALED_WITHIN_MS);
     }
     await cluster.stopSpare();
     const isHealthy = await cluster.waitForHealth(HEALED_WITHIN_MS);

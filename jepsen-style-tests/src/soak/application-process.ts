@@ -135,12 +135,12 @@ async function handleWebhook(): Promise<void> {
   if (ran) journal({ type: 'recorded', ...job });
 }
 
-async function pauseAndResume(askedNs: number): Promise<void> {
+async function pauseAndResume(): Promise<void> {
   const [{ name }] = SCHEDULES;
   const listed = (await locks.listSchedules()).find((schedule) => schedule.name === name);
   if (listed === undefined || listed.pausedUntil !== undefined) return;
-  await locks.pauseSchedule(name, { for: PAUSE_MS });
-  journal({ type: 'paused', name, untilNs: askedNs + PAUSE_MS * 1e6 });
+  const end = await locks.pauseSchedule(name, { for: PAUSE_MS });
+  journal({ type: 'paused', name, untilNs: monotonicNs() + (end.getTime() - wallMs()) * 1e6 });
   await sleep(PAUSE_MS / 2, stopping.signal);
   if (random.chance(0.7)) {
     journal({ type: 'paused', name, untilNs: 0 });

@@ -9,7 +9,7 @@ export const SETUPS = ['machines', 'this-machine'] as const;
 export type Setup = (typeof SETUPS)[number];
 
 /** Only guards against a hang, so it is long enough for an overloaded machine. */
-export const HANG_MS = 120_000;
+export const HANG_MS = 300_000;
 
 function stopOfAll(kind: string, what: string, isWiped: boolean): Fault {
   return {
