@@ -358,7 +358,7 @@ JSON: the result of client.inspect() for each lock.`,
     summary: 'list scheduled jobs with their state and latest run, problems first',
     arguments: ['[PREFIX]'],
     flags: [
-      flag('--check', 'exit with code 1 if a listed schedule is stuck, overdue or failed', FLAG_ONLY),
+      flag('--check', 'exit with code 1 if a listed schedule is stuck, overdue or failed, and not paused', FLAG_ONLY),
       flag('--not-empty', 'exit with code 1 if no schedule is listed', FLAG_ONLY),
       JSON_OUTPUT,
       ...CONNECTION,

@@ -33,7 +33,7 @@ export async function listSchedules(prefix: string | undefined, settings: Settin
       'no schedule is listed: check the prefix, and that an instance calls schedule()',
       EXIT.failed,
     );
-  const problems = schedules.filter(({ state }) => state !== 'ok').length;
+  const problems = schedules.filter(({ state, pausedUntil }) => state !== 'ok' && !pausedUntil).length;
   if (problems === 0) return EXIT.ok;
   if (!isJson(settings))
     printError(

@@ -171,6 +171,14 @@ test.each([
   expect((await lockd('schedules', ...args.split(' '))).code).toBe(code);
 });
 
+test('--check ignores an earlier failure only while the job is paused', async () => {
+  await record('broken', ...keys.run(0, 'failed'));
+  await client.pauseSchedule('broken', { for: '1h' });
+  expect((await lockd('schedules', 'broken', '--check')).code).toBe(0);
+  await client.resumeSchedule('broken');
+  expect((await lockd('schedules', 'broken', '--check')).code).toBe(1);
+});
+
 test('--fail-tick does not end a pause', async () => {
   await record('q', ...keys.run(0).slice(0, 1));
   await client.pauseSchedule('q', { for: '1h' });
