@@ -1,0 +1,77 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "29 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+# Naming the shell turns on `pipefail`, so that `tee` does not hide a failure.
+defaults:
+  run:
+    shell: bash
+
+# The seeds come from the run's ID: each night has new ones, and a repeated job has the same.
+jobs:
+  simulate:
+    strategy:
+      fail-fast: false
+      matrix:
+        world: [raft, service, embedded, kubernetes]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 190
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+          package-manager-cache: false
+      - timeout-minutes: 180
+        run: |
+          first=$((GITHUB_RUN_ID % 1000000 * 1000 + 1))
+          command=(npm run sim -- --world ${{ matrix.world }} --seeds "$first..$((first + 999))")
+          echo "${command[*]}" | tee "$GITHUB_STEP_SUMMARY" simulation.log
+          "${command[@]}" 2>&1 | tee --append simulation.log
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: simulation-${{ matrix.world }}
+          path: simulation.log
+          overwrite: true
+
+  soak:
+    strategy:
+      fail-fast: false
+      matrix:
+        setup: [machines, this-machine]
+    runs-on: ubuntu-24.04
+    # Partitions need network namespaces.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    timeout-minutes: 160
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - timeout-minutes: 150
+        run: |
+          seed=$((GITHUB_RUN_ID % 1000000000))
+          command=(npm run jepsen -- --setup ${{ matrix.setup }} --seconds 7200 --seed "$seed" --out jepsen-out)
+          echo "${command[*]}" | tee "$GITHUB_STEP_SUMMARY" soak.log
+          "${command[@]}" 2>&1 | tee --append soak.log
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: soak-${{ matrix.setup }}
+          path: |
+            soak.log
+            jepsen-out
+            !jepsen-out/**/socket
+            !jepsen-out/**/life
+          overwrite: true
