@@ -355,7 +355,7 @@ withCommon(program.command('embedded-gaps'))
   });
 
 withCommon(program.command('cost'))
-  .description('CPU time and memory of embed() at a start, in use and when idle, beside lockd 0.5.0')
+  .description('CPU time and memory of embed() at a start, in use and when idle, beside lockd 0.6.0')
   .option('--node <path>', "another Node.js, on which 'this-machine' is measured too")
   .option('--short', 'fewer calls and repeats, and a brief idle measurement')
   .option('--calls <n>', 'calls that age the directory (default: 350000, or 20000 with --short)', wholeNumber)

@@ -22,7 +22,7 @@ export interface CostOptions {
   readonly node?: string;
 }
 
-const BASELINE = '0.5.0';
+const BASELINE = '0.6.0';
 const FULL = {
   calls: 350_000,
   repeats: 15,
