@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -291,7 +291,9 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
 
   test('if the directory is locked and nothing listens, the reason names another container, and stopping it helps', async () => {
     const host = await startWorker();
-    rmSync(join(options.dataDir, 'socket'), { force: true });
+    // The host would restore a missing socket.
+    writeFileSync(join(options.dataDir, 'dead'), '');
+    renameSync(join(options.dataDir, 'dead'), join(options.dataDir, 'socket'));
     // Like the loopback of another container, another port hides the host.
     const client = await embed({ port: options.port + 1 });
     const { reason } = await client.cluster.status();
