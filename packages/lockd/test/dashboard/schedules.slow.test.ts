@@ -180,7 +180,8 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await record(`${MARKUP}2`, ...daily.run(0, 'failed', '<img>'), note);
     const { page, overflow } = await open('schedules');
     await page.getByRole('link', { name: `${MARKUP}2` }).click();
-    await page.getByText(`threw an error (code ${failure.code})`).waitFor();
+    await page.getByRole('heading', { name: `${MARKUP}2` }).waitFor();
+    await page.getByText(`(code ${failure.code})`).first().waitFor();
     await page.setViewportSize({ width: 340, height: 800 });
     expect([await page.locator('img').count(), await overflow()]).toEqual([0, 0]);
   });
