@@ -70,7 +70,7 @@ export function writeDeclarations(description, folder) {
     const text = readFileSync(join(compiled, source.replace(/\.ts$/, '.d.ts')), 'utf8');
     const file = target(source);
     const out = text.replaceAll(
-      /(?<before>\bfrom |\bimport\()(?<quote>['"])(?<name>[^'"]+)\k<quote>/g,
+      /(?<before>\bfrom |\bimport[( ])(?<quote>['"])(?<name>[^'"]+)\k<quote>/g,
       (whole, before, _quote, name) => {
         const imported = name.startsWith('.')
           ? posix.join(dirname(source), name.replace(/\.js$/, '.ts'))
