@@ -7,8 +7,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { OUTER_CALL } from '../../src/api/options/option-names.ts';
 import type * as Warn from '../../src/protocol/warn.ts';
-import { connected, outcome, soon } from '../support/setup.ts';
+import { connected, connecting, outcome, soon } from '../support/setup.ts';
 
 // A process emits each warning once, and only 100 of a code, so give every test its own keys.
 vi.mock('../../src/protocol/warn.ts', async (original) => {
@@ -279,7 +280,10 @@ describe('a Web Lock', () => {
 });
 
 test('the warning of an unrecorded result is printed before close() resolves, when the process may exit', async () => {
-  const { world, cluster, client, warn } = await setUp();
+  const { world, cluster, warn } = await setUp();
+  // Like the client of embed(), this one takes its clock for real time.
+  const onRealTime = { clock: undefined, [OUTER_CALL]: { name: 'embed', realClock: world.clock } };
+  const client = await connecting(world, cluster, { ...onRealTime, onReleaseError: nothing });
   let isPrinted = false;
   warn.mockImplementation(() =>
     process.nextTick(() => {

@@ -421,6 +421,10 @@ describe('a second process with a member’s data directory', () => {
       await other.start(portPeer);
       await until('both ends up', () => member.isUp(peer) && other.isUp(name));
       const copy = start(name, { [peer]: portPeer }, 'second');
+      // The proof that the member runs must arrive in the last second of a handshake. The pings of an idle link can be
+      // 1.5 s apart, and miss it repeatedly.
+      const heartbeats = setInterval(() => member.transport.send(heartbeat(name, peer, 1)), 100);
+      cleanups.push(() => clearInterval(heartbeats));
       await copy.start(portCopy);
       await until('the refusal', () => copy.heard.includes(`refused by ${peer}: already-running`), 10_000);
       expect(other.transport.copies()).toMatchObject([
