@@ -356,7 +356,9 @@ class World {
     await this.pass(period + 2 * RECOVERY);
     // Older versions also make up the latest tick of the pause.
     const ticks = runsSince(pausedAt).flatMap(({ tick }) => (version === 'current' || tick > until ? tick : []));
-    expect(ticks[0]).toBe(after(until, period));
+    // Like any run, that one skips a tick that falls due before it ends.
+    const madeUp = this.#results.findLast(({ name, tick, at }) => name === 'limited' && tick <= until && at > until);
+    expect(ticks[0]).toBe(after(madeUp?.at ?? until, period));
     const gaps = notesOf(await this.#observer.inspect('limited')).filter(
       (note) => note.type === 'gap' && note.last > from,
     );
