@@ -6,7 +6,7 @@ import { firstIndex } from '../../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';
 import { makeNewCluster, recoveredCluster } from '../../backup/new-cluster.ts';
 import { keyedReservations, pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.ts';
-import { type RecoverySource, readSource } from '../../backup/recovery-source.ts';
+import { type RecoverySource, RecoverySourceError, readSource } from '../../backup/recovery-source.ts';
 import { dataDirectory, parseInitialCluster } from '../../config/config.ts';
 import { ensureIdentity, replaceClusterId } from '../../embed/app-thread/directory.ts';
 import { THIS_MACHINE, THIS_MACHINE_PORT } from '../../embed/discovery/peers.ts';
@@ -42,12 +42,13 @@ interface OldAddresses {
 /** `lockd recover SOURCE`: creates the first data directory of a new cluster. */
 export async function recover(path: string, settings: Settings): Promise<number> {
   if (path === '') throw usage('the source is empty: give a backup, or the data directory of a stopped node');
-  const target = await targetOf(path, settings);
+  restrictUmask();
+  const unnamed = await sourceIfUnnamed(path, settings);
+  const target = unnamed?.clientAddresses.has(THIS_MACHINE) ? thisMachineTarget(settings) : targetOf(settings);
   const above = indexSetting(settings, 'above');
   const givenPauseMs = settings.duration('pause');
-  restrictUmask();
   await refuseUsed(target.dataDir);
-  const source = await readSource(resolve(path)).catch(sourceFailure);
+  const source = unnamed ?? (await readSource(resolve(path)).catch(sourceFailure));
   const begin = (): number => {
     const { index: sourceIndex, header } = source;
     const found = firstIndex({ wallMs: realClock.wallMs(), sourceIndex, writtenMs: header?.madeMs, above });
@@ -90,16 +91,22 @@ export async function recover(path: string, settings: Settings): Promise<number>
   return EXIT.ok;
 }
 
-async function targetOf(path: string, settings: Settings): Promise<Target> {
-  if (settings.text('name') === undefined && settings.text('initial-cluster') === undefined) {
-    restrictUmask();
-    const source = await readSource(resolve(path)).catch(sourceFailure);
-    // Users of `embed` choose neither the name of that node nor its peers.
-    if (source.clientAddresses.has(THIS_MACHINE)) {
-      const given = settings.required('data-dir', `~/.local/state/lockd/${THIS_MACHINE}-${THIS_MACHINE_PORT}`);
-      return { name: THIS_MACHINE, dataDir: resolve(dataDirectory(given)), members: new Map(), others: [] };
-    }
-  }
+/** Without `--name` and `--initial-cluster`, only the source shows whether they are missing. */
+async function sourceIfUnnamed(path: string, settings: Settings): Promise<RecoverySource | undefined> {
+  if (settings.text('name') !== undefined || settings.text('initial-cluster') !== undefined) return undefined;
+  return await readSource(resolve(path)).catch((error: unknown) => {
+    // Every release exits with the code of a usage error here.
+    throw error instanceof RecoverySourceError ? usage(error.message) : error;
+  });
+}
+
+/** Users of `embed` choose neither the name of that node nor its peers. */
+function thisMachineTarget(settings: Settings): Target {
+  const given = settings.required('data-dir', `~/.local/state/lockd/${THIS_MACHINE}-${THIS_MACHINE_PORT}`);
+  return { name: THIS_MACHINE, dataDir: resolve(dataDirectory(given)), members: new Map(), others: [] };
+}
+
+function targetOf(settings: Settings): Target {
   const name = settings.required('name', 'n1');
   const dataDir = resolve(dataDirectory(settings.required('data-dir', `./data/${name}`)));
   const list = settings.required('initial-cluster', `${name}=HOST:PORT,…`);

@@ -21,6 +21,7 @@ import { type Clock, keptAlive, within } from '../../../support/clock.ts';
 import { isListening } from '../../../support/listening.ts';
 import { askNode, type NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
+import { THIS_MACHINE } from '../../discovery/peers.ts';
 import { type NodeThread, startNodeThread } from '../../thread-bridge/node-thread.ts';
 import { containerMountOf } from '../container.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
@@ -32,7 +33,6 @@ import { startMarker } from '../start-marker.ts';
 import { type ReplicaWarning, replicaWarnings, warnOfOtherApplication } from './local-checks.ts';
 
 const HOST = '127.0.0.1';
-const NODE_NAME = 'this-machine';
 /** Timeout for a response from the node. */
 const RESPONSE_MS = 2000;
 /**
@@ -326,11 +326,11 @@ export class ThisMachine implements Instance {
     const { dataDir, port, log } = this.#settings;
     const { token, clusterId } = this.#identity;
     const configuration = {
-      name: NODE_NAME,
+      name: THIS_MACHINE,
       dataDir,
       listenClient: { host: HOST, port },
       listenPeer: { host: HOST, port: 0 },
-      initialCluster: new Map([[NODE_NAME, `${HOST}:0`]]),
+      initialCluster: new Map([[THIS_MACHINE, `${HOST}:0`]]),
       clientToken: token,
     };
     const onFatal = (reason: string): void => void this.#stopNode(reason);
@@ -364,7 +364,7 @@ export class ThisMachine implements Instance {
     const access = { credentials: this.#identity.token, tls: undefined, agent, isDirect: true };
     const answer = await askNode(this.#url, access, RESPONSE_MS, this.#clock);
     // The auth token proves the directory, except to a standalone node that requires none.
-    if (!answer.isReachable || answer.status.name === NODE_NAME) return answer;
+    if (!answer.isReachable || answer.status.name === THIS_MACHINE) return answer;
     return { isReachable: false, reason: 'a standalone node uses the port' };
   }
 }

@@ -2,6 +2,7 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { lockd, neighbouringPorts } from '@lockd/testkit';
 import { expect, test } from 'vitest';
+import { EXIT } from '../../../../src/cli/common/exit-codes.ts';
 import { startWorker } from '../../../support/embed-worker.ts';
 import { including, temporaryDirectory } from '../../helpers.ts';
 
@@ -30,6 +31,14 @@ test.each([
   expect([await one.call('once', 'early'), await two.call('once', 'late')]).toEqual([false, isOlder]);
   expect(await two.call('cycle', 'held')).toBeGreaterThan(token);
   expect((await one.end('close')) + (await two.end('close'))).not.toContain('cluster-id');
+});
+
+test('a missing source is named, and is a usage error unless the flags describe a cluster', async () => {
+  const command = ['recover', join(temporaryDirectory(), 'typo.backup'), '--data-dir', temporaryDirectory()];
+  const stderr = including('typo.backup');
+  expect(await lockd(...command)).toMatchObject({ code: EXIT.usage, stderr });
+  const cluster = ['--name', 'n1', '--initial-cluster', `n1=127.0.0.1:${await neighbouringPorts(1)}`];
+  expect(await lockd(...command, ...cluster)).toMatchObject({ code: EXIT.dataDirectory, stderr });
 });
 
 test.runIf(process.platform === 'linux')(
