@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { parseCommand } from '../src/jepsen/options.ts';
 import { commandOf } from '../src/jepsen/run.ts';
 import { memoryNotes } from '../src/report/resource-charts.ts';
+import { GapCheck } from '../src/soak/gap-check.ts';
 import { HoldCheck } from '../src/soak/hold-check.ts';
 import { JobCheck } from '../src/soak/job-check.ts';
 import type { Entry } from '../src/soak/journal.ts';
@@ -9,7 +10,7 @@ import { MessageCheck } from '../src/soak/message-check.ts';
 
 /** The names of the checks that fail. The entries are one nanosecond apart. */
 function failed(...entries: readonly Entry[]): string[] {
-  const checks = [new HoldCheck(0, () => {}), new JobCheck(), new MessageCheck(0, 0)];
+  const checks = [new HoldCheck(0, () => {}), new JobCheck(), new GapCheck(0), new MessageCheck(0, 0)];
   for (const [atNs, entry] of entries.entries()) for (const check of checks) check.add({ by: 'n1.1', atNs, ...entry });
   return checks.flatMap((check) => check.finish()).flatMap(({ check, outcome }) => (outcome === 'fail' ? check : []));
 }
@@ -46,6 +47,26 @@ test.each<Case>([
   ['was resumed', false, [started('b'), ...ran('b', 2)]],
 ])('a tick that %s is lost: %s', (_, isViolation, entries) => {
   expect(failed(...ran('a'), ...entries, ...ran('c'))).toEqual(isViolation ? ['no tick lost'] : []);
+});
+
+const reminder = (second: number) => ({ name: 'reminders', key: new Date(1000 * second).toISOString() });
+const remindersFrom = (first: number): Entry[] =>
+  Array.from({ length: 8 }, (_, at) => reminder(first + 2 * at)).flatMap((id): Entry[] => [
+    { type: 'started', ...id, isTick: true, token: 1 },
+    { type: 'finished', ...id },
+  ]);
+
+test.each<[what: string, isViolation: boolean, resumedAt: number, entries: Entry[]]>([
+  ['no tick', false, 18, []],
+  ['one tick without a fault', true, 20, []],
+  ['two ticks, the last of them recorded,', false, 22, [{ type: 'reported', ...reminder(20) }]],
+  ['two ticks, the first of them recorded,', true, 22, [{ type: 'reported', ...reminder(18) }]],
+  ['a minute in an outage', false, 78, [outage]],
+  ['over a minute in an outage', true, 80, [outage]],
+  ['over a minute with a warning', false, 80, [outage, message('warning LOCKD_SCHEDULE_GAP', '"reminders"')]],
+])('a gap of %s is a violation: %s', (_, isViolation, resumedAt, entries) => {
+  const failures = failed(...remindersFrom(2), ...entries, ...remindersFrom(resumedAt));
+  expect(failures).toEqual(isViolation ? ['no silent gap'] : []);
 });
 
 test.each<Case>([

@@ -1,12 +1,12 @@
 name: Prepare
-description: Gives a Debian container what .ci/run needs and does not install itself
+description: Gives a Debian container the tools that .ci/run and the fault injection expect
 runs:
   using: composite
   steps:
     # The seeds come from the commit, and git refuses a checkout that belongs to another user.
     - run: chown -R root:root "$GITHUB_WORKSPACE"
       shell: bash
-    - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 systemd
+    - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 strace systemd
       shell: bash
     - uses: mamba-org/setup-micromamba@v3
       with:

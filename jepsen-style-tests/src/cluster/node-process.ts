@@ -39,6 +39,8 @@ export class NodeProcess {
    */
   reportedWall: { readonly skewMs: number; readonly atNs: number } | undefined;
   onUnexpectedExit = (_code: number | null, _signal: NodeJS.Signals | null): void => {};
+  /** Called if the process crashes or hangs after SIGTERM. */
+  onFailedStop = (_code: number | null, _signal: NodeJS.Signals | null): void => {};
   /** The program that the next start runs. An upgrade sets another version of lockd. */
   bin: string;
   /** The latest IPC message of the running process. */
@@ -125,7 +127,10 @@ export class NodeProcess {
     if (this.#process === undefined) return true;
     this.#isEndExpected = true;
     if (this.#isPaused) this.resume();
-    return await this.#process.stop(this.spec.graceMs ?? timeoutMs);
+    const { child } = this.#process;
+    const hasEnded = await this.#process.stop(this.spec.graceMs ?? timeoutMs);
+    if (child.exitCode !== 0) this.onFailedStop(child.exitCode, child.signalCode);
+    return hasEnded;
   }
 
   /** Marks the next exit of the process as expected, because a fault makes it stop itself. */

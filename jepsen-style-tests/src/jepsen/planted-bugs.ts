@@ -149,4 +149,25 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
     check: 'messages explained',
     ...IN_APPLICATIONS,
   },
+  {
+    name: 'skip-not-recorded',
+    what: 'the ticks of a pause leave no record',
+    edits: [
+      {
+        module: `${SCHEDULE}/plan`,
+        find: 'return tick >= (exists?.next ?? 0) ||',
+        replace: 'return undefined; tick >= (exists?.next ?? 0) ||',
+      },
+    ],
+    check: 'no silent gap',
+    ...IN_APPLICATIONS,
+  },
+  {
+    name: 'close-throws',
+    what: 'close() crashes the process during its shutdown',
+    edits: [{ module: `${SCHEDULE}/schedules`, find: 'of this.#active.values())', replace: 'of this.#active.size)' }],
+    check: 'recovery',
+    ...IN_APPLICATIONS,
+    faults: ['stop-all'],
+  },
 ];

@@ -81,6 +81,8 @@ export interface NemesisOptions {
   readonly faults: readonly Fault[];
   readonly seed: number;
   readonly onFault: (record: FaultRecord) => void;
+  /** Delays the next fault. */
+  readonly prepare?: (fault: Fault) => Promise<void>;
   readonly onBegin: (fault: Fault) => void;
   /** Replaces the wait for a healthy cluster after each node fault. */
   readonly recover?: (fault: Fault) => Promise<void>;
@@ -122,6 +124,7 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
     await sleep(track === 'server' ? pauses.between(100, 400) : pauses.between(400, 1600), signal);
     // Clients that were started after the last fault may still be looking for a leader.
     if (track === 'client') await waitFor(() => context.victims().length > 0, VICTIM_WITHIN_MS, 50, signal);
+    await options.prepare?.(fault);
     if (signal.aborted) return;
     onBegin(fault);
     const startNs = monotonicNs();

@@ -49,7 +49,9 @@ const locks = await embed({
 });
 for (const event of ['disconnected', 'lost'] as const) locks.on(event, () => void (disturbedAt = wallMs()));
 locks.on('lost', ({ reason }) => {
-  if (reason !== 'client-closed') journal({ type: 'session-lost' });
+  if (reason === 'client-closed') return;
+  journal({ type: 'session-lost' });
+  journal({ type: 'message', kind: 'event lost', text: `the session was lost: ${reason}` });
 });
 
 function newId(): string {
@@ -200,10 +202,12 @@ function bytesAt(path: string): number {
   }
 }
 
-every(settings.sampleMs, () => {
+function sample(): void {
   const { rss, heapUsed } = process.memoryUsage();
   const descriptors = existsSync('/dev/fd') ? readdirSync('/dev/fd').length : undefined;
   journal({ type: 'sample', rssBytes: rss, heapBytes: heapUsed, descriptors, diskBytes: bytesAt(options.dataDir) });
-});
+}
+sample();
+every(settings.sampleMs, sample);
 
 process.stdout.write(`${JSON.stringify({ event: 'ready', state: await locks.cluster.settled() })}\n`);

@@ -18,13 +18,12 @@ function stopOfAll(kind: string, what: string, isWiped: boolean): Fault {
     what,
     async run({ cluster, signal }, random) {
       const all = [...cluster.nodes.values()];
-      const ended = await Promise.all(all.map((node) => node.terminate()));
-      if (ended.includes(false)) throw new Error('a process did not exit after SIGTERM');
+      await Promise.all(all.map((node) => node.terminate()));
       if (isWiped) for (const name of cluster.names) cluster.wipe(name);
       const downMs = random.between(100, 4000);
       await sleep(downMs, signal);
       await Promise.all(all.map((node) => node.start()));
-      return { target: 'all', worked: true, evidence: `all exited by themselves, and started ${downMs} ms later` };
+      return { target: 'all', worked: true, evidence: `all stopped, and started ${downMs} ms later` };
     },
   };
 }
@@ -40,7 +39,7 @@ const reload: Fault = {
     const before = cluster.leader()?.term ?? Infinity;
     await cluster.startSpare();
     for (const node of random.shuffle([...cluster.nodes.values()])) {
-      if (!(await node.terminate())) throw new Error(`${node.spec.name} did not exit after SIGTERM`);
+      await node.terminate();
       await node.start();
     }
     await cluster.stopSpare();
@@ -106,5 +105,6 @@ export const SETUP_FAULTS: Readonly<Record<Setup, readonly Fault[]>> = {
 export function causesOf({ kind }: Fault): readonly Cause[] {
   if (kind === 'deploy' || kind === 'rolling-restart') return ['stop'];
   if (kind.startsWith('stop')) return ['stop', 'outage'];
-  return kind.startsWith('disk') ? ['disk', 'outage'] : ['outage'];
+  // SIGSTOP also holds up a log write.
+  return /^(?:disk|pause)/.test(kind) ? ['disk', 'outage'] : ['outage'];
 }

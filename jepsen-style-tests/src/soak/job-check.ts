@@ -31,7 +31,7 @@ interface Run {
  * nothing forced it.
  */
 export class JobCheck {
-  readonly ticks = { finished: 0, restarted: 0, reported: 0 };
+  readonly ticks = { finished: 0, restarted: 0, failed: 0 };
   readonly #repeats = new Findings([]);
   readonly #losses = new Findings([]);
   readonly #pauses = new Findings([]);
@@ -143,7 +143,7 @@ export class JobCheck {
     if (runs.length > 1) this.ticks.restarted++;
     const [witness] = [...idle].find(([, count]) => count >= IDLE_PROBES) ?? [];
     if (isFinished) this.ticks.finished++;
-    else if (isReported) this.ticks.reported++;
+    else if (isReported) this.ticks.failed += Math.min(runs.length, 1);
     else if (runs.length > 0)
       this.#losses.add(name, `${name} ${key} was interrupted, and neither resumed nor reported`, []);
     else if (witness !== undefined)

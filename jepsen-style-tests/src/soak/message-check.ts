@@ -9,6 +9,7 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   'error LOCKD_OUTCOME_UNKNOWN': ['outage'],
   'error LOCKD_SESSION_EXPIRED': ['outage'],
   'error LOCKD_WAIT_TIMEOUT': ['outage'],
+  'event lost': ['outage'],
   'onError LOCKD_LOST': ['outage'],
   'warning LOCKD_LOST': ['outage'],
   'warning LOCKD_NO_QUORUM': ['outage'],

@@ -1,5 +1,4 @@
 import { writeFile } from 'node:fs/promises';
-import { availableParallelism, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@lockd/testkit';
 import { monotonicNs, sleep } from '../clock.ts';
@@ -69,7 +68,9 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
     [grants, 'grants'],
     [ticks.finished, 'ticks finished'],
     [ticks.restarted, 'ticks restarted'],
-    [ticks.reported, 'ticks reported as skipped or failed'],
+    [ticks.failed, 'ticks failed'],
+    [ticks.skipped, 'ticks reported as skipped'],
+    [ticks.silent, 'ticks dropped in outages of less than a minute'],
   ] as const;
   return {
     ...injected,
@@ -124,6 +125,8 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
     context,
     faults,
     seed: options.seed,
+    // Otherwise the aftermath of an outage would explain what goes wrong in a deploy.
+    prepare: (fault) => sleep(causesOf(fault).includes('outage') ? 0 : options.ttlMs, signal),
     onBegin: (fault) => site.journal({ type: 'fault', causes: causesOf(fault) }),
     onFault: (record) => {
       records.push(record);
@@ -155,7 +158,6 @@ async function watchMachine(sites: readonly Site[], directory: string, signal: A
     await sleep(STALL_MS / 2, signal);
     await writeFile(join(directory, 'disk-probe'), 'x', { flush: true });
     const isStalled = monotonicNs() - sinceNs > 1.5 * STALL_MS * 1e6;
-    if (isStalled || (loadavg()[0] ?? 0) > 2 * availableParallelism())
-      for (const { journal } of sites) journal({ type: 'overload', sinceNs });
+    if (isStalled) for (const { journal } of sites) journal({ type: 'overload', sinceNs });
   }
 }

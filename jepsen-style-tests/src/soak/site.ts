@@ -16,6 +16,7 @@ import { Random } from '../random.ts';
 import type { Sample } from '../report/resource-charts.ts';
 import { type ApplicationSettings, progressOf, SCHEDULES } from './application.ts';
 import { HANG_MS } from './faults.ts';
+import { GapCheck } from './gap-check.ts';
 import { HoldCheck } from './hold-check.ts';
 import { JobCheck } from './job-check.ts';
 import { type Journal, nameOf, openJournal, readJournal } from './journal.ts';
@@ -29,7 +30,7 @@ const TIMELINE_HOLDS = 10_000;
 export interface Judgement {
   readonly verdicts: readonly Verdict[];
   readonly grants: number;
-  readonly ticks: JobCheck['ticks'];
+  readonly ticks: JobCheck['ticks'] & GapCheck['ticks'];
   readonly messages: ReadonlyMap<string, number>;
   readonly samples: readonly Sample[];
   /** The end of the history. */
@@ -47,11 +48,13 @@ export class Site {
     this.cluster = cluster;
     this.journal = journal;
     this.#directory = directory;
-    for (const node of cluster.everyone.map((name) => cluster.node(name)))
-      node.onUnexpectedExit = (code, signal) =>
-        this.trouble(
-          `${node.spec.name} exited unexpectedly (code ${code}, signal ${signal}): see ${node.spec.logFile}`,
-        );
+    for (const name of cluster.everyone) {
+      const node = cluster.node(name);
+      const report = (what: string, code: number | null, signal: NodeJS.Signals | null): void =>
+        this.trouble(`${name} ${what} (code ${code}, signal ${signal}): see ${node.spec.logFile}`);
+      node.onUnexpectedExit = (code, signal) => report('exited unexpectedly', code, signal);
+      node.onFailedStop = (code, signal) => report('did not stop cleanly after SIGTERM', code, signal);
+    }
   }
 
   static async create(
@@ -134,7 +137,8 @@ export class Site {
     });
     const jobs = new JobCheck();
     const messages = new MessageCheck(originNs, ttlMs * 1e6);
-    const checks = [holds, jobs, messages];
+    const gaps = new GapCheck(ttlMs * 1e6);
+    const checks = [holds, jobs, gaps, messages];
     const samples: Sample[] = [];
     let grants = 0;
     for await (const entry of readJournal(join(this.#directory, JOURNAL))) {
@@ -146,6 +150,7 @@ export class Site {
     const verdicts = [...checks.flatMap((check) => check.finish()), this.#troubles.verdict('recovery', 'recoveries')];
     for (const line of unwritten) await history.write(line);
     await history.close();
-    return { verdicts, grants, ticks: jobs.ticks, messages: messages.counts, samples, lines: latest.flat() };
+    const ticks = { ...jobs.ticks, ...gaps.ticks };
+    return { verdicts, grants, ticks, messages: messages.counts, samples, lines: latest.flat() };
   }
 }

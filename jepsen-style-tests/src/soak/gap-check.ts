@@ -1,0 +1,79 @@
+import { Findings } from '../checker/findings.ts';
+import type { Verdict } from '../checker/verdict.ts';
+import { SCHEDULES } from './application.ts';
+import type { Stamped } from './journal.ts';
+
+/** lockd reports a gap whose first tick is older than this. */
+const SILENT_MS = 60_000;
+/** A gap is judged after this many later starts. By then, a probe has copied its record to the journal. */
+const LATER_STARTS = 5;
+
+interface Start {
+  readonly tick: number;
+  readonly atNs: number;
+}
+
+interface Timeline {
+  readonly everyMs: number;
+  readonly starts: Start[];
+  reported: number[];
+  warnedNs: number;
+}
+
+/**
+ * Checks the ticks between two that have started, which may have no entry in the journal. Only a fault may drop them
+ * without a report, and only for a minute.
+ */
+export class GapCheck {
+  readonly ticks = { skipped: 0, silent: 0 };
+  readonly #findings = new Findings([]);
+  readonly #aftermathNs: number;
+  #timelines = emptyTimelines();
+  #isInFault = false;
+  #disturbedNs = Number.NEGATIVE_INFINITY;
+
+  constructor(aftermathNs: number) {
+    this.#aftermathNs = aftermathNs;
+  }
+
+  add(entry: Stamped): void {
+    if (this.#isInFault || entry.type === 'overload') this.#disturbedNs = entry.atNs;
+    if (entry.type === 'fault') this.#isInFault = entry.causes.length > 0;
+    else if (entry.type === 'records-wiped') this.#timelines = emptyTimelines();
+    else if (entry.type === 'reported') this.#timelines.get(entry.name)?.reported.push(Date.parse(entry.key));
+    else if (entry.type === 'started') this.#started(entry.name, { tick: Date.parse(entry.key), atNs: entry.atNs });
+    else if (entry.type === 'message' && entry.kind === 'warning LOCKD_SCHEDULE_GAP')
+      for (const [name, timeline] of this.#timelines) if (entry.text.includes(name)) timeline.warnedNs = entry.atNs;
+  }
+
+  finish(): readonly Verdict[] {
+    return [this.#findings.verdict('no silent gap', 'intervals between ticks')];
+  }
+
+  #started(name: string, start: Start): void {
+    const timeline = this.#timelines.get(name);
+    if (timeline === undefined) return;
+    const { everyMs, starts, reported, warnedNs } = timeline;
+    if (start.tick <= (starts.at(-1)?.tick ?? 0) || starts.push(start) < LATER_STARTS + 2) return;
+    const [before, after] = [starts.shift() as Start, starts[0] as Start];
+    timeline.reported = reported.filter((tick) => tick > after.tick);
+    this.#findings.judged++;
+
+    // A record stands for the skipped ticks before it too.
+    const recorded = Math.max(before.tick, ...reported.filter((tick) => tick < after.tick));
+    const last = after.tick - everyMs;
+    const silentMs = warnedNs > before.atNs ? 0 : last - recorded;
+    this.ticks.skipped += (last - before.tick - silentMs) / everyMs;
+    const isDisturbed = this.#disturbedNs + this.#aftermathNs > before.atNs;
+    if (silentMs <= (isDisturbed ? SILENT_MS : 0)) {
+      this.ticks.silent += silentMs / everyMs;
+      return;
+    }
+    const [from, to] = [recorded + everyMs, last].map((tick) => new Date(tick).toISOString());
+    this.#findings.add(name, `the ticks of ${name} from ${from} to ${to} were neither run nor reported`, []);
+  }
+}
+
+function emptyTimelines(): Map<string, Timeline> {
+  return new Map(SCHEDULES.map(({ name, everyMs }) => [name, { everyMs, starts: [], reported: [], warnedNs: 0 }]));
+}
