@@ -109,6 +109,14 @@ export function hasRoomFor(applicant: Applicant, ahead: readonly Applicant[], me
   return hasDomain(applicant) && mostSpread([...counted, applicant], AUTOPILOT.voters).includes(applicant);
 }
 
+/**
+ * Whether the cluster can do without `applicant`, which then reports that it is ready, and lets a deploy go on. A lack
+ * of room is not enough: dead members take up room until they count as failed, and again under each new leader.
+ */
+export function isSurplus(applicant: Applicant, ahead: readonly Applicant[], members: readonly MemberView[]): boolean {
+  return !hasRoomFor(applicant, ahead, members) && members.filter(isEligible).length >= AUTOPILOT.voters;
+}
+
 /** Whether a leaving voter keeps its vote, and has no successor to wait for. */
 export function isKept(view: EmbeddedView, name: NodeId): boolean {
   const { ledMs, members, applicants } = view;

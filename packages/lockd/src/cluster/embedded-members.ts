@@ -5,8 +5,8 @@ import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.
 import {
   type Applicant,
   type EmbeddedView,
-  hasRoomFor,
   isKept,
+  isSurplus,
   type JoinStatus,
   type MemberView,
 } from './autopilot-policy.ts';
@@ -83,7 +83,7 @@ export class EmbeddedMembers implements Roster {
     if (isUnreached) return 'waiting';
     this.#expire(members);
     const others = [...this.#applicants.values()].filter((other) => other.name !== name);
-    if (!hasRoomFor(request, others, members)) {
+    if (isSurplus(request, others, members)) {
       this.#applicants.delete(name);
       return 'full';
     }
