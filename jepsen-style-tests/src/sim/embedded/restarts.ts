@@ -143,6 +143,16 @@ async function expectRecoveryFrom(fleet: Fleet, source: string, records: Records
   await fleet.until('the deletion of member.left', 25_000, () => pods.every(({ volume }) => !volume.hasLeftLog));
 }
 
+/** Replaces three instances by ones with empty disks, and waits only for `settled()`. */
+async function deployQuickly(fleet: Fleet): Promise<void> {
+  const hasSurge = fleet.chance.oneIn(4);
+  for (const old of fleet.chance.sample(fleet.pods, 3)) {
+    if (!hasSurge) await fleet.terminate([old]);
+    await fleet.settled(fleet.start());
+    if (hasSurge) await fleet.terminate([old]);
+  }
+}
+
 export const RESTART_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'minVoters: one of three machines is lost': {
     instances: 3,
@@ -163,15 +173,16 @@ export const RESTART_SCENARIOS: Readonly<Record<string, Scenario>> = {
     }),
   },
 
-  'minVoters: quick deploy onto empty disks': {
+  'minVoters: quick deploy onto empty disks': { instances: 3, run: withOption(deployQuickly) },
+
+  'minVoters: quick deploy while dead learners fill the cluster': {
     instances: 3,
     run: withOption(async (fleet) => {
-      const hasSurge = fleet.chance.oneIn(4);
-      for (const old of fleet.chance.sample(fleet.pods, 3)) {
-        if (!hasSurge) await fleet.terminate([old]);
-        await fleet.settled(fleet.start());
-        if (hasSurge) await fleet.terminate([old]);
-      }
+      await fleet.scaleTo(7);
+      const { pods, voters } = fleet;
+      for (const pod of pods) if (!voters.includes(pod)) pod.kill();
+      await fleet.pass(fleet.chance.pick([600, 6000]));
+      await deployQuickly(fleet);
     }),
   },
 

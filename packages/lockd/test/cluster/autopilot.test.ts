@@ -231,6 +231,18 @@ describe('join and leave requests', () => {
     expect(join('x')).toEqual(['waiting']);
   });
 
+  test('a full cluster with fewer than three healthy members keeps an applicant waiting until there is room', () => {
+    const dead = { isConnected: false, silentMs: 0 };
+    const learners = { d: dead, e: dead, f: dead, g: dead };
+    expect(leaderOf('A B C d e f g', learners).roster.join(request('x'))).toBe('full');
+
+    const { roster, tick } = leaderOf('A B C d e f g', { ...learners, C: dead });
+    expect(roster.join(request('x'))).toBe('waiting');
+    expect(tick(500)).toEqual([]);
+    dead.silentMs = 5000;
+    expect(tick(500)).toEqual(['add-learner x']);
+  });
+
   test('the leader counts a member as leaving from its first leave request, until the member asks to join or sends no request for 2 s', () => {
     const { roster, clock, tick, view } = leaderOf('A B C');
     for (const ms of [500, 1000, 1999]) {

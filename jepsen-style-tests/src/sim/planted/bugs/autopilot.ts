@@ -67,6 +67,13 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
     },
   ),
   bug(
+    'ready-beside-dead-members',
+    'a new instance is ready without joining, because dead members fill the cluster',
+    'minVoters: quick deploy while dead learners fill the cluster',
+    { module: POLICY, find: '&& members.filter(isEligible).length >= AUTOPILOT.voters', replace: '' },
+    2,
+  ),
+  bug(
     'foreign-left-log',
     "a cluster is recovered from another cluster's member.left",
     'the last machine of a serial shutdown is lost',
