@@ -364,7 +364,7 @@ withCommon(program.command('cost'))
   });
 
 withCommon(program.command('schedules'))
-  .description('records of daily schedules over months on a small heap, and CPU time of many beside lockd 0.5.0')
+  .description('records of daily schedules over months on a small heap, and CPU time of many beside lockd 0.6.0')
   .option('--daily <n>', 'daily schedules', wholeNumber, 500)
   .option('--days <n>', 'simulated days', wholeNumber, 150)
   .option('--count <n>', 'schedules whose start and tick are measured', wholeNumber, 10_000)

@@ -1,4 +1,4 @@
-/** What many schedules cost: their records over months, and their CPU time beside the released 0.5.0. */
+/** What many schedules cost: their records over months, and their CPU time beside the released 0.6.0. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,7 +26,7 @@ export async function runSchedules(context: Context, { daily, days, count }: Sch
   const library = await bundleLibrary();
   const settings = { library, daily, days, dataDir: context.scratch.make('months'), port: await reservePorts(2) };
   const samples = await run<DaySample[]>(context, 'months', settings, `--max-old-space-size=${HEAP_MIB}`);
-  const release = new Release('0.5.0');
+  const release = new Release('0.6.0');
   const released = await measureStart(context, `${release.urlOf('lockd/dist/esm')}/`, count).finally(() =>
     release.remove(),
   );
@@ -90,7 +90,7 @@ function startTable(count: number, version: string, released: StartCost, current
   };
   return {
     title: `${formatCount(count)} hourly schedules in four time zones`,
-    columns: ['', '0.5.0', version, '× 0.5.0'],
+    columns: ['', '0.6.0', version, '× 0.6.0'],
     rows: [
       cpu('the schedule() calls', 'calls'),
       cpu('the whole start, until they are recorded', 'start'),
