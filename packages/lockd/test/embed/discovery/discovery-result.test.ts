@@ -192,6 +192,7 @@ test.each<[Partial<Situation>, string, RegExp]>([
   [{ joinStatus: 'caught-up', phase: 'stopped' }, 'pending', /shutting down/],
   [{ joinStatus: 'unsupported-level' }, 'pending', /Deploy a later version/],
   [{ joinStatus: 'member', nodeProblem: 'behind' }, 'pending', /joining the cluster \(behind\)/],
+  [{ joinStatus: 'member', nodeProblem: 'disk stalled', isDiskStalled: true }, 'pending', /^disk stalled$/],
   [{ joinStatus: 'caught-up', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
   [{ joinStatus: 'removed', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
   [{ joinStatus: 'waiting', portProblem: 'no response' }, 'pending', /peer port at a:101 \(no response\)/],

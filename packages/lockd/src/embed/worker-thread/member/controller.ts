@@ -372,6 +372,7 @@ export class Controller {
       peerAddress: peerAddressOf(client),
       outage,
       nodeProblem: node?.reason ?? undefined,
+      isDiskStalled: this.service?.driver.isDiskStalled,
       dataDir: record === undefined ? undefined : store.path,
       initCommand,
     });

@@ -57,6 +57,7 @@ export interface Situation {
   readonly outage: Outage | undefined;
   /** What the running node reports as its problem. */
   readonly nodeProblem: string | undefined;
+  readonly isDiskStalled?: boolean | undefined;
   /** Undefined if the instance has no data directory. */
   readonly dataDir: string | undefined;
   /** `lockd init` with the flags that select these instances. */
@@ -83,6 +84,8 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
   if (joinStatus !== undefined && storeFailure !== undefined)
     return pending(`the data directory cannot be used: ${storeFailure}`);
   if (joinStatus !== undefined) {
+    // The leader gives the same answer to an unhealthy member as to a new one.
+    if (situation.isDiskStalled === true && nodeProblem !== undefined) return pending(nodeProblem);
     const detail = nodeProblem === undefined ? '' : ` (${nodeProblem})`;
     return pending(
       `this instance is joining the cluster${detail}. If this lasts, check that its peer port is reachable`,
