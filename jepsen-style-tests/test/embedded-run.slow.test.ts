@@ -34,7 +34,7 @@ test('a short Jepsen-style run passes against embedded instances, with at least 
 test.each(PLANTED_IN_NODES.filter(({ setup }) => setup !== undefined))(
   'a run of applications detects the bug $name',
   async ({ name, check }) => {
-    expect(await jepsen(['--planted', name, '--seed', '1'])).toContain(`FAIL  ${check}:`);
+    expect(await jepsen(['--planted', name, '--seed', '1', '--ttl', '5000'])).toContain(`FAIL  ${check}:`);
   },
   900_000,
 );

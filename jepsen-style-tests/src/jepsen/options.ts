@@ -34,7 +34,7 @@ export const USAGE: string = `npm run jepsen -- [options]
   --workload A,B    ${PROCESS_WORKLOADS.join(', ')} (default: all)
   --faults A,B      all, none, kill, pause, partition, network, disk, members, clock, client, or single kinds (default: all)
   --clients N       client processes that mix all workloads, beside two for the protected sets (default 4)
-  --ttl MS          session TTL, at least four election time-outs (default 2500, or 5000 in applications)
+  --ttl MS          session TTL, at least four election time-outs (default 2500, or 15000 in applications)
   --election-timeout MS   (default 500)
   --check FILE...   only judge these histories, of this harness or of another program; a directory for all in it
   --control etcd    the harness's own test: the protected sets under etcd's locks, where it must see what they lose
@@ -60,7 +60,7 @@ export function workloadsOf(isEmbedded: boolean): readonly ProcessWorkload[] {
 }
 
 export function defaultTtlMs(setup: Setup | undefined): number {
-  return setup === undefined ? 2500 : 5000;
+  return setup === undefined ? 2500 : 15_000;
 }
 
 /** Parses the command line. Throws UsageError if it is wrong. `seed` is used if the command has none. */

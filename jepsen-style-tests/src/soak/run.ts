@@ -1,4 +1,5 @@
 import { writeFile } from 'node:fs/promises';
+import { availableParallelism, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@lockd/testkit';
 import { monotonicNs, sleep } from '../clock.ts';
@@ -131,7 +132,8 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
     onFault: (record) => {
       records.push(record);
       if (record.worked) untried.delete(record.kind);
-      print(`${record.kind} on ${record.target}${record.worked ? '' : ' did not work'}: ${record.evidence}`);
+      const { kind, target, worked, evidence } = record;
+      print(`${kind} on ${target}${worked ? '' : ' did not work'}: ${evidence}${loadNote()}`);
     },
     recover: async ({ kind }) => {
       if (!(await site.recover(kind))) ending.abort();
@@ -151,7 +153,14 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
   return { faults: records, skipped, missing: isEnough() ? [] : [`no effective ${[...untried].join(', ')}`] };
 }
 
-/** Records when the machine itself is short of CPU time or its disk stalls, which is a fault that nobody injected. */
+/** A high load can stretch a takeover beyond the TTL. It explains no message, or a busy machine would pass every run. */
+function loadNote(): string {
+  const [load = 0] = loadavg();
+  const cores = availableParallelism();
+  return load > 2 * cores ? ` (load ${load.toFixed(0)} on ${cores} cores)` : '';
+}
+
+/** Records when the machine itself or its disk stalls, which is a fault that nobody injected. */
 async function watchMachine(sites: readonly Site[], directory: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const sinceNs = monotonicNs();
