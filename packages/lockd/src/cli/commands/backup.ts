@@ -180,7 +180,7 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
     `Whole: ${path}, ${sizeOf(header.byteLength)}, made at ${isoTime(header.madeMs)} by ${header.node} (lockd ${header.version}).`,
     `  cluster ${header.clusterId ?? '(not known)'} at level ${table.level}, up to entry ${header.index} of term ${header.term}`,
     `  ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,
-    `  ${completions} records of completed \`once\` jobs`,
+    `  ${completions} records of \`once\` jobs and schedules`,
     `It can be recovered. lockd recover first waits ${durationText(pauseMs)} for the old locks to expire, and keeps ${reservations} reservations (periods in which a lock is not granted).`,
   );
   return EXIT.ok;

@@ -216,7 +216,7 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
   print(
     `Recovering a new cluster from ${path}: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
-    `Kept: ${completions} records of completed \`once\` jobs, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
+    `Kept: ${completions} records of \`once\` jobs and schedules, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
     ...(header === undefined ? [] : ['`once` jobs that were completed after the backup will run again.']),
     ...keyedReservations(coverage, withoutExpiry),
     ...pauseAssumptions(coverage),
