@@ -28,6 +28,12 @@ test('simulated embedded instances complete their first deploy although DNS look
   expect(result.counts['DNS answer: error']).toBeGreaterThan(0);
 }, 240_000);
 
+test('the corruption check replaces a member that a cloned voter had elected beside another leader', async () => {
+  const result = await simulateEmbedded({ seed: 20_261_229_478 });
+  expect(result.failure?.message).toBeUndefined();
+  expect(result.counts['fork left twin entries']).toBe(1);
+}, 240_000);
+
 test('a partitioned embedded instance gets locks again after its cluster was replaced twice with lockd init --replaces', async () => {
   async function run(fleet: Fleet): Promise<void> {
     const replaceOn = (pod: Pod): Promise<void> => {

@@ -10,6 +10,7 @@ import {
   type PodSetup,
   type Surroundings,
 } from './context.ts';
+import { QUICK_CHECK_MS } from './judge.ts';
 
 export type InstanceConfiguration = Parameters<Machine['startInstance']>[0];
 
@@ -74,6 +75,7 @@ export async function startServer(
       firstIndexMin: 1,
       // Vary how much log is kept, so that new members catch up from both old and recent snapshots.
       tuning: { keepLogBytes: chance.pick([0, 1000, 100_000]) },
+      ...(judge.awaitsCorruptionCheck && { compareEveryMs: QUICK_CHECK_MS }),
       observe: (machine, table) => new ObservedMachine(machine, table, judge.eventsOf(volume.record?.cluster.id ?? '')),
     },
   };

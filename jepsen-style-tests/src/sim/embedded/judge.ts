@@ -1,9 +1,13 @@
 import { type Configuration, decodeConfiguration, ENTRY_KIND, type NodeId, votersOf } from '@lockd/raft';
 import type { World } from '@lockd/raft/testing';
 import type { MemberRecord } from 'lockd/service';
+import { fingerprint } from '../raft/list-machine.ts';
 import type { MachineEvents } from '../service/observed-machine.ts';
 import type { RunParts } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';
+
+/** Replaces the hour between two corruption checks, in nodes that start while a run waits for one. */
+export const QUICK_CHECK_MS = 10_000;
 
 type Voters = Pick<Configuration, 'voters' | 'outgoing'>;
 
@@ -53,7 +57,15 @@ export class Judge {
   confirmedUs: number | undefined;
   /** Set if the disks of all clusters are lost, so that `lockd init` without `--replaces` may create a new cluster. */
   isDataLost = false;
+  /**
+   * Whether the two sides of a fork have committed different entries with one index and term. Raft takes such logs for
+   * equal, so only the corruption check finds the members of the other side.
+   */
+  hasTwinEntries = false;
+  awaitsCorruptionCheck = false;
   #isForked = false;
+  /** Fingerprints of the entries that were applied while a member may vote twice, by index and term. */
+  #forkEntries: Map<string, number> | undefined;
   readonly #vanished = new Set<Cluster>();
 
   constructor(parts: RunParts) {
@@ -111,6 +123,7 @@ export class Judge {
       applies: (index, term, entry) => {
         const cluster = this.clusterOf(clusterId) as Cluster;
         this.#expectSame(this.#terms, index, term);
+        if (this.#isForked) this.#appliedInFork(`${index} ${term}`, fingerprint(entry));
         if (index > cluster.lastIndex) this.#committed(cluster, index);
         if (entry[0] === ENTRY_KIND.configuration)
           this.#configured(cluster, index, decodeConfiguration(entry.subarray(1)) as Configuration);
@@ -149,7 +162,9 @@ export class Judge {
       this.fail('a voter lost its log', `${name} deleted its directory`);
   }
 
-  forked(): void {
+  /** `mayVoteTwice`: the copy and its original can elect two other members in one term. */
+  forked(mayVoteTwice: boolean): void {
+    if (mayVoteTwice) this.#forkEntries ??= new Map();
     if (!this.#isForked) this.#parts.counters.add('copy could not detect its original');
     this.#isForked = true;
   }
@@ -157,6 +172,8 @@ export class Judge {
   /** Resumes the safety checks after a split brain, starting from the state of the one remaining leader. */
   endFork(configuration: Voters, commitIndex: number): void {
     this.#isForked = false;
+    this.hasTwinEntries = false;
+    this.#forkEntries = undefined;
     this.#terms.clear();
     this.#hashes.clear();
     Object.assign(this.clusterAt(commitIndex), { configuration, configurationIndex: commitIndex });
@@ -165,6 +182,11 @@ export class Judge {
   /** Fails the run without throwing, because the node under test could catch the exception. */
   fail(promise: string, what: string): void {
     this.#world.fail(new Violation(promise, what));
+  }
+
+  #appliedInFork(position: string, entry: number): void {
+    this.hasTwinEntries ||= (this.#forkEntries?.get(position) ?? entry) !== entry;
+    this.#forkEntries?.set(position, entry);
   }
 
   #committed(cluster: Cluster, index: number): void {

@@ -1,4 +1,5 @@
 import { type Fleet, type Scenario, TOPOLOGIES, zoneOf } from './fleet.ts';
+import { QUICK_CHECK_MS } from './judge.ts';
 import type { Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
 
@@ -119,6 +120,7 @@ class Machines {
       return fleet.pods.every((pod) => pod.isReadyIn(fleet.clusterId));
     };
     await fleet.until('all instances to be in one cluster', SPLIT_MS, isUnited);
+    if (judge.hasTwinEntries) await this.#runCorruptionCheck(isUnited);
     if (judge.isForked) {
       const leader = fleet.pods.find(({ leads }) => leads)?.controller?.service?.driver.status();
       if (leader !== undefined) judge.endFork(leader.configuration, leader.commitIndex);
@@ -127,6 +129,22 @@ class Machines {
     witness.reconnect();
     await fleet.expectGrants(fleet.pods);
     dns.list = undefined;
+  }
+
+  /** Restarts all machines with a short interval between corruption checks, instead of simulating an hour. */
+  async #runCorruptionCheck(isUnited: () => boolean): Promise<void> {
+    const { fleet } = this;
+    const { judge, counters } = fleet.context;
+    counters.add('fork left twin entries');
+    judge.awaitsCorruptionCheck = true;
+    for (const pod of fleet.pods) {
+      pod.crash();
+      this.start(pod);
+    }
+    await fleet.until('the restart', SPLIT_MS, isUnited);
+    await fleet.pass(2 * QUICK_CHECK_MS);
+    await fleet.until('differing members to be replaced', SPLIT_MS, isUnited);
+    judge.awaitsCorruptionCheck = false;
   }
 
   #isKnown(clusterId: string): boolean {

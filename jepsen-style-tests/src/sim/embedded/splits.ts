@@ -44,7 +44,7 @@ export class SplitMonitor {
       ({ other, record: theirs }) =>
         theirs?.cluster.id === record?.cluster.id && (theirs?.name === record?.name || (!copy.isClone && other.leads)),
     );
-    if (!isDetectable) judge.forked();
+    if (!isDetectable) judge.forked(!copy.wasOnlyVoter);
   }
 
   #reachable(pod: Pod): Pod[] {
