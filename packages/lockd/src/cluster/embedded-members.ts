@@ -83,7 +83,7 @@ export class EmbeddedMembers implements Roster {
     if (isUnreached) return 'waiting';
     this.#expire(members);
     const others = [...this.#applicants.values()].filter((other) => other.name !== name);
-    if (isSurplus(request, others, members)) {
+    if (isSurplus(request, others, this.#withReports(members))) {
       this.#applicants.delete(name);
       return 'full';
     }
@@ -132,7 +132,7 @@ export class EmbeddedMembers implements Roster {
       mode: 'embedded',
       leader: this.#dependencies.self,
       ledMs,
-      members: members.map((member) => (this.#unreached.has(member.name) ? { ...member, isHealthy: false } : member)),
+      members: this.#withReports(members),
       applicants: [...this.#applicants.values()],
       keepsVoters: this.#dependencies.own.keepsVoters,
     };
@@ -153,6 +153,11 @@ export class EmbeddedMembers implements Roster {
     if (!driver.isConfigurationConfirmed()) return false;
     if (directory !== undefined && driver.hasRemoved(directory)) return true;
     return lastIndex > 0 && lastIndex <= driver.status().appliedIndex;
+  }
+
+  /** A member that has reported an unreachable peer port cannot become a voter. */
+  #withReports(members: readonly MemberView[]): MemberView[] {
+    return members.map((member) => (this.#unreached.has(member.name) ? { ...member, isHealthy: false } : member));
   }
 
   #expire(members: readonly MemberView[]): void {

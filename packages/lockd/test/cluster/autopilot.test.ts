@@ -243,6 +243,15 @@ describe('join and leave requests', () => {
     expect(tick(500)).toEqual(['add-learner x']);
   });
 
+  test('a full cluster lets an instance wait if its third healthy member has an unreachable peer port', () => {
+    const dead = { isConnected: false, silentMs: 0 };
+    const { roster } = leaderOf('A B C d e f g', { C: dead, e: dead, f: dead, g: dead });
+    expect(roster.join(request('x'))).toBe('full');
+
+    roster.join(request('d', { isUnreached: true }));
+    expect(roster.join(request('x'))).toBe('waiting');
+  });
+
   test('the leader counts a member as leaving from its first leave request, until the member asks to join or sends no request for 2 s', () => {
     const { roster, clock, tick, view } = leaderOf('A B C');
     for (const ms of [500, 1000, 1999]) {
