@@ -187,7 +187,7 @@ Then "node-exited" (name, pid, code, signal) and "node-started".`,
     ],
     details: `
 Example:
-  lockd init --peers 10.0.0.1,10.0.0.2,10.0.0.3
+  LOCKD_SECRET=… lockd init --peers 10.0.0.1,10.0.0.2,10.0.0.3
 
 Run it by hand, when all instances are running. Never put it in startup code or a
 deploy script: if discovery misses a running cluster, two clusters grant the same locks.
@@ -488,8 +488,8 @@ Examples:
   lockd history report --at 03:10                         who held this lock then?
   lockd history --prefix billing/ --lost --since 12h      which of these locks were lost?
 
-A time without a zone is local, and one without a date is its latest occurrence. The
-command also works without a leader.
+A time without a zone is local, and one without a date is its latest occurrence. Unix time
+works too, in seconds or milliseconds. The command also works without a leader.
 
 JSON: see "Diagnostics" in docs/internals/protocol.md.`,
     load: async () => (await import('./commands/history.ts')).history,
@@ -756,6 +756,9 @@ JSON: the header of the backup. Progress goes to stderr.`,
       OUTPUT,
     ],
     details: `
+Example for 'this-machine', with every process stopped and the old directory moved away:
+  lockd recover locks.backup --data-dir ~/.local/state/lockd/this-machine-7100
+
 Example for three nodes of which only n1 survives:
   mv /var/lib/lockd /var/lib/lockd.old
   lockd recover /var/lib/lockd.old --name n1 --data-dir /var/lib/lockd --initial-cluster n1=…,n2=…,n3=…

@@ -46,7 +46,7 @@ export interface EmbeddedCluster {
    *
    * @example
    * ```ts
-   * const locks = await embed({ peers: 'dns:api', secret: process.env.LOCKD_SECRET });
+   * const locks = await embed({ peers: 'dns:api', secret: process.env.LOCKD_SECRET, minVoters: 3 });
    * await locks.cluster.settled();
    * server.listen(3000);
    * ```
