@@ -49,7 +49,7 @@ jobs:
       matrix:
         setup: [machines, this-machine]
     runs-on: ubuntu-24.04
-    # Partitions need network namespaces.
+    # The disk faults attach strace, which needs privileges.
     container:
       image: node:24-bookworm
       options: --privileged --init

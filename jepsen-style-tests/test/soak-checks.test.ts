@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { parseCommand } from '../src/jepsen/options.ts';
 import { commandOf } from '../src/jepsen/run.ts';
-import { memoryNotes } from '../src/report/resource-charts.ts';
 import { GapCheck } from '../src/soak/gap-check.ts';
 import { HoldCheck } from '../src/soak/hold-check.ts';
 import { JobCheck } from '../src/soak/job-check.ts';
 import type { Entry } from '../src/soak/journal.ts';
+import { checkMemory, memoryNotes } from '../src/soak/memory-check.ts';
 import { MessageCheck } from '../src/soak/message-check.ts';
 
 /** The names of the checks that fail. The entries are one nanosecond apart. */
@@ -69,6 +69,30 @@ test.each<[what: string, isViolation: boolean, resumedAt: number, entries: Entry
   expect(failures).toEqual(isViolation ? ['no silent gap'] : []);
 });
 
+test('a fault does not excuse a gap that had ended before it', () => {
+  const later = remindersFrom(20);
+  expect(failed(...remindersFrom(2), ...later.slice(0, 2), outage, ...later.slice(2))).toEqual(['no silent gap']);
+});
+
+test.each<[what: string, entries: Entry[]]>([
+  ['the end of the run', []],
+  ['a wipe', [{ type: 'records-wiped' }]],
+])('just before %s, only a gap of over a minute is a violation', (_, entries) => {
+  const failuresOf = (resumedAt: number) =>
+    failed(...remindersFrom(2), ...remindersFrom(resumedAt).slice(0, 2), ...entries);
+  expect([failuresOf(78), failuresOf(80)]).toEqual([[], ['no silent gap']]);
+});
+
+test.each([
+  [2, 'fail'],
+  [10, 'pass'],
+])('in an outage, the loss of a session %i s after a grant, with a TTL of 15 s, is a %s', (seconds, outcome) => {
+  const check = new MessageCheck(0, 15e9);
+  for (const entry of [outage, { type: 'served', askedNs: 0 } as const]) check.add({ by: 'n1.1', atNs: 0, ...entry });
+  check.add({ by: 'n1.1', atNs: seconds * 1e9, ...message('event lost') });
+  expect(check.finish()).toMatchObject([{ outcome }]);
+});
+
 test.each<Case>([
   ['a lost lock in an outage', false, [outage, lost]],
   ['a lost lock after the recovery', true, [outage, { type: 'fault', causes: [] }, lost]],
@@ -89,6 +113,32 @@ test('two holders are detected at the border between two windows of the history'
     ]).flat();
   expect(failed(...holds(-1))).toEqual([]);
   expect(failed(...holds(399))).toEqual(['linearizability']);
+});
+
+test('a killed holder counts as holding up to its last entry', () => {
+  const enter = (owner: string, token: number, heldNs: number): Entry => ({
+    type: 'enter',
+    owner,
+    name: 'a',
+    token,
+    limit: undefined,
+    askedNs: heldNs - 1,
+    heldNs,
+  });
+  const holds = [enter('first', 1, 10), enter('second', 2, 20)];
+  expect(failed(...holds)).toEqual([]);
+  expect(failed(...holds, { type: 'held', owner: 'first', heldNs: 30 })).toEqual(['linearizability']);
+});
+
+test.each([
+  [0.4, 'pass'],
+  [0.6, 'fail'],
+])('a process of 100 MiB that grows by %d MiB in each twentieth of the run is a %s', (stepMib, outcome) => {
+  const samples = Array.from({ length: 20 }, (_, atNs) => {
+    const rssBytes = (100 + stepMib * atNs) * 2 ** 20;
+    return { atNs, name: 'n1', by: 'n1.1', rssBytes, heapBytes: 0, descriptors: 0, diskBytes: 0 };
+  });
+  expect(checkMemory(samples).outcome).toBe(outcome);
 });
 
 test('the report states the growth of memory only for a process that was never restarted', () => {

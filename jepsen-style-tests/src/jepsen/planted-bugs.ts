@@ -108,6 +108,32 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   { ...RESERVED_FOR_TOO_LONG, check: 'expiry upper bound', faults: ['none'], seconds: 20 },
   { ...THEFT_NOT_TOLD, check: 'stolen and told', faults: ['none'], seconds: 20 },
   {
+    name: 'limit-too-high',
+    what: 'a semaphore requests one permit more than its limit',
+    edits: [
+      {
+        module: 'client/dist/api/semaphore',
+        find: '{ permits: this.#limit }',
+        replace: '{ permits: this.#limit + 1 }',
+      },
+    ],
+    check: 'linearizability',
+    ...IN_APPLICATIONS,
+  },
+  {
+    name: 'token-wraps',
+    what: 'a lock has only the last seven bits of its fencing token',
+    edits: [
+      {
+        module: 'client/dist/api/held-lock',
+        find: 'return this.#hold.root.token;',
+        replace: 'return this.#hold.root.token % 128;',
+      },
+    ],
+    check: 'token monotonicity',
+    ...IN_APPLICATIONS,
+  },
+  {
     name: 'tick-not-recorded',
     what: 'the end of a successful tick is not recorded',
     edits: [

@@ -130,6 +130,7 @@ const diskHang: Fault = {
     return {
       target,
       worked: wasReported && hasGoneOn && hasResumed,
+      hasStalled: !hasGoneOn,
       evidence: `${target} ${wasReported ? 'reported' : 'did NOT report'} the stall and ${hasResumed ? 'resumed' : 'did NOT resume'}; the others ${hasGoneOn ? 'kept' : 'STOPPED'} committing`,
     };
   },

@@ -35,7 +35,7 @@ function commits(cluster: Cluster, names: readonly string[]): number[] {
  * must not rise meanwhile.
  */
 async function partition(
-  { cluster, signal }: FaultContext,
+  { cluster, ttlMs, signal }: FaultContext,
   random: Random,
   pairs: readonly Pair[],
   options: {
@@ -67,6 +67,7 @@ async function partition(
   return {
     target: options.target,
     worked: (withheldBytes > 0 || resets > 0) && stoodStill && healed !== undefined,
+    hasStalled: options.forMs > ttlMs && majorityAfter === majorityBefore && !signal.aborted,
     evidence:
       `${mode} for ${options.forMs} ms: ${withheldBytes} bytes withheld, ${resets} connections reset` +
       (options.cutOff.length > 0

@@ -24,6 +24,7 @@ const killLeader: Fault = {
     return {
       target: old.name,
       worked: leader !== undefined && leader !== old.name,
+      hasStalled: leader === undefined,
       evidence:
         leader === undefined
           ? 'no new leader'
@@ -117,6 +118,7 @@ const pauseLeader: Fault = {
     return {
       target: old.name,
       worked: stopped && leader !== undefined && pausedMs > ttlMs,
+      hasStalled: leader === undefined,
       evidence:
         leader === undefined
           ? 'no new leader'

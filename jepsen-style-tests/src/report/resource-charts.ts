@@ -1,15 +1,7 @@
 import { groupBy } from '../group-by.ts';
-import type { Resources } from '../soak/journal.ts';
+import { MIB, memoryNotes, type Sample } from '../soak/memory-check.ts';
 import { escapeHtml } from './html.ts';
 
-export interface Sample extends Resources {
-  readonly atNs: number;
-  readonly name: string;
-  /** The process. A restart changes it, but not `name`. */
-  readonly by: string;
-}
-
-const MIB = 1024 * 1024;
 const CHARTS = [
   ['Resident memory, MiB', 'rssBytes', MIB],
   ["Heap of the application's thread, MiB", 'heapBytes', MIB],
@@ -18,26 +10,6 @@ const CHARTS = [
 ] as const;
 const COLORS = ['leader', 'candidate', 'ok', 'odd', 'dead'];
 const PLOT = { left: 44, top: 10, width: 520, height: 140 };
-
-/**
- * Describes the peak of resident memory, and its growth in each process that was never restarted. Growth compares the
- * medians of the last fifth of each half, because garbage collection makes single samples vary.
- */
-export function memoryNotes(samples: readonly Sample[]): readonly string[] {
-  const medianMib = (part: readonly Sample[]): number =>
-    (part.map(({ rssBytes }) => rssBytes).sort((a, b) => a - b)[part.length >> 1] ?? 0) / MIB;
-  const peak = samples.reduce((most, { rssBytes }) => Math.max(most, rssBytes), 0);
-  const series = [...groupBy(samples, ({ name }) => name)];
-  const longest = Math.max(...series.map(([, own]) => own.length));
-  const growths = series.flatMap(([name, own]) => {
-    const { length } = own;
-    if (length < Math.max(10, 0.9 * longest) || own[0]?.by !== own.at(-1)?.by) return [];
-    const [half, end] = [medianMib(own.slice(0.4 * length, 0.5 * length)), medianMib(own.slice(0.9 * length))];
-    const percent = (100 * (end / half - 1)).toFixed(1);
-    return `${name}, never restarted: from ${half.toFixed(0)} to ${end.toFixed(0)} MiB in the second half (${percent} %)`;
-  });
-  return [`largest resident memory: ${(peak / MIB).toFixed(0)} MiB`, ...growths.sort()];
-}
 
 /** A section of the report, with a line for each process in each chart. */
 export function resourceCharts(title: string, samples: readonly Sample[], startNs: number, endNs: number): string {

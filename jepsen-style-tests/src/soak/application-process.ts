@@ -11,12 +11,13 @@ import { type JobId, openJournal } from './journal.ts';
 
 const PERMITS = 2;
 const PAUSE_MS = 6000;
+const HELD_EVERY_NS = 500e6;
 
 const options = JSON.parse(process.argv[2] as string) as EmbedOptions & { readonly dataDir: string };
 const settings = JSON.parse(process.argv[3] as string) as ApplicationSettings;
 const journal = openJournal(settings.journal, settings.name);
 const random = Random.split(settings.seed, settings.name);
-const progress: Progress = { node: undefined, servedNs: 0, tickedNs: {}, unblockedNs: 0 };
+const progress: Progress = { node: undefined, servedNs: 0, workedNs: {}, unblockedNs: 0 };
 const stopping = new AbortController();
 let lastId = 0;
 /** When the client last lost its connection or its session, on the wall clock. */
@@ -65,11 +66,16 @@ async function work(lock: HeldLock, ms: number, askedNs = monotonicNs(), limit?:
   let heldNs = monotonicNs();
   lock.assertHeld();
   journal({ type: 'enter', owner, name, token, limit, askedNs, heldNs });
+  let journaledNs = heldNs;
   for (const endNs = heldNs + ms * 1e6; heldNs < endNs && !signal.aborted; ) {
     await sleep(Math.min(ms, 100), signal);
     const nowNs = monotonicNs();
     if (!lock.held) break;
     heldNs = nowNs;
+    progress.workedNs[name.replace(/:.*/, '')] = heldNs;
+    if (heldNs - journaledNs < HELD_EVERY_NS) continue;
+    journaledNs = heldNs;
+    journal({ type: 'held', owner, heldNs });
   }
   journal({ type: 'leave', owner, heldNs, isLost: !lock.held });
   signal.throwIfAborted();
@@ -96,10 +102,7 @@ const jobs = SCHEDULES.map(({ name, everyMs, workMs }) =>
         report('onError', error);
       },
     },
-    async (tick) => {
-      await runJob(tickOf(name, tick.scheduledAt), true, tick, workMs);
-      progress.tickedNs[name] = monotonicNs();
-    },
+    (tick) => runJob(tickOf(name, tick.scheduledAt), true, tick, workMs),
   ),
 );
 

@@ -7,6 +7,15 @@ export const SCHEDULES = [
   { name: 'invoices', everyMs: 3000, workMs: 1500 },
 ] as const;
 
+/** The locks under which applications work, up to the colon in their names. */
+export const KINDS_OF_WORK: readonly string[] = [
+  'stock',
+  'pool',
+  'poller',
+  'webhook',
+  ...SCHEDULES.map(({ name }) => name),
+];
+
 export interface ApplicationSettings {
   readonly name: string;
   readonly journal: string;
@@ -21,8 +30,8 @@ export interface Progress {
   node: NodeStatus | undefined;
   /** When it requested the latest lock that it got. */
   servedNs: number;
-  /** When it last finished a tick, by schedule. */
-  readonly tickedNs: Record<string, number>;
+  /** When it last held a lock for each of the `KINDS_OF_WORK`. */
+  readonly workedNs: Record<string, number>;
   /** When its event loop last resumed after `block-application`. */
   unblockedNs: number;
 }

@@ -11,6 +11,8 @@ const LATER_STARTS = 5;
 interface Start {
   readonly tick: number;
   readonly atNs: number;
+  /** Up to when a fault or its aftermath had lasted, at this start. */
+  readonly disturbedNs: number;
 }
 
 interface Timeline {
@@ -39,22 +41,35 @@ export class GapCheck {
   add(entry: Stamped): void {
     if (this.#isInFault || entry.type === 'overload') this.#disturbedNs = entry.atNs;
     if (entry.type === 'fault') this.#isInFault = entry.causes.length > 0;
-    else if (entry.type === 'records-wiped') this.#timelines = emptyTimelines();
+    else if (entry.type === 'records-wiped') this.#endTimelines();
     else if (entry.type === 'reported') this.#timelines.get(entry.name)?.reported.push(Date.parse(entry.key));
-    else if (entry.type === 'started') this.#started(entry.name, { tick: Date.parse(entry.key), atNs: entry.atNs });
+    else if (entry.type === 'started') this.#started(entry.name, Date.parse(entry.key), entry.atNs);
     else if (entry.type === 'message' && entry.kind === 'warning LOCKD_SCHEDULE_GAP')
       for (const [name, timeline] of this.#timelines) if (entry.text.includes(name)) timeline.warnedNs = entry.atNs;
   }
 
   finish(): readonly Verdict[] {
+    this.#endTimelines();
     return [this.#findings.verdict('no silent gap', 'intervals between ticks')];
   }
 
-  #started(name: string, start: Start): void {
+  #started(name: string, tick: number, atNs: number): void {
     const timeline = this.#timelines.get(name);
-    if (timeline === undefined) return;
+    if (timeline === undefined || tick <= (timeline.starts.at(-1)?.tick ?? 0)) return;
+    const disturbedNs = this.#disturbedNs + this.#aftermathNs;
+    if (timeline.starts.push({ tick, atNs, disturbedNs }) > LATER_STARTS + 1)
+      this.#judgeFirstGap(name, timeline, false);
+  }
+
+  #endTimelines(): void {
+    for (const [name, timeline] of this.#timelines)
+      while (timeline.starts.length > 1) this.#judgeFirstGap(name, timeline, true);
+    this.#timelines = emptyTimelines();
+  }
+
+  /** `mayLackRecords`: a probe may not have copied them, so only a gap that needs a warning can be judged. */
+  #judgeFirstGap(name: string, timeline: Timeline, mayLackRecords: boolean): void {
     const { everyMs, starts, reported, warnedNs } = timeline;
-    if (start.tick <= (starts.at(-1)?.tick ?? 0) || starts.push(start) < LATER_STARTS + 2) return;
     const [before, after] = [starts.shift() as Start, starts[0] as Start];
     timeline.reported = reported.filter((tick) => tick > after.tick);
     this.#findings.judged++;
@@ -64,8 +79,7 @@ export class GapCheck {
     const last = after.tick - everyMs;
     const silentMs = warnedNs > before.atNs ? 0 : last - recorded;
     this.ticks.skipped += (last - before.tick - silentMs) / everyMs;
-    const isDisturbed = this.#disturbedNs + this.#aftermathNs > before.atNs;
-    if (silentMs <= (isDisturbed ? SILENT_MS : 0)) {
+    if (silentMs <= (mayLackRecords || after.disturbedNs > before.atNs ? SILENT_MS : 0)) {
       this.ticks.silent += silentMs / everyMs;
       return;
     }

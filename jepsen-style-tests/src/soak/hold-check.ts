@@ -9,7 +9,7 @@ const WINDOW_HOLDS = 400;
 /** The holds that two consecutive windows share. */
 const OVERLAP_HOLDS = 100;
 
-type Enter = Extract<Stamped, { type: 'enter' }>;
+type Enter = Extract<Stamped, { type: 'enter' }> & { readonly lastHeldNs?: number };
 
 /**
  * Turns holds into a history, and checks it in overlapping windows for each name. A hold lasts for as long as the
@@ -32,6 +32,8 @@ export class HoldCheck {
 
   add(entry: Stamped): void {
     if (entry.type === 'leave') this.#end(this.#open.get(entry.owner) as Enter, entry);
+    if (entry.type === 'held')
+      this.#open.set(entry.owner, { ...(this.#open.get(entry.owner) as Enter), lastHeldNs: entry.heldNs });
     if (entry.type !== 'enter') return;
     // A process with a successor has died with its locks.
     for (const open of this.#open.values())
@@ -48,11 +50,12 @@ export class HoldCheck {
     });
   }
 
-  #end({ by, owner, name, token, limit, askedNs, heldNs }: Enter, leave?: Extract<Stamped, { type: 'leave' }>): void {
+  #end(enter: Enter, leave?: Extract<Stamped, { type: 'leave' }>): void {
+    const { by, owner, name, token, limit, askedNs, heldNs, lastHeldNs = heldNs } = enter;
     this.#open.delete(owner);
     const mode = limit === undefined ? {} : ({ mode: 'permit', limit } as const);
     const line = { client: nameOf(by), key: name, owner, token, holder: null, result: 'ok', ...mode } as const;
-    const call = leave?.heldNs ?? heldNs;
+    const call = leave?.heldNs ?? lastHeldNs;
     const lines: HistoryLine[] = [{ ...line, op: 'acquire', call: askedNs, return: heldNs }];
     if (leave?.isLost === false) lines.push({ ...line, op: 'release', call, return: leave.atNs });
     const loss = leave?.isLost === true && { told: leave.atNs, stalled: true };

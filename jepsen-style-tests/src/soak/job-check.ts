@@ -2,7 +2,7 @@ import { Findings } from '../checker/findings.ts';
 import type { Verdict } from '../checker/verdict.ts';
 import type { JobId, Stamped } from './journal.ts';
 
-/** A job is judged and forgotten when the journal has not named it for this long. */
+/** A job is judged and forgotten when the journal has not named it for this long. A later repeat is missed. */
 const SETTLED_NS = 300e9;
 /** One idle probe can precede the schedule's request. The next one of the same process cannot. */
 const IDLE_PROBES = 2;
@@ -27,8 +27,8 @@ interface Run {
 }
 
 /**
- * Checks ticks and `once` jobs. No rule has a time limit: a repeat or a loss is a violation if the journal proves that
- * nothing forced it.
+ * Checks ticks and `once` jobs. A repeat or a loss is a violation if the journal proves that nothing forced it, so a
+ * slow machine causes none.
  */
 export class JobCheck {
   readonly ticks = { finished: 0, restarted: 0, failed: 0 };

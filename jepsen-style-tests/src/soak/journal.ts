@@ -34,6 +34,8 @@ export type Entry =
       readonly askedNs: number;
       readonly heldNs: number;
     }
+  /** Written during a long hold, because a killed holder writes no `leave`. */
+  | { readonly type: 'held'; readonly owner: string; readonly heldNs: number }
   /** `heldNs` is the last instant at which `held` was true. */
   | { readonly type: 'leave'; readonly owner: string; readonly heldNs: number; readonly isLost: boolean }
   /** A lock of a new name was granted, so the session's earlier requests are committed. */

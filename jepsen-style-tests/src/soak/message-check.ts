@@ -1,6 +1,6 @@
 import { Findings } from '../checker/findings.ts';
 import type { Verdict } from '../checker/verdict.ts';
-import type { Cause, Stamped } from './journal.ts';
+import { type Cause, nameOf, type Stamped } from './journal.ts';
 
 /** The causes of each kind of message. Any other kind fails the run, whatever the fault. */
 const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
@@ -34,29 +34,32 @@ export class MessageCheck {
   readonly counts: Map<string, number> = new Map();
   readonly #findings = new Findings([]);
   readonly #originNs: number;
-  readonly #aftermathNs: number;
+  readonly #ttlNs: number;
   readonly #untilNs = new Map<Cause, number>();
   readonly #stopping = new Set<string>();
+  /** When each application requested the latest lock that it got. */
+  readonly #servedNs = new Map<string, number>();
   #active: readonly Cause[] = [];
   readonly #suspects: Message[] = [];
   #overloadedUntilNs = 0;
   #ofOverload = 0;
 
-  /** A cause still explains messages for `aftermathNs` after the applications have recovered. */
-  constructor(originNs: number, aftermathNs: number) {
+  /** A cause still explains messages for one session TTL after the applications have recovered. */
+  constructor(originNs: number, ttlNs: number) {
     this.#originNs = originNs;
-    this.#aftermathNs = aftermathNs;
+    this.#ttlNs = ttlNs;
   }
 
   add(entry: Stamped): void {
     if (entry.type === 'message') this.#judge(entry);
+    else if (entry.type === 'served') this.#servedNs.set(nameOf(entry.by), entry.askedNs);
     else if (entry.type === 'stopping') this.#stopping.add(entry.by);
     else if (entry.type === 'closed') this.#stopping.delete(entry.by);
     else if (entry.type === 'fault') {
-      for (const cause of this.#active) this.#untilNs.set(cause, entry.atNs + this.#aftermathNs);
+      for (const cause of this.#active) this.#untilNs.set(cause, entry.atNs + this.#ttlNs);
       this.#active = entry.causes;
     } else if (entry.type === 'overload') {
-      this.#overloadedUntilNs = entry.atNs + this.#aftermathNs;
+      this.#overloadedUntilNs = entry.atNs + this.#ttlNs;
       for (const message of this.#suspects.splice(0)) {
         if (message.atNs >= entry.sinceNs) this.#ofOverload++;
         else this.#fail(message);
@@ -75,7 +78,9 @@ export class MessageCheck {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#findings.judged++;
     if (OF_CONTAINER.includes(kind) || (kind === 'error LOCKD_CLOSED' && this.#stopping.has(by))) return;
-    const causes = EXPLAINED_BY[kind];
+    // A session outlasts two thirds of its TTL without contact, so no brief fault explains its loss.
+    const isEarlyLoss = kind === 'event lost' && atNs - (this.#servedNs.get(nameOf(by)) ?? -Infinity) < this.#ttlNs / 2;
+    const causes = isEarlyLoss ? undefined : EXPLAINED_BY[kind];
     if (causes?.some((cause) => this.#active.includes(cause) || atNs < (this.#untilNs.get(cause) ?? 0))) return;
     if (causes === undefined || this.#suspects.length >= MAX_SUSPECTS) this.#fail(message);
     else if (atNs < this.#overloadedUntilNs) this.#ofOverload++;

@@ -2,18 +2,24 @@ import { writeFile } from 'node:fs/promises';
 import { availableParallelism, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@lockd/testkit';
+import type { Verdict } from '../checker/verdict.ts';
 import { monotonicNs, sleep } from '../clock.ts';
 import type { JepsenOptions } from '../jepsen/options.ts';
 import { commandOf, directoryOf } from '../jepsen/run.ts';
 import type { FaultContext, FaultRecord } from '../nemesis/fault.ts';
 import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
 import type { ReportInput } from '../report/report.ts';
-import { memoryNotes } from '../report/resource-charts.ts';
 import { causesOf, SETUP_FAULTS, type Setup } from './faults.ts';
+import { checkMemory, memoryNotes } from './memory-check.ts';
 import { Site } from './site.ts';
 
-/** From this length on, a second cluster runs without faults, because restarts hide the growth of memory. */
-const UNDISTURBED_FROM_SECONDS = 300;
+/**
+ * From this length on, a second cluster runs without faults, because restarts hide the growth of memory. Such a run
+ * needs a quiet machine: it fails if a failover takes too long.
+ */
+const LONG_SECONDS = 300;
+/** Memory levels off within the first hour, so only a run of two can judge its growth. */
+const MEMORY_FROM_SECONDS = 7200;
 /** With `--faults all`, one more kind of fault must have worked for each such period. */
 const SECONDS_PER_KIND = 60;
 const OVERTIME_MS = 600_000;
@@ -33,7 +39,7 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
   const startNs = monotonicNs();
   const progress: Print = (line) => print(`${((monotonicNs() - startNs) / 1e9).toFixed(0).padStart(4)} s  ${line}`);
   const site = await Site.create(options, directory);
-  const isLong = options.seconds >= UNDISTURBED_FROM_SECONDS && options.faults.join() !== 'none';
+  const isLong = options.seconds >= LONG_SECONDS && options.faults.join() !== 'none';
   const undisturbed = isLong ? await Site.create(options, join(directory, 'undisturbed')) : undefined;
   const sites = undisturbed === undefined ? [site] : [site, undisturbed];
   const ended = new AbortController();
@@ -56,10 +62,14 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
   const verdicts = [
     ...own.verdicts,
     ...(other?.verdicts ?? []).map((verdict) => ({ ...verdict, check: `undisturbed: ${verdict.check}` })),
+    ...(options.seconds >= MEMORY_FROM_SECONDS ? [checkMemory((other ?? own).samples)] : []),
   ];
+  // A run may have no message to explain.
+  const isLacking = ({ check, outcome }: Verdict): boolean =>
+    outcome === 'undecided' || (isLong && outcome === 'nothing' && !check.endsWith('messages explained'));
   const missing = [
     ...injected.missing,
-    ...verdicts.filter(({ outcome }) => outcome === 'undecided').map(({ check, summary }) => `${check}: ${summary}`),
+    ...verdicts.filter(isLacking).map(({ check, summary }) => `${check}: ${summary}`),
   ];
   const resources = [
     { title: 'Resources', samples: own.samples },
@@ -71,7 +81,7 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
     [ticks.restarted, 'ticks restarted'],
     [ticks.failed, 'ticks failed'],
     [ticks.skipped, 'ticks reported as skipped'],
-    [ticks.silent, 'ticks dropped in outages of less than a minute'],
+    [ticks.silent, 'ticks dropped in faults of less than a minute'],
   ] as const;
   return {
     ...injected,
@@ -134,6 +144,8 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
       if (record.worked) untried.delete(record.kind);
       const { kind, target, worked, evidence } = record;
       print(`${kind} on ${target}${worked ? '' : ' did not work'}: ${evidence}${loadNote()}`);
+      if (record.hasStalled === true && options.seconds >= LONG_SECONDS)
+        site.trouble(`the cluster stalled during ${kind} on ${target}: ${evidence}`);
     },
     recover: async ({ kind }) => {
       if (!(await site.recover(kind))) ending.abort();

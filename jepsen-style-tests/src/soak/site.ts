@@ -13,13 +13,13 @@ import { HistoryWriter } from '../history/history-writer.ts';
 import type { JepsenOptions } from '../jepsen/options.ts';
 import { preloadOf } from '../jepsen/run.ts';
 import { Random } from '../random.ts';
-import type { Sample } from '../report/resource-charts.ts';
-import { type ApplicationSettings, progressOf, SCHEDULES } from './application.ts';
+import { type ApplicationSettings, KINDS_OF_WORK, progressOf } from './application.ts';
 import { HANG_MS } from './faults.ts';
 import { GapCheck } from './gap-check.ts';
 import { HoldCheck } from './hold-check.ts';
 import { JobCheck } from './job-check.ts';
 import { type Journal, nameOf, openJournal, readJournal } from './journal.ts';
+import type { Sample } from './memory-check.ts';
 import { MessageCheck } from './message-check.ts';
 import { OneMachine } from './one-machine.ts';
 
@@ -100,7 +100,7 @@ export class Site {
     await this.recover('the start');
   }
 
-  /** Waits until the cluster is whole, every application has got a lock, and every schedule has finished a tick. */
+  /** Waits until the cluster is whole, every application has got a lock, and every kind of work has resumed. */
   async recover(after: string): Promise<boolean> {
     const sinceNs = monotonicNs();
     const all = [...this.cluster.nodes.values()];
@@ -108,8 +108,8 @@ export class Site {
       ...all
         .filter((node) => (progressOf(node)?.servedNs ?? 0) < sinceNs)
         .map(({ spec }) => `${spec.name} got no lock`),
-      ...SCHEDULES.filter(({ name }) => all.every((node) => (progressOf(node)?.tickedNs[name] ?? 0) < sinceNs)).map(
-        ({ name }) => `${name} finished no tick`,
+      ...KINDS_OF_WORK.filter((kind) => all.every((node) => (progressOf(node)?.workedNs[kind] ?? 0) < sinceNs)).map(
+        (kind) => `nobody held ${kind}`,
       ),
     ];
     await waitFor(() => lacking().length === 0, HANG_MS, 100);
