@@ -187,7 +187,8 @@ Then "node-exited" (name, pid, code, signal) and "node-started".`,
     ],
     details: `
 Example:
-  LOCKD_SECRET=… lockd init --peers 10.0.0.1,10.0.0.2,10.0.0.3
+  export LOCKD_SECRET=…
+  lockd init --peers 10.0.0.1,10.0.0.2,10.0.0.3
 
 Run it by hand, when all instances are running. Never put it in startup code or a
 deploy script: if discovery misses a running cluster, two clusters grant the same locks.
