@@ -757,8 +757,9 @@ JSON: the header of the backup. Progress goes to stderr.`,
       OUTPUT,
     ],
     details: `
-Example for 'this-machine', with every process stopped and the old directory moved away:
-  lockd recover locks.backup --data-dir ~/.local/state/lockd/this-machine-7100
+Example for 'this-machine', where DIR is the dataDir that cluster.status() returns:
+  mv DIR DIR.old
+  lockd recover locks.backup --data-dir DIR
 
 Example for three nodes of which only n1 survives:
   mv /var/lib/lockd /var/lib/lockd.old
