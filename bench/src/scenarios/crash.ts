@@ -135,7 +135,9 @@ export function handoverMs(killedMs: number, lastWorkMs: number, enteredMs: numb
 
 async function startProcess(cleanups: Cleanups, target: CrashTarget): Promise<Subprocess> {
   const started = new Subprocess(process.execPath, [ENTRY, JSON.stringify(target)]);
-  cleanups.push(async () => void (await started.stop()));
+  cleanups.push(async () => {
+    await started.stop();
+  });
   await started.event('ready', DEADLINE_MS);
   return started;
 }

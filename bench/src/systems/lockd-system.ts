@@ -166,7 +166,9 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
     settled: () => awaitSettled(endpoints),
     // `lockd cluster --restart` restarts a killed node automatically, so `restart` only waits for it to catch up.
     ...(options.restart === true ? { restart: () => awaitSettled(endpoints) } : {}),
-    stop: async () => void (await child.stop(20_000)),
+    stop: async () => {
+      await child.stop(20_000);
+    },
   };
 }
 

@@ -76,7 +76,9 @@ async function openPostgresql(program: ServerProgram): Promise<Database> {
       await client.connect();
       return {
         query: (sql, values) => client.query(sql, values),
-        begin: async (level) => void (await client.query(`BEGIN ISOLATION LEVEL ${level}`)),
+        begin: async (level) => {
+          await client.query(`BEGIN ISOLATION LEVEL ${level}`);
+        },
         close: () => client.end(),
       };
     },

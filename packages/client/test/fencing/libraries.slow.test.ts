@@ -106,7 +106,9 @@ describe.for(DATABASES)('$name', ({ name, dialect, documentedAs }) => {
         const fence = sqlFence(dialect, { table });
         await observer.query(fence.createTable);
         const library = await open(database.place);
-        onTestFinished(async () => void (await library.close()));
+        onTestFinished(async () => {
+          await library.close();
+        });
         const returning = dialect === 'sqlite' ? ' RETURNING token' : '';
         const write = ({ token }: FencedLock, query: Query): unknown =>
           query(`INSERT INTO writes VALUES (${id}, ${token})${returning}`, []);

@@ -59,7 +59,10 @@ export function systemTimeOf(globals: Globals): TimeSource {
     monotonicMs: nowOwner.now.bind(counter),
     wallMs: () => SystemDate.now(),
     startTimer,
-    endOfTurn: (callback) => void (immediate === undefined ? startTimer(0, callback, true) : immediate(callback)),
+    endOfTurn: (callback) => {
+      if (immediate === undefined) startTimer(0, callback, true);
+      else immediate(callback);
+    },
   };
 }
 

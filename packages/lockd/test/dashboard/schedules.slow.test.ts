@@ -130,7 +130,9 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
   test('a paused job shows who paused it and until when, and keeps an earlier failure', async () => {
     for (const name of ['billing/invoices', 'billing/exchange-rates']) {
       await client.pauseSchedule(name, { for: '2h', metadata: { by: 'ops@admin-1' } });
-      onTestFinished(async () => void (await client.resumeSchedule(name)));
+      onTestFinished(async () => {
+        await client.resumeSchedule(name);
+      });
     }
     const { page, rows, screenshot, overflow } = await open('schedules');
     await expect.poll(rows, POLL).toEqual(expect.arrayContaining(['paused, failed', 'paused']));
@@ -216,7 +218,9 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     });
 
     const command = new LockdProcess(['dashboard', '--endpoints', address, '-o', 'json']);
-    onTestFinished(async () => void (await command.stop()));
+    onTestFinished(async () => {
+      await command.stop();
+    });
     const { url, key } = await command.until('its address', () => jsonLines(command.stdout)[0]);
     const { page } = await browser.open({ clientUrl: String(url) }, { view: 'schedules' });
     await page.locator('input').fill(String(key));

@@ -492,7 +492,9 @@ test.each<[string, Version]>([
   ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
 ])('%s', async (_, old) => {
   await fc.assert(
-    fc.asyncProperty(histories, async (history) => void (await play(history, old))),
+    fc.asyncProperty(histories, async (history) => {
+      await play(history, old);
+    }),
     RUNS,
   );
 });

@@ -11,12 +11,20 @@ function cuttable(): { readonly transport: Transport; cut: boolean } {
     transport: {
       open(endpoint: string, handler: ConnectionHandler) {
         const connection = inner.open(endpoint, {
-          onOpen: (subprotocol) => void (line.cut || handler.onOpen(subprotocol)),
-          onFrame: (frame) => void (line.cut || handler.onFrame(frame)),
-          onClose: (reason) => void (line.cut || handler.onClose(reason)),
+          onOpen: (subprotocol) => {
+            if (!line.cut) handler.onOpen(subprotocol);
+          },
+          onFrame: (frame) => {
+            if (!line.cut) handler.onFrame(frame);
+          },
+          onClose: (reason) => {
+            if (!line.cut) handler.onClose(reason);
+          },
         });
         return {
-          send: (frame) => void (line.cut || connection.send(frame)),
+          send: (frame) => {
+            if (!line.cut) connection.send(frame);
+          },
           close: () => connection.close(),
         };
       },

@@ -45,7 +45,9 @@ test.skipIf(process.platform === 'win32')(
     const { client, as, isPaused } = await start();
     const run = await client.acquire('app/job');
     const command = new LockdProcess([...PAUSE, ...as('use')]);
-    onTestFinished(async () => void (await command.stop()));
+    onTestFinished(async () => {
+      await command.stop();
+    });
     await until('the notice', () => command.stderr.includes('not paused yet: waiting for its running tick'));
     command.child.kill('SIGINT');
     expect([await command.ended(), command.stderr]).toEqual([130, expect.stringContaining('was not paused')]);

@@ -99,7 +99,9 @@ test.each([
           clock: new FakeClock(),
           discover: async () => ['a', 'b'],
           dial: (client) => survivor(client, [], { isDiskFull: client === full }),
-          notify: (text) => void (text.startsWith('Recovering') && resolve(text)),
+          notify: (text) => {
+            if (text.startsWith('Recovering')) resolve(text);
+          },
         },
       ).catch(reject);
     });

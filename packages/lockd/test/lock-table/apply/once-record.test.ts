@@ -15,9 +15,9 @@ test('a new leader remembers a completed once() job for the full `keep` duration
   const lengths: number[] = [];
   for (const _ of {
     [Symbol.iterator]: () =>
-      fixture.table.deadlines(
-        (kind, _session, _handle, _key, lengthMs) => void (kind === 'once' && lengths.push(lengthMs)),
-      ),
+      fixture.table.deadlines((kind, _session, _handle, _key, lengthMs) => {
+        if (kind === 'once') lengths.push(lengthMs);
+      }),
   });
   expect(lengths).toEqual([60_000]);
 });

@@ -57,7 +57,9 @@ test('a node:cluster worker loses its lock when it crashes, although its primary
     }`,
   );
   const primary = new Subprocess(process.execPath, [program]);
-  onTestFinished(async () => void (await primary.stop()));
+  onTestFinished(async () => {
+    await primary.stop();
+  });
   const { token, pid } = await primary.event<{ token: number; pid: number }>('held');
   process.kill(pid, 'SIGKILL');
   expect(await waiter.call('cycle', 'job')).toBeGreaterThan(token);

@@ -342,7 +342,9 @@ it('pods stop no node if one of them finds a leader just as its reservation is c
 it('a pod creates no cluster if its own reservation ends during the last step', async () => {
   const world = await new World(report('a')).start(CREATION).pass(3000);
   world.add(report('b', { index: 1 }));
-  world.onRequest = (op) => void (op === 'quarantine' && world.sockets.get(clientOf('a'))?.emit('close'));
+  world.onRequest = (op) => {
+    if (op === 'quarantine') world.sockets.get(clientOf('a'))?.emit('close');
+  };
   await world.pass(PAUSE_MS);
   expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining('reservation has ended'), undefined]);
 });
