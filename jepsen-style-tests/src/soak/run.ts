@@ -81,7 +81,7 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
     [ticks.restarted, 'ticks restarted'],
     [ticks.failed, 'ticks failed'],
     [ticks.skipped, 'ticks reported as skipped'],
-    [ticks.silent, 'ticks dropped in faults of less than a minute'],
+    [ticks.silent, 'ticks dropped in gaps of less than a minute'],
   ] as const;
   return {
     ...injected,
