@@ -37,8 +37,10 @@ test('the commands of the guide pause a job, and end the pause', { tags: 'thorou
   await using client = await connect({ endpoints: [endpoint] });
   await until('level 3', async () => (await client.status()).level === 3);
   const command = async (line: number): Promise<void> => {
-    const [, ...args] = codeOf('Pause a job', 'sh').split('\n')[line]?.split(' ') ?? [];
-    expect((await runMain(...args, '--endpoints', endpoint)).code).toBe(0);
+    // The guide addresses the application of the reader's machine, and the test its own node.
+    const printed = codeOf('Pause a job', 'sh').split('\n')[line] ?? '';
+    const [, ...args] = printed.replace(' --peers this-machine', '').split(' ');
+    expect(await runMain(...args, '--endpoints', endpoint)).toMatchObject({ code: 0 });
   };
   let runs = 0;
   client.schedule('invoices', '@every 1s', () => runs++);
