@@ -45,7 +45,7 @@ export interface FaultOutcome {
   readonly target: string;
   /** Whether the fault had its intended effect. Injecting it is not enough. */
   readonly worked: boolean;
-  /** Whether the cluster did not carry on in time, although the fault left it a quorum. */
+  /** Whether the cluster elected no leader or committed no entry in time, although the fault left it a quorum. */
   readonly hasStalled?: boolean;
   /** A description of the observed effect. */
   readonly evidence: string;
