@@ -44,6 +44,7 @@ const thorough = [
   'test/{released-types,unloading-page}.test.ts',
 ];
 const isQuick = process.env['QUICK_TESTS'] === '1';
+const isFull = process.env['FULL_TESTS'] === '1';
 
 /** Tests that take too long for `npm test`. CI runs them afterwards, with `npm run test:slow`. */
 const slow = '{packages/*,bench,jepsen-style-tests}/test/**/*.slow.test.ts';
@@ -65,8 +66,12 @@ export default defineConfig({
     unstubEnvs: true,
     unstubGlobals: true,
     env: { FC_SEED: String(propertySeed()) },
-    // For an expensive test in a quick file. `npm test` skips it, and CI runs it.
-    tags: [{ name: 'thorough', timeout: 240_000, ...(isQuick && { skip: true }) }],
+    tags: [
+      // For an expensive test in a quick file. `npm test` skips it, and CI runs it.
+      { name: 'thorough', timeout: 240_000, ...(isQuick && { skip: true }) },
+      // For a slow test that repeats another, or that tests a test tool. Only `.ci/run --full` runs it.
+      { name: 'full', ...(!isFull && { skip: true }) },
+    ],
     exclude: [...configDefaults.exclude, ...(isQuick ? thorough : [])],
     // These only detect a hang. On a busy machine, a test can take ten times as long as usual.
     testTimeout: 120_000,

@@ -54,6 +54,10 @@ const stages = [
   [{ name: 'install', run: install }],
   // In a quick run, only the linter checks the types.
   [{ name: 'build', run: () => build(isQuick ? ['--noCheck'] : []) }],
+  // Otherwise the first test that needs a release would spend its timeout on the build.
+  ...(isQuick
+    ? []
+    : [[{ name: 'earlier releases', run: () => run(process.execPath, ['scripts/build-releases.mjs']) }]]),
   ...(process.argv.includes('--slow') ? slowChecks : checks),
 ];
 const steps = stages.flat();
@@ -126,6 +130,7 @@ async function vitest(name, args, options) {
     for (const test of file.assertionResults) {
       if (test.status === 'passed' || test.status === 'failed') continue;
       if (isQuick && test.tags.includes('thorough')) continue;
+      if (process.env.FULL_TESTS !== '1' && test.tags.includes('full')) continue;
       tests.skipped += 1;
       print(`skipped: ${relative(root, file.name)}: ${test.fullName}\n`);
     }

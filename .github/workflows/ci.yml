@@ -24,6 +24,8 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
+          # The tests build earlier releases from the history.
+          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:

@@ -13,8 +13,11 @@ const FLAGS = [
   '--disable-sync',
 ];
 
-/** The path of Chromium's executable, or undefined if it is not on PATH. */
-export const chromium = onPath('chromium') ?? onPath('google-chrome');
+/**
+ * The path of the browser's executable, or undefined if none is on PATH. Chrome comes first, because on Ubuntu 24.04
+ * AppArmor allows its sandbox, but aborts the Chromium of GitHub's runners.
+ */
+export const chromium = onPath('google-chrome') ?? onPath('chromium');
 
 /** Opens a page in Chromium, with its profile in the folder `profile`. Returns a function that closes it. */
 export function openPage(address, profile) {

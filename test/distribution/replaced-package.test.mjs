@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../scripts/package/bundle.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
-import { Release, releasesSince, reservePorts, Subprocess } from '../../tools/testkit/index.js';
+import { Release, reservePorts, Subprocess, upgradesSince } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const THIS = 'this build';
 const TWIN = 'another build of this version';
-const RELEASES = releasesSince('0.5.0');
+const RELEASES = upgradesSince('0.5.0');
 const FORMATS = ['ESM', 'CommonJS'];
 const RESTART = /were replaced or deleted while it was running: restart this process/;
 

@@ -87,10 +87,16 @@ export function lockd(...args: string[]): ReturnType<typeof runCli>;
 /** Parses the complete lines that are JSON objects. */
 export function jsonLines(text: string): Record<string, unknown>[];
 
-/** Returns `first` and every later released version, oldest first. */
+/**
+ * Returns `first` and every later released version, oldest first. `npm test` works without the history, so there it
+ * omits the versions that are built from it.
+ */
 export function releasesSince(first: string): string[];
 
-/** A released version, unpacked into a temporary folder. `scripts/keep-release.mjs` makes the archives. */
+/** For tests that are slow for each version: `first` and the newest release, or all since `first` with FULL_TESTS=1. */
+export function upgradesSince(first: string): string[];
+
+/** A released version, unpacked into a temporary folder. From 0.7.0 on, its first use builds it from the history. */
 export class Release {
   constructor(version: string);
   /** The path of this release's `lockd` executable. */

@@ -16,24 +16,38 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const PACKAGES = fileURLToPath(new URL('../../packages', import.meta.url));
 const KEPT = fileURLToPath(new URL('../../jepsen-style-tests/releases', import.meta.url));
+const BUILT = fileURLToPath(new URL('../../.tsbuild/releases', import.meta.url));
+const BUILDER = fileURLToPath(new URL('../../scripts/build-releases.mjs', import.meta.url));
 const LEVEL = join(PACKAGES, 'raft/node_modules/level');
 const PUBLISHED = { raft: '@lockd/raft', client: '@lockd/client', lockd: 'lockd' };
 
 const byVersion = (a, b) => a.localeCompare(b, 'en', { numeric: true });
 
+/** The releases that are built from the history. Earlier ones are archives in git. */
+export const COMMITS = JSON.parse(readFileSync(join(KEPT, 'commits.json'), 'utf8'));
+
+export function archiveOf(version) {
+  return join(version in COMMITS ? BUILT : KEPT, `${version}.tar.gz`);
+}
+
 export function releasesSince(first) {
-  return readdirSync(KEPT)
-    .flatMap((file) => /^(.+)\.tar\.gz$/.exec(file)?.[1] ?? [])
-    .filter((version) => byVersion(version, first) >= 0)
-    .sort(byVersion);
+  const archived = readdirSync(KEPT).flatMap((file) => /^(.+)\.tar\.gz$/.exec(file)?.[1] ?? []);
+  const built = process.env.QUICK_TESTS === '1' ? [] : Object.keys(COMMITS);
+  return [...archived, ...built].filter((version) => byVersion(version, first) >= 0).sort(byVersion);
+}
+
+export function upgradesSince(first) {
+  const versions = releasesSince(first);
+  return process.env.FULL_TESTS === '1' ? versions : [...new Set([versions[0], versions.at(-1)])];
 }
 
 export class Release {
   #folder;
 
   constructor(version) {
+    if (!existsSync(archiveOf(version))) execFileSync(process.execPath, [BUILDER]);
     this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-released-')));
-    execFileSync('tar', ['-xzf', join(KEPT, `${version}.tar.gz`), '-C', this.#folder]);
+    execFileSync('tar', ['-xzf', archiveOf(version), '-C', this.#folder]);
     for (const [folder, name] of Object.entries(PUBLISHED)) this.#prepare(folder, name);
   }
 

@@ -1,5 +1,5 @@
 import { connect } from '@lockd/client';
-import { LOCKD_BIN, Release, releasesSince } from '@lockd/testkit';
+import { LOCKD_BIN, Release, upgradesSince } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withRealCluster } from '../support/real-cluster.ts';
 import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
@@ -19,17 +19,15 @@ async function tokenFrom(endpoints: readonly string[]): Promise<number> {
   return token;
 }
 
-test('a rolling upgrade from 0.1.0, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
-  await checkRollingUpgrade(release, 1);
-}, 240_000);
+const LEVELS: Record<string, number> = { '0.1.0': 1, '0.2.0': 2 };
 
-test.for(releasesSince('0.2.0'))(
+test.for(upgradesSince('0.1.0'))(
   'a rolling upgrade from %s, a rollback and a second upgrade lose no lock under load from old and new clients',
   { timeout: 240_000 },
   async (version) => {
     const earlier = new Release(version);
     onTestFinished(() => earlier.remove());
-    await checkRollingUpgrade(earlier, version === '0.2.0' ? 2 : 3);
+    await checkRollingUpgrade(earlier, LEVELS[version] ?? 3);
   },
 );
 

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 
-const CHROMIUM = ['chromium', 'google-chrome']
+const CHROMIUM = ['google-chrome', 'chromium']
   .flatMap((name) => (process.env['PATH'] ?? '').split(delimiter).map((folder) => join(folder, name)))
   .find((file) => existsSync(file));
 export const LACKS_CHROMIUM: boolean = CHROMIUM === undefined;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { LockdProcess, neighbouringPorts, Release, releasesSince, until, within } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, Release, until, upgradesSince, within } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { VERSION } from '../../src/support/version.ts';
@@ -277,7 +277,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectSecondHeld();
   });
 
-  test.for(releasesSince('0.3.0'))(
+  test.for(upgradesSince('0.3.0'))(
     'an embedded cluster keeps a lock through an upgrade from %s and a rollback, both with new disks and with kept disks',
     async (earlier) => {
       const release = new Release(earlier);
