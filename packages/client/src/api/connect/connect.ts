@@ -66,7 +66,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   const bound = (value: Duration | undefined, what: string, fallbackMs: number): number =>
     value === undefined ? fallbackMs : checkDuration(value, what, 1);
   const { onDisconnect } = options;
-  const clientName: unknown = options.clientName ?? 'lockd-client-js/0.7.0';
+  const clientName: unknown = options.clientName ?? 'lockd-client-js/0.8.0';
   if (onDisconnect !== undefined && onDisconnect !== 'keep' && onDisconnect !== 'release')
     throw invalid("`onDisconnect` must be 'keep' or 'release'");
   const releasesOnDisconnect = onDisconnect === 'release';
