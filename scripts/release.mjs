@@ -1,6 +1,6 @@
-// `npm run release`: runs `.ci/run`, packs, and prints what would be published. It publishes nothing. --repository
-// URL, --bugs URL and --homepage URL set these fields of package.json. The site of a registry needs `repository` to
-// resolve the links of the README.
+// `npm run release`: runs `.ci/run --full`, packs, and prints what would be published. It publishes nothing.
+// --repository URL, --bugs URL and --homepage URL set these fields of package.json. The site of a registry needs
+// `repository` to resolve the links of the README.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -23,7 +23,7 @@ if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(version))
   fail(`CHANGELOG.md does not mention ${version}`);
 
 const commit = git('rev-parse', 'HEAD');
-if ((await run(join(root, '.ci', 'run'), [])) !== 0) fail('.ci/run did not pass');
+if ((await run(join(root, '.ci', 'run'), ['--full'])) !== 0) fail('.ci/run did not pass');
 if (git('rev-parse', 'HEAD') !== commit || git('status', '--porcelain') !== '')
   fail('the repository changed during the checks: run them again');
 

@@ -49,37 +49,42 @@ afterAll(() => {
   rmSync(work, { recursive: true, force: true });
 });
 
-test.for(Object.keys(sources))(
-  'every package manager installs a working lockd from the package source "%s"',
-  { timeout: TIMEOUT_MS },
-  async (source) => {
-    const specifier = sources[source];
-    for (const manager of commands) {
-      const label = manager.name;
-      const folder = mkdtempSync(join(work, 'project-'));
-      await step(label, async () => {
-        writeFileSync(join(folder, 'package.json'), '{ "name": "application", "version": "1.0.0", "private": true }\n');
-        await manager.install(folder, specifier(manager));
-        if (manager.checks !== undefined) {
-          for (const [name, check] of Object.entries(manager.checks(folder)))
-            await step(`${label}: ${name}`, () => check(folder));
-          return;
-        }
-        const others = readdirSync(join(folder, 'node_modules')).filter((name) => !/^\.|^lockd$/.test(name));
-        if (others.length > 0) throw new Error(`installed besides: ${others.join(', ')}`);
-        expect(readFileSync(join(folder, 'node_modules/lockd/dist/sbom.cdx.json'), 'utf8')).toBe(TESTED_SBOM);
-        const isFirst = manager === commands[0] && source === 'archive';
-        if (isFirst || everything) await execute('npm', ['install', ...TOOLS], folder);
-        await withCluster(folder, async (endpoints) => {
-          for (const program of programs.filter(({ needsTools }) => isFirst || everything || !needsTools)) {
-            await step(`${label}: ${program.name}`, () => program.run(folder, endpoints));
-          }
-          if (isFirst || everything) await step(`${label}: page in Chromium`, () => inChromium(folder, endpoints));
-        });
-      });
-    }
-  },
+test('every package manager installs a working lockd from the archive', { timeout: TIMEOUT_MS }, () =>
+  installFrom('archive'),
 );
+
+// Each of these builds lockd. .ci/newcomer does it with npm for every commit.
+test('every package manager installs a working lockd from a git URL', { timeout: TIMEOUT_MS, tags: 'full' }, () =>
+  installFrom('git URL'),
+);
+
+async function installFrom(source) {
+  const specifier = sources[source];
+  for (const manager of commands) {
+    const label = manager.name;
+    const folder = mkdtempSync(join(work, 'project-'));
+    await step(label, async () => {
+      writeFileSync(join(folder, 'package.json'), '{ "name": "application", "version": "1.0.0", "private": true }\n');
+      await manager.install(folder, specifier(manager));
+      if (manager.checks !== undefined) {
+        for (const [name, check] of Object.entries(manager.checks(folder)))
+          await step(`${label}: ${name}`, () => check(folder));
+        return;
+      }
+      const others = readdirSync(join(folder, 'node_modules')).filter((name) => !/^\.|^lockd$/.test(name));
+      if (others.length > 0) throw new Error(`installed besides: ${others.join(', ')}`);
+      expect(readFileSync(join(folder, 'node_modules/lockd/dist/sbom.cdx.json'), 'utf8')).toBe(TESTED_SBOM);
+      const isFirst = manager === commands[0] && source === 'archive';
+      if (isFirst || everything) await execute('npm', ['install', ...TOOLS], folder);
+      await withCluster(folder, async (endpoints) => {
+        for (const program of programs.filter(({ needsTools }) => isFirst || everything || !needsTools)) {
+          await step(`${label}: ${program.name}`, () => program.run(folder, endpoints));
+        }
+        if (isFirst || everything) await step(`${label}: page in Chromium`, () => inChromium(folder, endpoints));
+      });
+    });
+  }
+}
 
 test.for(archiveNames)('TypeScript finds the types of the archive %s in every module resolution mode', async (name) => {
   const options = ['--profile', 'node16', '--format', 'ascii'];
