@@ -30,6 +30,8 @@ process.on('warning', onWarning);
 subscribe('child_process', onChild);
 
 afterEach(() => {
+  // A process warns of each mistake once, and tests share processes.
+  delete globalThis[Symbol.for('lockd.mistakes.v1')];
   if (seen.length > 0) throw new Error(`unexpected warnings:\n${seen.splice(0).join('\n')}`);
 });
 

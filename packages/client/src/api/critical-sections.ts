@@ -4,6 +4,7 @@ import type { RequestHost } from '../locks/request-host.ts';
 import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
+import { JobResults } from './job-results.ts';
 import { Jobs } from './jobs.ts';
 import { checkResult, startWork, type WorkCall } from './unawaited-work.ts';
 
@@ -29,7 +30,7 @@ export class CriticalSections {
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
   constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean, onEnd: () => void) {
-    this.jobs = new Jobs(holding);
+    this.jobs = new Jobs(holding, new JobResults(host.timers.warningClock));
     this.#holding = holding;
     this.#host = host;
     this.#awaitsRelease = awaitsRelease;

@@ -1,4 +1,5 @@
 import { warn } from '../protocol/index.ts';
+import type { WarningClock } from '../protocol/warn.ts';
 import type { HeldLock } from './held-lock.ts';
 
 const MAX_JOBS_SHOWN = 10;
@@ -13,9 +14,14 @@ export interface JobRun {
  * The jobs of one client whose function has ended, until the cluster confirms their record. `close()` reports the rest.
  */
 export class JobResults {
+  readonly #clock: WarningClock;
   readonly #unrecorded = new Map<HeldLock, JobRun>();
-  #stage: 'open' | 'closing' | 'closed' | 'reported' = 'open';
+  #stage: 'open' | 'closing' | 'closed' = 'open';
   #isForced = false;
+
+  constructor(clock: WarningClock) {
+    this.#clock = clock;
+  }
 
   add(lock: HeldLock, run: JobRun): void {
     if (this.#isForced) return;
@@ -48,7 +54,7 @@ export class JobResults {
   /** Called when the client has stopped. Returns whether it has emitted a warning. */
   report(): boolean {
     const { size } = this.#unrecorded;
-    this.#stage = size === 0 ? 'closed' : 'reported';
+    this.#stage = 'closed';
     if (size === 0) return false;
     const jobs = [...this.#unrecorded]
       .slice(0, MAX_JOBS_SHOWN)
@@ -57,7 +63,9 @@ export class JobResults {
     warn(
       'LOCKD_RESULT_UNRECORDED',
       `close() ended before the cluster confirmed the result of ${jobs.join(', ')}${others}. The function has run, but the job may run again. Make it safe to repeat, give close() a \`drain\` that covers it, and stop instances one at a time, so that the cluster keeps its quorum`,
+      { clock: this.#clock },
     );
+    this.#unrecorded.clear();
     return true;
   }
 }

@@ -4,7 +4,7 @@ import { closedError, type LockLost } from '../errors/errors.ts';
 import type { Hold } from '../locks/hold.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
-import { JobResults, type JobRun } from './job-results.ts';
+import type { JobResults, JobRun } from './job-results.ts';
 import { checkResult, startWork } from './unawaited-work.ts';
 
 const MIN_PRUNE_SIZE = 8;
@@ -62,7 +62,7 @@ const groupsByTerm = new WeakMap<HeldLock, JobGroup>();
  * only if the application has read it.
  */
 export class Jobs {
-  readonly results: JobResults = new JobResults();
+  readonly results: JobResults;
   readonly #holding: HoldingContext;
   /** The single group of all jobs, if async context tracking is unavailable. Otherwise undefined. */
   readonly #sharedGroup: JobGroup | undefined;
@@ -76,7 +76,8 @@ export class Jobs {
    */
   readonly #interruptedHolds = new Set<Hold>();
 
-  constructor(holding: HoldingContext) {
+  constructor(holding: HoldingContext, results: JobResults) {
+    this.results = results;
     this.#holding = holding;
     this.#sharedGroup = holding.isKnown ? undefined : new JobGroup();
   }

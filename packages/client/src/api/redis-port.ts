@@ -5,6 +5,7 @@ import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { canonicalName, LIMITS, type NameInfo, originalName, type RedisEntry } from '../protocol/index.ts';
+import type { WarningClock } from '../protocol/warn.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
 import type { Names } from './names.ts';
 import { lossesFirst } from './public-calls.ts';
@@ -60,6 +61,11 @@ export class RedisPort {
 
   endOfTurn(): Promise<void> {
     return this.#core.timers.endOfTurn();
+  }
+
+  /** Undefined in clients before 0.8. */
+  get warningClock(): WarningClock | undefined {
+    return this.#core.timers.warningClock;
   }
 
   stopwatch(): Stopwatch {

@@ -2,6 +2,7 @@ import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
 import type { Duration } from '../protocol/index.ts';
+import { flushWarnings } from '../protocol/warn.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import type { CriticalSections } from './critical-sections.ts';
@@ -180,7 +181,8 @@ export class Shutdown {
   #resolve(): void {
     // Node prints a warning asynchronously, so `process.exit()` right after `close()` would lose it. Virtual time
     // would run on meanwhile.
-    const hasWarned = this.#sections.jobs.results.report();
+    const hasUnrecorded = this.#sections.jobs.results.report();
+    const hasWarned = flushWarnings(this.#core.timers.warningClock) || hasUnrecorded;
     if (hasWarned && this.#core.isOnRealTime) void this.#core.timers.endOfTurn().then(this.#done.resolve);
     else this.#done.resolve();
   }

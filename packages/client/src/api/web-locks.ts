@@ -1,6 +1,6 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError, type LockLost } from '../errors/errors.ts';
-import { canonicalName, LIMITS, type NameInfo, utf8ByteLength, warnOnce } from '../protocol/index.ts';
+import { canonicalName, LIMITS, type NameInfo, utf8ByteLength, warn } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
 import { askUntilAnswered } from './endless-wait.ts';
@@ -326,10 +326,10 @@ function warnOfUnnoticedLoss(lock: HeldLock): void {
   const hold = HeldLock.holdOf(lock);
   const loss = hold.loss();
   if (hold.isSignalGiven || loss === undefined || loss.reason === 'client-closed') return;
-  warnOnce(
+  warn(
     'LOCKD_WEB_LOCK_LOST',
     `${loss.message}. The callback of \`locks.request\` is still running and has not read \`lock.signal\`, so it may overlap with the next holder. Read that signal at the start and stop when it aborts, or use election() to choose a leader`,
-    'web lock lost',
+    { clock: hold.host.timers.warningClock, subject: lock.name },
   );
 }
 

@@ -192,7 +192,7 @@ export class ClientCore implements RequestHost {
     if (this.isOnRealTime)
       this.#cancelConnectWarning = this.#afterConnectTimeout(
         (delayMs, callback) => this.#clock.after(delayMs, callback, false),
-        (error) => warnOf(error, 'The client keeps trying.'),
+        (error) => warnOf(error, 'The client keeps trying.', this.timers.warningClock),
       );
     this.connector.start(this.timers.now());
   }

@@ -1,22 +1,23 @@
-import { thrownText, type WarningCode, warn, warnOnce } from '../protocol/index.ts';
+import { thrownText, warn, warnOnce } from '../protocol/index.ts';
+import type { WarningClock, WarningEvent } from '../protocol/warn.ts';
 import { type LockdError, LockLost } from './errors.ts';
 
 /**
  * The default for `onReleaseError`. Warns only of lost locks, because nothing else reports those to the application.
  */
-export function warnOfLoss(error: unknown): void {
+export function warnOfLoss(error: unknown, clock: WarningClock): void {
   if (!(error instanceof LockLost)) return;
-  warnOf(error, 'Another holder may have run at the same time.');
+  warnOf(error, 'Another holder may have run at the same time.', clock);
 }
 
 /** Emits an error that no call can report as a warning. */
-export function warnOf(error: LockdError, consequence: string): void {
-  warn(error, `${error.message}. ${consequence}`);
+export function warnOf(error: LockdError, consequence: string, clock: WarningClock): void {
+  warn(error, `${error.message}. ${consequence}`, { clock, subject: error.lockName });
 }
 
 /** Emits an error of the program's own code as a warning. */
-export function warnOfError(what: string, error: unknown): void {
-  warn('LOCKD_UNHANDLED_ERROR', what, thrownText(error, 'stack'));
+export function warnOfError(what: string, error: unknown, event: WarningEvent): void {
+  warn('LOCKD_UNHANDLED_ERROR', what, { ...event, stack: thrownText(error, 'stack') });
 }
 
 /**
@@ -30,18 +31,4 @@ export function warnOfListenerError(error: unknown): void {
     stack,
     stack,
   );
-}
-
-type ScheduleWarning = Extract<WarningCode, `LOCKD_SCHEDULE_${string}`>;
-
-export type WarnOfSchedule = (code: ScheduleWarning, predicate: string) => void;
-
-/** Returns a function that warns about the schedule `name`, once for each code. */
-export function scheduleWarner(name: string): WarnOfSchedule {
-  const codes = new Set<ScheduleWarning>();
-  return (code, predicate) => {
-    if (codes.has(code)) return;
-    codes.add(code);
-    warn(code, `the schedule ${JSON.stringify(name)} ${predicate}`);
-  };
 }

@@ -1,24 +1,160 @@
+/**
+ * Every warning is one of two kinds. A mistake stays until somebody changes the program, so `warnOnce` reports it once.
+ * An event can happen again, so `warn` reports it each time, with a rate limit and a count.
+ */
 import type { ErrorCode } from './error-codes.ts';
 import { printable } from './printable.ts';
 import type { WarningCode } from './warning-codes.ts';
 
+/** For each code, so that many warnings of one code cannot hide those of another. */
+const MAX_KINDS = 100;
+/** This many events of one code and subject warn at once. The allowance then grows by one in each interval. */
+const BURST = 3;
+const INTERVAL_MINUTES = 30;
+const MINUTE_MS = 60_000;
+const INTERVAL_MS = INTERVAL_MINUTES * MINUTE_MS;
+/** Enough to name every tick of an interval, for a job that runs each minute. */
+const MAX_LABELS = INTERVAL_MINUTES;
+
+/** A registered symbol, because hot reloading may evaluate this module again. */
+const MISTAKES: unique symbol = Symbol.for('lockd.mistakes.v1');
+
 interface Runtime {
+  [MISTAKES]?: Map<WarningCode, Set<string | symbol>>;
   readonly console?: { warn(message: string): void };
   readonly process?: {
     readonly emitWarning?: (message: string, options: { readonly type: string; readonly code: string }) => void;
   };
 }
 
-/** For each code, so that many mistakes of one code cannot hide those of another. */
-const MAX_KINDS = 100;
-const warnedKinds = new Map<WarningCode, Set<string>>();
+/** Each clock has its own rate limits. Its timers must not keep the process alive. */
+export interface WarningClock {
+  wallMs(): number;
+  after(delayMs: number, callback: () => void): () => void;
+}
 
-/**
- * Emits a process warning, or outside Node prints it on the console. An error that no call can report keeps its own
- * code. `stack` follows the message, and keeps its line breaks.
- */
-export function warn(cause: WarningCode | { readonly code: ErrorCode }, message: string, stack?: string): void {
+export interface WarningEvent {
+  readonly clock: WarningClock;
+  /** Each subject, such as a lock's name, has its own rate limit. */
+  readonly subject?: string | undefined;
+  /** Identifies this event in a warning that counts several, as the time of a tick does. */
+  readonly label?: string | undefined;
+  /** Follows the message, and keeps its line breaks. */
+  readonly stack?: string | undefined;
+}
+
+/** An error that no call can report keeps its own code. */
+type Cause = WarningCode | { readonly code: ErrorCode };
+
+/** By clock, code and subject. */
+const rateLimits = new WeakMap<WarningClock, Map<string, Map<string, RateLimit>>>();
+
+/** Warns once for each code and `kind` of mistake. A message that names a lock needs a `kind` that does not. */
+export function warnOnce(code: WarningCode, message: string, kind: string | symbol = message, stack?: string): void {
+  const runtime = globalThis as Runtime;
+  runtime[MISTAKES] ??= new Map();
+  const kinds = entryOf(runtime[MISTAKES], code, () => new Set<string | symbol>());
+  if (kinds.has(kind) || kinds.size >= MAX_KINDS) return;
+  kinds.add(kind);
+  emit(code, message, stack);
+}
+
+/** Warns of an event. Beyond the rate limit, the event is counted, and a later warning reports the count. */
+export function warn(cause: Cause, message: string, event: WarningEvent): void;
+/** @deprecated This form has no rate limit. Pass an event, or call `warnOnce`. */
+export function warn(cause: Cause, message: string, stack?: string): void;
+export function warn(cause: Cause, message: string, event?: WarningEvent | string): void {
   const code = typeof cause === 'string' ? cause : cause.code;
+  if (typeof event === 'object') addEvent(code, message, event);
+  else emit(code, message, event);
+}
+
+/** Reports the counted events of this clock now. Returns whether there were any. */
+export function flushWarnings(clock: WarningClock): boolean {
+  const limits = [...(rateLimits.get(clock)?.values() ?? [])].flatMap((bySubject) => [...bySubject.values()]);
+  return limits.map((limit) => limit.flush()).includes(true);
+}
+
+function addEvent(code: string, message: string, event: WarningEvent): void {
+  const { clock, subject = '' } = event;
+  const byCode = entryOf(rateLimits, clock, () => new Map<string, Map<string, RateLimit>>());
+  const bySubject = entryOf(byCode, code, () => new Map<string, RateLimit>());
+  const hasRoom = (): boolean => bySubject.has(subject) || bySubject.size < MAX_KINDS;
+  if (!hasRoom()) {
+    const nowMs = clock.wallMs();
+    for (const [each, limit] of bySubject) if (limit.isIdle(nowMs)) bySubject.delete(each);
+  }
+  const create = (): RateLimit => new RateLimit(code, clock);
+  // Further subjects share one rate limit, whose count names them.
+  if (hasRoom()) entryOf(bySubject, subject, create).add(message, event);
+  else entryOf(bySubject, '', create).add(message, { ...event, label: subject });
+}
+
+/** A token bucket that counts the events for which it has no token. */
+class RateLimit {
+  readonly #code: string;
+  readonly #clock: WarningClock;
+  /** When the whole burst is available again. */
+  #fullAtMs = Number.NEGATIVE_INFINITY;
+  #count = 0;
+  #labels: string[] = [];
+  #latest: { readonly message: string; readonly stack: string | undefined; readonly atMs: number } | undefined;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(code: string, clock: WarningClock) {
+    this.#code = code;
+    this.#clock = clock;
+  }
+
+  isIdle(nowMs: number): boolean {
+    return this.#count === 0 && this.#fullAtMs <= nowMs;
+  }
+
+  add(message: string, { label, stack }: WarningEvent): void {
+    const atMs = this.#clock.wallMs();
+    this.#count += 1;
+    this.#latest = { message, stack, atMs };
+    if (label !== undefined && this.#labels.length < MAX_LABELS) this.#labels.push(label);
+    const waitMs = this.#waitMs(atMs);
+    if (waitMs <= 0) this.flush();
+    else this.#cancelTimer ??= this.#clock.after(waitMs, () => this.flush());
+  }
+
+  flush(): boolean {
+    if (this.#latest === undefined) return false;
+    const { message, stack, atMs } = this.#latest;
+    const nowMs = this.#clock.wallMs();
+    // The upper bound matters if the wall clock was set back.
+    this.#fullAtMs = Math.min(Math.max(this.#fullAtMs, nowMs) + INTERVAL_MS, nowMs + BURST * INTERVAL_MS);
+    const notes = [];
+    if (this.#cancelTimer !== undefined) notes.push(this.#countText(nowMs - atMs));
+    if (this.#waitMs(nowMs) > 0) notes.push(`repeats are counted, and reported within ${INTERVAL_MINUTES} min`);
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#latest = undefined;
+    this.#count = 0;
+    this.#labels = [];
+    emit(this.#code, notes.length === 0 ? message : `${message} (${notes.join('; ')})`, stack);
+    return true;
+  }
+
+  #waitMs(nowMs: number): number {
+    return Math.min(Math.ceil(this.#fullAtMs - nowMs) - (BURST - 1) * INTERVAL_MS, INTERVAL_MS);
+  }
+
+  #countText(ageMs: number): string {
+    const minutes = Math.round(ageMs / MINUTE_MS);
+    const age = minutes > 0 ? `${minutes} min ago` : 'just now';
+    if (this.#count === 1) return `1 time since the last warning, ${age}`;
+    const text = `${this.#count} times since the last warning, most recently ${age}`;
+    if (this.#labels.length === 0) return text;
+    const others = this.#count - this.#labels.length;
+    return `${text}: ${this.#labels.join(', ')}${others > 0 ? ` and ${others} more` : ''}`;
+  }
+}
+
+/** The one exit of all warnings. Emits a process warning, or outside Node prints it on the console. */
+function emit(code: string, message: string, stack: string | undefined): void {
   const lines = stack?.replace(/[^\n]+/g, (line) => printable(line));
   const text = lines === undefined ? printable(message) : `${printable(message)}: ${lines}`;
   const { process, console } = globalThis as Runtime;
@@ -26,10 +162,12 @@ export function warn(cause: WarningCode | { readonly code: ErrorCode }, message:
   else process.emitWarning(text, { type: 'LockdWarning', code });
 }
 
-/** Warns once for each code and `kind` of mistake. A message that names a lock needs a `kind` that does not. */
-export function warnOnce(code: WarningCode, message: string, kind: string = message, stack?: string): void {
-  const kinds = warnedKinds.get(code) ?? new Set<string>();
-  if (kinds.has(kind) || kinds.size >= MAX_KINDS) return;
-  warnedKinds.set(code, kinds.add(kind));
-  warn(code, message, stack);
+function entryOf<Key, Value>(
+  map: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
+  key: Key,
+  create: () => Value,
+): Value {
+  const value = map.get(key) ?? create();
+  map.set(key, value);
+  return value;
 }

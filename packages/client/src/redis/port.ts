@@ -13,4 +13,4 @@ type Since04 =
  * The interface that the Redis adapter needs of a lockd client. Some members are optional, because the client may come
  * from another copy of the SDK, and version 0.3 lacks them.
  */
-export type Port = Omit<RedisPort, Since04> & Partial<Pick<RedisPort, Since04>>;
+export type Port = Omit<RedisPort, Since04 | 'warningClock'> & Partial<Pick<RedisPort, Since04>>;

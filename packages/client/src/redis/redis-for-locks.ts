@@ -5,6 +5,7 @@ import { countAsHandled, isExpected } from '../errors/deferred.ts';
 import { invalid, type LockdError } from '../errors/errors.ts';
 import { warnOfError } from '../errors/warnings.ts';
 import { printable, warn } from '../protocol/index.ts';
+import { realClock, warningClockOf } from '../time/clock.ts';
 import { counted, scriptArguments, textsOf, unsupported } from './command-arguments.ts';
 import { type AdapterContext, COMMANDS, type Command, OTHER_COMMANDS } from './commands.ts';
 import { LockStore } from './lock-store.ts';
@@ -22,7 +23,7 @@ export interface RedisForLocksOptions {
   /**
    * Receives every failure, because lock libraries report failures as "busy".
    *
-   * @defaultValue a process warning, at most once a minute for each error code
+   * @defaultValue a process warning, with a rate limit for each error code
    */
   readonly onError?: ((error: LockdError) => void) | undefined;
 }
@@ -45,7 +46,6 @@ export interface RedisForLocks {
 }
 
 const OPTIONS: Kinds<RedisForLocksOptions> = { also: 'any', onError: 'any' };
-const WARN_EVERY_MS = 60_000;
 /**
  * After this many replies without I/O in one event loop iteration, the next reply waits for the event loop, so that a
  * retry loop cannot starve it.
@@ -77,7 +77,10 @@ export function redisForLocks<Redis = any>(client: LockClient, options?: RedisFo
   if (options !== undefined && (typeof options !== 'object' || (options !== null && 'eval' in options)))
     throw invalid('the options of redisForLocks must be an object, like { also: redis }');
   checkNames('redisForLocks', OPTIONS, options, true);
-  const { also, onError = warnings(port) } = options ?? {};
+  const event = { clock: port.warningClock ?? warningClockOf(realClock), subject: 'lockd/redis' };
+  const warnOfFailure = (error: LockdError): void =>
+    warn(error, `a command of lockd/redis failed: ${error.message}`, event);
+  const { also, onError = warnOfFailure } = options ?? {};
   if (also !== undefined && typeof also?.eval !== 'function')
     throw invalid('`also` must be one Redis client, of ioredis or node-redis');
   if (typeof onError !== 'function') throw invalid('`onError` must be a function');
@@ -85,20 +88,11 @@ export function redisForLocks<Redis = any>(client: LockClient, options?: RedisFo
     try {
       onError(error as LockdError);
     } catch (hookError) {
-      warnOfError('onError of redisForLocks threw', hookError);
+      warnOfError('onError of redisForLocks threw', hookError, event);
     }
   };
   const store = new LockStore(port, also && new OldRedis(evaluatorOf(also), port), report);
   return adapterFor(client, store, port, report) as Redis & RedisForLocks;
-}
-
-function warnings(port: RedisPort): (error: LockdError) => void {
-  const ages = new Map<string, () => number>();
-  return ({ code, message }) => {
-    if ((ages.get(code)?.() ?? WARN_EVERY_MS) < WARN_EVERY_MS) return;
-    ages.set(code, port.stopwatch());
-    warn({ code }, `a command of lockd/redis failed: ${message}`);
-  };
 }
 
 type Callback = (error: unknown, result?: unknown) => unknown;

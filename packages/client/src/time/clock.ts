@@ -1,3 +1,5 @@
+import type { WarningClock } from '../protocol/warn.ts';
+
 /**
  * One point in time, read from both the monotonic clock and the wall clock. Neither is enough alone: the monotonic
  * clock stops while a Linux host is suspended, and the wall clock can jump.
@@ -35,6 +37,10 @@ export function timeText(wallMs: number): string | undefined {
 
 export function dateOf(wallMs: number): Date {
   return new Date(wallMs);
+}
+
+export function warningClockOf(clock: Clock): WarningClock {
+  return { wallMs: () => clock.now().wallMs, after: (delayMs, callback) => clock.after(delayMs, callback, false) };
 }
 
 interface EventLoop {

@@ -1,5 +1,6 @@
 import type { Interruption } from '../errors/errors.ts';
-import type { Clock, Instant } from './clock.ts';
+import type { WarningClock } from '../protocol/warn.ts';
+import { type Clock, type Instant, warningClockOf } from './clock.ts';
 import { Alarm, type Deadline, DeadlineHeap } from './deadline-heap.ts';
 
 /** The timer queue's interface to its client. */
@@ -41,6 +42,8 @@ export class TimerQueue {
   readonly leases: DeadlineHeap = new DeadlineHeap();
   /** Deadlines that follow only the monotonic clock: request timeouts and other delays. */
   readonly waits: DeadlineHeap = new DeadlineHeap();
+  /** The clock for this client's warnings of events. `close()` reports those that were only counted. */
+  readonly warningClock: WarningClock;
 
   readonly #clock: Clock;
   readonly #owner: TimerQueueOwner;
@@ -58,6 +61,7 @@ export class TimerQueue {
 
   constructor(clock: Clock, owner: TimerQueueOwner) {
     this.#clock = clock;
+    this.warningClock = warningClockOf(clock);
     this.#owner = owner;
     const now = clock.now();
     this.#skewMs = now.wallMs - now.monotonicMs;

@@ -8,20 +8,7 @@ import { runInThisContext } from 'node:vm';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { OUTER_CALL } from '../../src/api/options/option-names.ts';
-import type * as Warn from '../../src/protocol/warn.ts';
 import { connected, connecting, outcome, soon } from '../support/setup.ts';
-
-// A process emits each warning once, and only 100 of a code, so give every test its own keys.
-vi.mock('../../src/protocol/warn.ts', async (original) => {
-  const real = await original<typeof Warn>();
-  const warned = new Set<string>();
-  const warnOnce: typeof real.warnOnce = (code, message, kind) => {
-    const key = `${expect.getState().currentTestName} ${code} ${kind ?? message}`;
-    if (!warned.has(key)) real.warn(code, message);
-    warned.add(key);
-  };
-  return { ...real, warnOnce };
-});
 
 async function setUp() {
   const scene = await connected({ onReleaseError: () => {} });
@@ -253,7 +240,7 @@ describe('a leader', () => {
 describe('a Web Lock', () => {
   const forever = (): Promise<never> => new Promise(nothing);
 
-  test.each(['stolen', 'expired'])('that is %s warns once if its signal is unread', async (how) => {
+  test.each(['stolen', 'expired'])('that is %s warns if its signal is unread', async (how) => {
     const { world, cluster, client, warnings } = await setUp();
     for (const name of ['a', 'b']) client.locks.request(name, forever).catch(nothing);
     await world.settle();
@@ -261,7 +248,10 @@ describe('a Web Lock', () => {
     else for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
     await world.advance(20_000);
     await delay(1);
-    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_WEB_LOCK_LOST lock "web-locks:a".*election\(\)/)]);
+    const lost = how === 'stolen' ? ['a'] : ['a', 'b'];
+    expect(warnings()).toEqual(
+      lost.map((name) => expect.stringMatching(`^LOCKD_WEB_LOCK_LOST lock "web-locks:${name}".*election`)),
+    );
   });
 
   test('does not warn if its signal was read, the rejection ends the callback, or the client closes', async () => {

@@ -1,4 +1,4 @@
-import { warn } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/protocol';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
@@ -84,10 +84,10 @@ async function startInCallersThread(
 /** Warns about unknown options, which have no effect, and about a data directory whose name is probably a mistake. */
 function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingOptions): void {
   if (thread !== undefined && thread !== 'own' && thread !== 'caller')
-    warn('LOCKD_IGNORED_OPTION', "`thread` must be 'own' or 'caller': using 'own'");
+    warnOnce('LOCKD_IGNORED_OPTION', "`thread` must be 'own' or 'caller': using 'own'");
   const problem =
     typeof configuration?.dataDir === 'string' ? newPathProblem(configuration.dataDir, 'directory') : undefined;
-  if (problem !== undefined) warn('LOCKD_DATA_DIR_PATH', `\`dataDir\` ${problem}`);
+  if (problem !== undefined) warnOnce('LOCKD_DATA_DIR_PATH', `\`dataDir\` ${problem}`);
   for (const given of Object.keys(configuration ?? {})) {
     if (Object.hasOwn(NODE_SETTINGS, given)) continue;
     const isNear = (setting: string): boolean => setting.toLowerCase().startsWith(given.toLowerCase());
@@ -97,6 +97,6 @@ function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingO
       : meant === undefined
         ? ''
         : `: did you mean \`${meant}\`?`;
-    warn('LOCKD_IGNORED_OPTION', `\`createNode\` has no setting \`${given}\`${hint}`);
+    warnOnce('LOCKD_IGNORED_OPTION', `\`createNode\` has no setting \`${given}\`${hint}`);
   }
 }

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CloseOptions, type ConnectOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
-import { warn, warnOnce } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
 import { type Life, openLife } from '../storage/life.ts';
 import { NodeStartError } from '../storage/node-error.ts';
@@ -120,7 +120,7 @@ async function chooseDirectory(settings: InstanceSettings): Promise<string> {
     return settings.dataDir;
   }
   const { dataDir, warning } = directoryOfPort(settings.port, settings.dataDir, 'update');
-  if (warning !== undefined) warn('LOCKD_SEVERAL_DATA_DIRS', warning);
+  if (warning !== undefined) warnOnce('LOCKD_SEVERAL_DATA_DIRS', warning);
   return dataDir;
 }
 

@@ -4,8 +4,8 @@ import {
   durationMs,
   type LockHistory,
   SUBPROTOCOL_MSGPACK,
-  warn,
   warnOfMonths,
+  warnOnce,
 } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
@@ -97,7 +97,7 @@ export class TestCluster {
   readonly #stallWarning: StallWarning = new StallWarning(
     realClock,
     () => this.#findStallCause(),
-    (message) => warn('LOCKD_TEST_CLOCK_STALLED', message),
+    (message) => warnOnce('LOCKD_TEST_CLOCK_STALLED', message, Symbol('each test cluster')),
   );
 
   private constructor(seed: number, clusterLevel?: number, hasHistory = false) {

@@ -101,15 +101,15 @@ test.each<[string, () => Promise<unknown>]>([
   },
 );
 
-test('the Redis adapter does not warn about an unknown script hash, and by default warns about other errors once a minute', async () => {
+test('the Redis adapter does not warn about an unknown script hash, and by default warns about other errors with a rate limit', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const plain = redisForLocks(client);
   await expect(plain.evalsha('0'.repeat(40), 1, 'job', 'v')).rejects.toThrow(/^NOSCRIPT/);
-  for (const pauseMs of [0, 1000, 60_000]) {
+  for (const pauseMs of [0, 0, 0, 1000]) {
     await cluster.advance(pauseMs);
     await plain.zadd('job').catch(() => {});
   }
-  expect(warn.mock.calls.map(([message]) => message)).toEqual(Array(2).fill(expect.stringContaining('ZADD')));
+  expect(warn.mock.calls.map(([message]) => message)).toEqual(Array(3).fill(expect.stringContaining('ZADD')));
 });
 
 test('in an outage, a Redis adapter extend returns 0 just before the lease ends, and immediately on a retry', async () => {

@@ -68,7 +68,7 @@ describe('the record that a schedule exists', () => {
     await cluster.advanceUntil(a.close());
     claims.mock.calls.push([[] as never]);
     expect([starts.length, errors, await notes()]).toEqual([5, [], []]);
-    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_UNRECORDED/)]);
+    expect(warnings()).toEqual(Array(4).fill(expect.stringMatching(/^LOCKD_SCHEDULE_UNRECORDED/)));
   });
 });
 

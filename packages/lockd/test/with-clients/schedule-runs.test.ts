@@ -65,19 +65,16 @@ describe('maxHold', () => {
   });
 
   test.each([
-    [undefined, [expect.stringMatching(/^LOCKD_SCHEDULE_LONG_RUN .*"job".*03:00:00.*`maxHold`/)]],
+    [undefined, Array(2).fill(expect.stringMatching(/^LOCKD_SCHEDULE_LONG_RUN .*`maxHold`/))],
     ['1m', []],
-  ] as const)(
-    'runs that outlast the next tick cause one warning, unless maxHold is set (%s)',
-    async (maxHold, expected) => {
-      const { cluster, a, errors, schedule, warnings } = await setUp();
-      schedule(a, OFTEN, () => cluster.sleep('6s'), { maxHold });
-      await cluster.advance('6.9s');
-      expect(warnings()).toEqual([]);
-      await cluster.advance('12s');
-      expect([warnings(), errors]).toEqual([expected, []]);
-    },
-  );
+  ] as const)('runs that outlast the next tick warn, unless maxHold is set (%s)', async (maxHold, expected) => {
+    const { cluster, a, errors, schedule, warnings } = await setUp();
+    schedule(a, OFTEN, () => cluster.sleep('6s'), { maxHold });
+    await cluster.advance('6.9s');
+    expect(warnings()).toEqual([]);
+    await cluster.advance('12s');
+    expect([warnings(), errors]).toEqual([expected, []]);
+  });
 });
 
 describe('interruptions', () => {

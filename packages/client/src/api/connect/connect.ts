@@ -110,7 +110,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),
       releaseTimeoutMs: bound(options.releaseTimeout, '`releaseTimeout`', 5000),
       maxPending: options.maxPending ?? 100_000,
-      onReleaseError: options.onReleaseError ?? warnOfLoss,
+      onReleaseError: options.onReleaseError ?? ((error): void => warnOfLoss(error, core.timers.warningClock)),
       onListenerError: asLastResort(options.onListenerError ?? warnOfListenerError),
     },
     {

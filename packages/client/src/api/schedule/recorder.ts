@@ -34,7 +34,7 @@ import {
   type Situation,
   successOf,
 } from './plan.ts';
-import { type RunResult, runFunction, type Schedule } from './run.ts';
+import { type RunResult, runFunction, type Schedule, warnOfSchedule } from './run.ts';
 
 /** How often a run that does not end renews the `exists` note, which lasts a week. */
 const RENEW_MS = 6 * DAY_MS;
@@ -51,6 +51,7 @@ export class Recorder {
   readonly #info: NameInfo;
   readonly #ended = new AbortController();
   #note: ExistsNote;
+  #hasRefusedNote = false;
 
   /** `existsKey` is that of the previous hold. It is needed if ticks of 0.4 have pushed the note out of `info`. */
   constructor(schedule: Schedule, lock: HeldLock, info: NameInfo, situation: Situation, existsKey: string | undefined) {
@@ -69,19 +70,21 @@ export class Recorder {
 
   /** Records that the schedule exists, and reports the ticks that nobody ran. */
   announce(): void {
-    const { core, times, warn } = this.#schedule;
+    const { core, times } = this.#schedule;
     const gap = gapOf(this.situation);
     if (gap !== undefined) {
       this.#writeNote(noteKey(gap), Math.max(DAY_MS, this.#keepMs(gap.last)));
       const ticks =
         gap.first === gap.last ? `tick ${iso(gap.last)}` : `ticks from ${iso(gap.first)} to ${iso(gap.last)}`;
-      warn(
+      warnOfSchedule(
+        this.#schedule,
         'LOCKD_SCHEDULE_GAP',
         `did not run its ${ticks}, because no instance was running or could get its lock. Only the latest tick is made up: check whether the job has work left from that period`,
       );
     }
     if (mayHaveLostTick(this.situation, core.connector.link?.welcome ?? {}))
-      warn(
+      warnOfSchedule(
+        this.#schedule,
         'LOCKD_SCHEDULE_NEW_CLUSTER',
         `has no records, because the cluster was created after the tick ${iso(times.latest(this.situation.nowMs))}. An earlier cluster may have left that tick unfinished. It does not run now: check its result, and call runNow() if it is missing`,
       );
@@ -214,14 +217,17 @@ export class Recorder {
 
   /** Warns if the run outlasts the next tick, and keeps the schedule listed. Returns a function that ends both. */
   #watch(tick: number): () => void {
-    const { core, times, maxHoldMs, warn } = this.#schedule;
+    const { core, times, maxHoldMs } = this.#schedule;
     const next = times.next(this.#nowMs);
+    let hasWarned = false;
     const warnIfLong = (): void => {
-      if (maxHoldMs === undefined && this.#nowMs >= next)
-        warn(
-          'LOCKD_SCHEDULE_LONG_RUN',
-          `skips ticks, because its run of ${iso(tick)} has outlasted the next tick. A run that hangs stops the job on every instance: set \`maxHold\` to the longest time that a run may take`,
-        );
+      if (hasWarned || maxHoldMs !== undefined || this.#nowMs < next) return;
+      hasWarned = true;
+      warnOfSchedule(
+        this.#schedule,
+        'LOCKD_SCHEDULE_LONG_RUN',
+        `skips ticks, because its run of ${iso(tick)} has outlasted the next tick. A run that hangs stops the job on every instance: set \`maxHold\` to the longest time that a run may take`,
+      );
     };
     let cancel: (() => void) | undefined;
     const wait = (): void => {
@@ -296,15 +302,18 @@ export class Recorder {
   /** Nothing waits for a note, so that a refused one delays no tick. The release is sent after it. */
   #writeNote(key: string, keepMs: number): void {
     if (!this.#lock.held) return;
-    const { core, warn } = this.#schedule;
+    const { core } = this.#schedule;
     const { signal } = this.#ended;
     this.#complete(key, keepMs, signal).catch((error: unknown) => {
       const isRefused = error instanceof LockdError ? error.code === 'LOCKD_LIMIT' : !core.isClosing;
-      if (isRefused)
-        warn(
-          'LOCKD_SCHEDULE_UNRECORDED',
-          'may be missing or out of date in lockd schedules, because the cluster is full or did not confirm a record. The next tick tries again: check lockd status',
-        );
+      // The notes of one hold are one event.
+      if (!isRefused || this.#hasRefusedNote) return;
+      this.#hasRefusedNote = true;
+      warnOfSchedule(
+        this.#schedule,
+        'LOCKD_SCHEDULE_UNRECORDED',
+        'may be missing or out of date in lockd schedules, because the cluster is full or did not confirm a record. The next tick tries again: check lockd status',
+      );
     });
   }
 

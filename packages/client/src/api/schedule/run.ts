@@ -1,9 +1,8 @@
 /** Calls a scheduled function once, within its `maxHold`. */
 import { Deferred } from '../../errors/deferred.ts';
 import { closedError, LockdError } from '../../errors/errors.ts';
-import type { WarnOfSchedule } from '../../errors/warnings.ts';
 import { publishRun, type RanMessage } from '../../locks/diagnostics-channels.ts';
-import type { NameInfo } from '../../protocol/index.ts';
+import { type NameInfo, type WarningCode, warn } from '../../protocol/index.ts';
 import { dateOf } from '../../time/clock.ts';
 import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
@@ -19,7 +18,12 @@ export interface ScheduleParts extends ClientParts {
 /** One schedule on one client. */
 export interface Schedule extends ScheduleParts, ScheduleSettings {
   readonly name: string;
-  readonly warn: WarnOfSchedule;
+}
+
+/** Warns of an event of a schedule. `label` names its ticks. */
+export function warnOfSchedule({ core, name }: Schedule, code: WarningCode, predicate: string, label?: string): void {
+  const subject = `the schedule ${JSON.stringify(name)}`;
+  warn(code, `${subject} ${predicate}`, { clock: core.timers.warningClock, subject, label });
 }
 
 export interface RunResult extends Pick<RanMessage, 'outcome' | 'error' | 'durationMs'> {

@@ -2,7 +2,15 @@ import type { ClientCore } from '../../core/client-core.ts';
 import { markExpected, rejection, settledAs } from '../../errors/deferred.ts';
 import { finalError, LockdError, ofLock } from '../../errors/errors.ts';
 import { warnOfError } from '../../errors/warnings.ts';
-import { type ErrorCode, HOLD_METADATA, LIMITS, type NameInfo, tickKey, unfinishedTick } from '../../protocol/index.ts';
+import {
+  type ErrorCode,
+  HOLD_METADATA,
+  LIMITS,
+  type NameInfo,
+  tickKey,
+  unfinishedTick,
+  warnOnce,
+} from '../../protocol/index.ts';
 import { dateOf } from '../../time/clock.ts';
 import { Alarm } from '../../time/deadline-heap.ts';
 import type { HeldLock } from '../held-lock.ts';
@@ -259,14 +267,15 @@ export class ScheduleRunner implements ScheduledJob {
 
   /** Parses the records, and sets the time of the next review. */
   #observe(info: NameInfo, queuedAt?: number): Situation {
-    const { times, catchUpMs, warn } = this.#schedule;
+    const { times, catchUpMs } = this.#schedule;
     const [nowMs, tickAtStart, settled] = [this.#nowMs, this.#tickAtStart, this.#settled];
     const situation = { nowMs, times, catchUpMs, tickAtStart, settled, queuedAt, ...historyOf(info) };
     this.#rival = rivalOf(situation, this.#rival);
     if (this.#rival?.lateTick !== undefined)
-      warn(
+      warnOnce(
         'LOCKD_SCHEDULE_MISMATCH',
-        `has the pattern "${times.text}" here, but another instance ran ${iso(this.#rival.lateTick)} with a different pattern or time zone. The job runs at the times of both: give all instances the same pattern and \`timeZone\``,
+        `the schedule ${JSON.stringify(this.name)} has the pattern "${times.text}" here, but another instance ran ${iso(this.#rival.lateTick)} with a different pattern or time zone. The job runs at the times of both: give all instances the same pattern and \`timeZone\``,
+        `${this.name} ${times.text}`,
       );
     // The note of a yearly schedule cannot be kept for long enough at once.
     const isNoteShort = listedForMs(times.next(nowMs), nowMs) > LIMITS.maxKeepMs;
@@ -276,11 +285,12 @@ export class ScheduleRunner implements ScheduledJob {
   }
 
   #report({ error, tick, what }: NonNullable<Recorder['failure']>): void {
-    const { name, onError } = this.#schedule;
+    const { core, name, onError } = this.#schedule;
+    const event = { clock: core.timers.warningClock, subject: `${JSON.stringify(name)} ${what}`, label: iso(tick) };
     const subject = `the tick ${iso(tick)} of the schedule ${JSON.stringify(name)}`;
-    if (onError === undefined) return warnOfError(`${subject} ${what} (set \`onError\` to handle this)`, error);
+    if (onError === undefined) return warnOfError(`${subject} ${what} (set \`onError\` to handle this)`, error, event);
     new Promise((resolve) => resolve(onError(error, { name, scheduledAt: dateOf(tick) }))).catch((thrown: unknown) =>
-      warnOfError(`\`onError\` threw for ${subject}`, thrown),
+      warnOfError(`\`onError\` threw for ${subject}`, thrown, event),
     );
   }
 }

@@ -1,5 +1,5 @@
 import { closedError } from '../../errors/errors.ts';
-import { scheduleWarner } from '../../errors/warnings.ts';
+import { warnOnce } from '../../protocol/index.ts';
 import {
   type ForgetScheduleOptions,
   type PauseScheduleOptions,
@@ -42,17 +42,19 @@ export class Schedules {
     if (shutdown.hasBegun) throw closedError('not-applied');
     checkLevel(core);
     const earlier = this.#active.get(name);
-    const warn = earlier?.schedule.warn ?? scheduleWarner(name);
+    const subject = `the schedule ${JSON.stringify(name)}`;
     const { text, ambiguity } = settings.times;
-    if (ambiguity !== undefined) warn('LOCKD_SCHEDULE_AMBIGUOUS', `has the pattern "${text}", which ${ambiguity}`);
+    if (ambiguity !== undefined)
+      warnOnce('LOCKD_SCHEDULE_AMBIGUOUS', `${subject} has the pattern "${text}", which ${ambiguity}`, name);
     if (earlier !== undefined && earlier.schedule.times.text !== text)
-      warn(
+      warnOnce(
         'LOCKD_SCHEDULE_REPLACED',
-        `no longer runs at "${earlier.schedule.times.text}", because a second call has replaced that with "${text}": give each pattern its own name, or call stop() first`,
+        `${subject} no longer runs at "${earlier.schedule.times.text}", because a second call has replaced that with "${text}": give each pattern its own name, or call stop() first`,
+        name,
       );
     void earlier?.job.stop();
     // With a spread first, V8 would create a hidden class for each of thousands of schedules.
-    const schedule = { name, warn, ...this.#parts, ...settings };
+    const schedule = { name, ...this.#parts, ...settings };
     const job = holding.outsideOf(() => new ScheduleRunner(schedule, () => this.#active.delete(name)));
     this.#active.set(name, { schedule, job });
     return job;

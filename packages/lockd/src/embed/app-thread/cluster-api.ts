@@ -115,13 +115,14 @@ export function clusterOf(
       node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
     if (state === 'ready') recovered();
     else if (reason !== NO_SESSION)
-      warn('LOCKD_NOT_READY', `this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`);
+      warn('LOCKD_NOT_READY', `this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`, { clock });
     // The node is ready, so the session normally opens at once.
     else if (!isRetry) cancelWarning = clock.after(WARN_AFTER_MS, () => void warnUnlessReady(true));
     else
       warn(
         'LOCKD_NOT_READY',
         'this process cannot get locks: its instance is ready, but no session opens. Check lockd status for refused clients',
+        { clock },
       );
   };
   const troubled = (): void => {

@@ -1,10 +1,10 @@
 import type { ScheduledJob } from '@lockd/client';
-import { warn } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/protocol';
 import type { Instance } from './shared-instance.ts';
 
 /** The schedules of an instance's clients, by prefixed name. */
 interface KnownSchedules {
-  readonly byName: Map<string, { readonly job: ScheduledJob; readonly hasWarned: boolean }>;
+  readonly byName: Map<string, { readonly job: ScheduledJob }>;
   pruneSize: number;
 }
 
@@ -23,13 +23,12 @@ export function warnOfDuplicateSchedule(
   const name = prefix + job.name;
   const earlier = byName.get(name);
   // An earlier schedule of the same client has just been replaced, so it has no next tick.
-  const isDuplicate = earlier?.job.next !== undefined;
-  if (isDuplicate && !earlier.hasWarned)
-    warn(
+  if (earlier?.job.next !== undefined)
+    warnOnce(
       'LOCKD_SCHEDULE_DUPLICATE',
       `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
     );
-  byName.set(name, { job, hasWarned: isDuplicate || earlier?.hasWarned === true });
+  byName.set(name, { job });
   if (byName.size > known.pruneSize) {
     for (const [each, entry] of byName) if (entry.job.next === undefined) byName.delete(each);
     known.pruneSize = 2 * byName.size;

@@ -19,7 +19,7 @@ const NO_HOST_MS = 3000;
 
 export interface HostElectionDependencies<Server> {
   readonly marker: StartMarker;
-  readonly clock: Pick<Clock, 'nowMs' | 'after'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'after' | 'wallMs'>;
   /** Throws if this process must not start a server in the directory. */
   readonly checkDirectory?: () => void;
   /** Starts the server in this process. Rejects unless it gets both the directory lock and its ports. */
@@ -130,7 +130,9 @@ export class HostElection<Server> {
     this.#warnAtMs ??= nowMs + NO_HOST_MS;
     if (nowMs >= this.#warnAtMs) {
       this.#warnAtMs = Number.POSITIVE_INFINITY;
-      warn('LOCKD_RESTART_NEEDED', `no other process has taken over, and ${error.message}`);
+      warn('LOCKD_RESTART_NEEDED', `no other process has taken over, and ${error.message}`, {
+        clock: this.#dependencies.clock,
+      });
     }
     throw error;
   }

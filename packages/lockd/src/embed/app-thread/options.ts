@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { isAbsolute, resolve } from 'node:path';
 import type { ConnectOptions } from '@lockd/client';
 import { type OuterCall, readSecrets } from '@lockd/client/node';
-import { hostProblem, printableJson, warn, withoutQuotes } from '@lockd/client/protocol';
+import { hostProblem, printableJson, warnOnce, withoutQuotes } from '@lockd/client/protocol';
 import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
@@ -222,7 +222,7 @@ function isSessionOption(name: string): boolean {
     );
   const probably = meantIn(PROBABLY_MEANT);
   if (probably !== undefined)
-    warn('LOCKD_IGNORED_OPTION', `embed has no option \`${name}\`, and ignores it: did you mean \`${probably}\`?`);
+    warnOnce('LOCKD_IGNORED_OPTION', `embed has no option \`${name}\`, and ignores it: did you mean \`${probably}\`?`);
   return probably === undefined;
 }
 
@@ -316,7 +316,7 @@ function parseDataDir(given: unknown): string | undefined {
   if (problem !== undefined) throw new ConfigurationError(`\`dataDir\` ${problem}`);
   const absolute = resolve(path);
   if (!isAbsolute(path))
-    warn(
+    warnOnce(
       'LOCKD_DATA_DIR_PATH',
       `\`dataDir\` ${printableJson(path)} is relative, so a process with another working directory, as under cron or systemd, does not find its locks and \`once\` records. Use the absolute path ${absolute}`,
     );

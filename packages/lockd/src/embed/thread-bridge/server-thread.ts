@@ -180,7 +180,7 @@ export class ServerThread<Type extends keyof Servers> {
         else this.#options.log?.[message.level](message.message, message.fields);
         break;
       case 'warning':
-        warn(message.code, message.message);
+        warn(message.code, message.message, { clock: realClock, subject: message.message });
         break;
       case 'fatal':
         this.#reportFatal(message.reason);

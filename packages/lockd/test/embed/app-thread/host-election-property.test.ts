@@ -49,6 +49,7 @@ class Container {
 
   readonly #clock = {
     nowMs: () => this.#volume.clock.nowMs(),
+    wallMs: () => this.#volume.clock.nowMs(),
     after: (delayMs: number, callback: () => void) => {
       const { clock } = this.#volume;
       const fire = (): void => {

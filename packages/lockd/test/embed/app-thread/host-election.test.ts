@@ -9,12 +9,12 @@ import { replaceBuiltin, stubContainer, temporaryDirectory } from '../helpers.ts
 
 let dataDir: string;
 let marker: string;
-let clock: ManualClock;
+let clock: ManualClock & { wallMs(): number };
 
 beforeEach(() => {
   dataDir = temporaryDirectory();
   marker = join(dataDir, 'starting');
-  clock = new ManualClock();
+  clock = Object.assign(new ManualClock(), { wallMs: () => 0 });
   stubContainer(undefined);
 });
 

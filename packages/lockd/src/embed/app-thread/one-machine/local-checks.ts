@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { printableJson, type WarningCode, warn } from '@lockd/client/protocol';
+import { printableJson, type WarningCode, warnOnce } from '@lockd/client/protocol';
 import { ConfigurationError } from '../../../config/config.ts';
 import { THIS_MACHINE_PORT } from '../../discovery/peers.ts';
 import type { Mount } from '../container.ts';
@@ -148,7 +148,7 @@ export function warnOfOtherApplication({ dataDir, port }: InstanceSettings): voi
   if (name === undefined) return;
   const first = recordOnce(dataDir, 'application', name);
   if (first !== name)
-    warn(
+    warnOnce(
       'LOCKD_SHARED_PORT',
       `${printableJson(name)} shares its locks and \`once\` records with ${printableJson(first)}, because both use the default port ${port}. Give each application its own \`port\`. If the package was renamed, delete ${join(dataDir, 'application')}`,
     );

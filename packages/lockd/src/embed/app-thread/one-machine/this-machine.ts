@@ -8,7 +8,7 @@ import {
   webSocketTransport,
 } from '@lockd/client';
 import { DIRECT, EMBEDDING } from '@lockd/client/node';
-import { warn } from '@lockd/client/protocol';
+import { warn, warnOnce } from '@lockd/client/protocol';
 import { instanceWarnings } from '../../../explain/conditions.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
@@ -109,7 +109,7 @@ export class ThisMachine implements Instance {
       throw explained(new NodeStartError('data-directory', message, error), settings);
     }
     const instance = new ThisMachine(settings, identity, clock);
-    for (const { message, code } of instance.#warnings) warn(code, message);
+    for (const { message, code } of instance.#warnings) warnOnce(code, message);
     try {
       // An open port is not enough, because another program may listen on it. Starting the node then reports the
       // conflict.
@@ -138,11 +138,13 @@ export class ThisMachine implements Instance {
       warn(
         'LOCKD_CLUSTER_ID',
         `${replaceClusterId(this.#settings.dataDir, clusterId)} was missing or wrong, and was restored from the log`,
+        { clock: this.#clock },
       );
     } catch (error) {
       warn(
         'LOCKD_CLUSTER_ID',
         `cannot restore the cluster ID in ${this.#settings.dataDir}: ${(error as Error).message}`,
+        { clock: this.#clock },
       );
     }
   }

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { warn } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/protocol';
 import { syncDirectory } from '@lockd/raft/system';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, pause } from '../../../support/clock.ts';
@@ -63,7 +63,7 @@ async function adopt(settings: Settings, unlockedMs: number): Promise<void> {
   }
   const [only, ...others] = unused;
   if (others.length > 0) {
-    warn(
+    warnOnce(
       'LOCKD_SEVERAL_DATA_DIRS',
       `this instance starts with the empty directory ${dataDir}, because several directories may belong to its earlier \`host\`: ${unused.join(', ')}. To keep its data, stop the instance, and set \`dataDir\` to the correct one`,
     );
