@@ -254,12 +254,24 @@ describe('the search for leftovers', () => {
   test.each([
     ['core.onProgress = () => this.#check();', ['replaced method']],
     ['storage.recover = async (): Promise<void> => {', ['replaced method']],
+    ["Object.defineProperty(term, 'signal', { get });", ['replaced method']],
+    ['Reflect.defineProperty(\n  signal,\n  key,\n  { value },\n);', ['replaced method']],
+    ['Object.defineProperties(signal, members);', ['replaced method']],
+    ['const { defineProperty: define } = Object;', ['replaced method']],
+    ['Function.prototype.toString.call(body);', ['function source']],
+    ['Object.prototype.toString.call(value);', []],
     ['socket.onopen = () => send();', []],
     ['this.#wake = () => resolve();', []],
     ['  flush: (() => void) | undefined;\nbudget.flush = () => {', []],
   ])('in production code, the repository check reports %j as %j', (text, expected) => {
     expect(kinds('packages/lockd/src/a.ts', text)).toEqual(expected);
     expect(kinds('packages/lockd/test/a.ts', text)).toEqual([]);
+  });
+
+  test('a file that may define one member may not define another', () => {
+    const define = (key: string) =>
+      kinds('packages/client/src/api/lock-client.ts', `Object.defineProperty(this, ${key}, {})`);
+    expect([define('REDIS_PORT'), define("'close'")]).toEqual([[], ['replaced method']]);
   });
 
   test('the repository check finds to-do comments, machine-specific paths and focused tests', () => {

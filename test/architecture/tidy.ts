@@ -2,7 +2,7 @@
 export interface Leftover {
   readonly path: string;
   readonly line: number;
-  readonly what: 'marker' | 'only' | 'machine path' | 'replaced method';
+  readonly what: 'marker' | 'only' | 'machine path' | 'replaced method' | 'function source';
 }
 
 const marker = /\b(?:TODO|FIXME|XXX)\b/;
@@ -14,8 +14,30 @@ const production = /^packages\/[^/]+\/src\/(?!testing\/)/;
 // A function literal that is assigned to a member of another object. DOM handlers, such as `onopen`, are exempt.
 const assignedFunction = /(?<!this)\.(?!on[a-z]+ )(\w+) = (?:async )?(?:\([^()]*\)(?:: .+)? =>|function\b)/;
 
+// Captures the object and the key, also if the call has several lines. A mere mention, as in an alias, matches too.
+const reflection =
+  /\b(?:definePropert(?:y|ies)|Reflect\.set|setPrototypeOf|__define[GS]etter__)\b(?:\(\s*((?:\([^()]*\)|[^,()])+),\s*([^,()\s]+))?/g;
+const functionSource = /\bFunction(?:\.prototype)?\.toString\b/;
+
+/** The text cannot show whether such a call adds a member or replaces one, so each is listed, by file. */
+const allowedReflection: Readonly<Record<string, readonly string[]>> = {
+  // These add a member to an object that lockd has created.
+  'client/src/api/held-lock.ts': ['HeldLock.prototype inspected'],
+  'client/src/api/lock-client.ts': ['this REDIS_PORT', 'this MAY_MOVE'],
+  'client/src/api/web-locks.ts': ["new DOMException(loss.message, 'AbortError') 'cause'"],
+  'client/src/protocol/msgpack-reader.ts': ['map key'],
+  'client/src/redis/redis-for-locks.ts': ["adapter 'v4'", 'adapter otherCommands'],
+  // Makes `instanceof` work across copies of the SDK, and creates errors without a stack.
+  'client/src/errors/errors.ts': ['kind.prototype mark', 'kind Symbol.hasInstance', "Error 'stackTraceLimit'"],
+  // Every public call must first abort overdue locks.
+  'client/src/api/public-calls.ts': ["call 'name'", 'prototype key'],
+  // `ws` has no option that bypasses an application's HTTP mocks.
+  'client/src/node/direct.ts': ["module 'request'"],
+};
+
 /**
- * Returns the lines of a file that have a to-do marker, a machine-specific path, a focused test or a replaced method.
+ * Returns the lines of a file that have a to-do marker, a machine-specific path, a focused test or a replaced method,
+ * or that read a function's source.
  */
 export function findLeftovers(path: string, text: string): Leftover[] {
   if (exempt.test(path)) return [];
@@ -29,6 +51,11 @@ export function findLeftovers(path: string, text: string): Leftover[] {
     // An optional function that the same file declares is its own state, such as the end of a pending timer.
     if (member !== undefined && !text.includes(` ${member}: (() => void) | undefined;`))
       leftovers.push({ path, line, what: 'replaced method' });
+    if (production.test(path) && functionSource.test(content)) leftovers.push({ path, line, what: 'function source' });
   }
+  const allowed = allowedReflection[path.replace('packages/', '')] ?? [];
+  for (const { 1: object, 2: key, index } of production.test(path) ? text.matchAll(reflection) : [])
+    if (!allowed.includes(`${object} ${key}`))
+      leftovers.push({ path, line: text.slice(0, index).split('\n').length, what: 'replaced method' });
   return leftovers;
 }

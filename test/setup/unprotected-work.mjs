@@ -6,7 +6,10 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { afterAll, afterEach, expect } from 'vitest';
 
-const MISTAKES = /\[LOCKD_(?:UNAWAITED_WORK|LEADER_RETURNED)\].*/g;
+const MISTAKES = /\[LOCKD_UNAWAITED_WORK\].*/g;
+const BRIEF_LEADERS = /\[LOCKD_LEADER_RETURNED\].*/g;
+/** These tests of the SDK's behavior have leaders that resign by returning. */
+const WITH_BRIEF_LEADERS = /[\\/](?:client[\\/]test|with-clients|sim)[\\/]/;
 const EFFECTS_OF_FAULTS = /\[LOCKD_(?:LEADER_RESTARTS|WEB_LOCK_LOST|RESULT_UNRECORDED)\].*/g;
 /** These tests inject faults at random, after which the warnings of their effects are true. */
 const WITH_FAULTS = /\.slow\.test\.|[\\/]sim[\\/]/;
@@ -15,7 +18,9 @@ const seen = [];
 
 function scan(text) {
   seen.push(...(text.match(MISTAKES) ?? []));
-  if (!WITH_FAULTS.test(expect.getState().testPath ?? '')) seen.push(...(text.match(EFFECTS_OF_FAULTS) ?? []));
+  const path = expect.getState().testPath ?? '';
+  if (!WITH_BRIEF_LEADERS.test(path)) seen.push(...(text.match(BRIEF_LEADERS) ?? []));
+  if (!WITH_FAULTS.test(path)) seen.push(...(text.match(EFFECTS_OF_FAULTS) ?? []));
 }
 
 const onWarning = ({ code, message }) => scan(`[${code}] ${message}`);

@@ -174,7 +174,7 @@ const requests = [
   // A single operator, so that nobody ends another's pause.
   ...(settings.name === 'n2' ? [lane(3000, pauseAndResume)] : []),
 ];
-void lane(1000, () => locks.election('poller').run((term) => work(term, 10_000)));
+void lane(1000, () => locks.election('poller').run((term) => work(term, 10_000).then(() => term.release())));
 void lane(250, async () => {
   const status = options.peers === 'this-machine' ? await locks.cluster.status() : undefined;
   progress.node = status?.isHost === true ? (status.node ?? undefined) : undefined;

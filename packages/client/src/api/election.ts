@@ -1,5 +1,5 @@
 import { closedError, invalid, LockdError } from '../errors/errors.ts';
-import { type HolderInfo, LIMITS, warnOnce } from '../protocol/index.ts';
+import { type HolderInfo, LIMITS, type WarningCode, warnOnce } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
 import { lossBehind } from './critical-sections.ts';
@@ -8,14 +8,11 @@ import type { CallOptions } from './options/call-options.ts';
 import type { AcquireLockOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK } from './results.ts';
-import { TermWatch } from './term-watch.ts';
 import { startWork } from './unawaited-work.ts';
 import type { WatchOptions } from './watch.ts';
 
 /** Delay before an election candidate requests the lock again after a transient error. */
 const PAUSE_MS = 1000;
-/** A leader's function that is restarted by its own errors this often, within this time, causes a warning. */
-const RESTARTS = { count: 3, withinMs: 3_600_000 };
 
 /** Options of `Election.run`. `signal` cancels the wait to be elected, but does not end a term that has begun. */
 export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
@@ -48,8 +45,8 @@ export class Election {
    * `LockdError`.
    *
    * If `lead` returns while this client still leads, the term ends and `run` resolves with the result of `lead`.
-   * `term.signal` does not abort then, so `lead` must await all its work. If the client is closed while it waits to be
-   * elected, `run` resolves with undefined.
+   * `term.signal` does not abort then, so lockd warns once. To resign on purpose, finish all work and
+   * `await term.release()` first. If the client is closed while it waits to be elected, `run` resolves with undefined.
    *
    * `run` rejects if `lead` throws anything but a `LockLost` or a retryable `LockdError`, or if the request for the
    * lock fails with a non-retryable error. It rejects with the signal's reason if `options.signal` cancels the wait,
@@ -73,20 +70,26 @@ export class Election {
       await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
       throw closedError('not-applied');
     }
-    const onRestart = restartWarner(this.name);
     const body: LockBody<Value> = async (term) => {
       sections.lead(term);
       // `close()` was called just as this client won the election, so ask the new leader to stop.
       if (shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
-      const watch = new TermWatch(term);
+      const isUnasked = (): boolean =>
+        term.held && !shutdown.hasBegun && !term.wanted.aborted && options?.signal?.aborted !== true;
       try {
-        const value = await watch.start(() => startWork('election.run', lead, term));
-        if (!shutdown.hasBegun) watch.returned();
+        const value = await startWork('election.run', lead, term);
+        if (isUnasked()) warnOfEnd('LOCKD_LEADER_RETURNED', this.name, 'returned');
         return value;
       } catch (error) {
         const cause = lossBehind(error, undefined) ?? error;
-        if (isPassing(cause) && term.held && !shutdown.hasBegun)
-          onRestart(cause as LockdError, core.timers.now().monotonicMs);
+        if (!isUnasked()) throw error;
+        if (isPassing(cause))
+          warnOfEnd(
+            'LOCKD_LEADER_RESTARTS',
+            this.name,
+            `thrown ${cause.code} (${cause.message}), and will be restarted`,
+          );
+        else warnOfEnd('LOCKD_LEADER_RETURNED', this.name, 'thrown');
         throw error;
       }
     };
@@ -144,26 +147,20 @@ export class Election {
   }
 }
 
-/** Returns a function to call when a leader that still holds its lock throws an error that `run` does not pass on. */
-function restartWarner(name: string): (error: LockdError, nowMs: number) => void {
-  let times: readonly number[] = [];
-  return ({ code, message }, nowMs) => {
-    times = [...times.filter((ms) => nowMs - ms < RESTARTS.withinMs), nowMs].slice(-RESTARTS.count);
-    if (times.length === RESTARTS.count)
-      warnOnce(
-        'LOCKD_LEADER_RESTARTS',
-        `\`election.run\` for ${JSON.stringify(name)} keeps resigning and restarting its function, because a lockd call inside it has failed ${RESTARTS.count} times. Catch that call's errors inside the function. The latest is ${code}: ${message}`,
-        'leader restarts',
-      );
-  };
+function warnOfEnd(code: WarningCode, name: string, how: string): void {
+  warnOnce(
+    code,
+    `the function of \`election.run\` for ${JSON.stringify(name)} has ${how}. That ends its term without aborting \`term.signal\`, so work that it has left running can run on every instance. Catch errors inside the function, and return only after the signal has aborted and the work has stopped. To resign on purpose, \`await term.release()\` first`,
+    code,
+  );
 }
 
 /** Whether `error` is one that `close()` can cause in an election candidate or leader. */
 function isOfClosing(error: unknown): boolean {
-  return isPassing(error) || (error instanceof LockdError && error.code === 'LOCKD_CLOSED');
+  return (error instanceof LockdError && error.code === 'LOCKD_CLOSED') || isPassing(error);
 }
 
 /** Whether the error means lost leadership or a transient failure, after which the candidate tries again. */
-function isPassing(error: unknown): boolean {
+function isPassing(error: unknown): error is LockdError {
   return error instanceof LockdError && (error.retryable || error.code === 'LOCKD_LOST');
 }

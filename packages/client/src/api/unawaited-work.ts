@@ -1,6 +1,6 @@
 /**
  * Warns of work that outlives the function which a lock protects. Every call that takes such a function starts it with
- * `startWork`, and passes its awaited result to `checkResult`. The checks never throw, and are silent when in doubt.
+ * `startWork`, and passes its awaited result to `checkResult`. The checks use only arity and protocols, and never throw.
  */
 import { warnOnce } from '../protocol/index.ts';
 
@@ -33,23 +33,12 @@ const MISTAKES = {
     'Return a promise of its end, such as lastValueFrom(observable)',
   ],
   callback: [
-    'expects a callback such as `done`, but receives only the lock',
+    'has a second parameter and returns no promise, but lockd passes no callback such as `done`',
     'Remove that parameter, and return a promise that settles when the work has ended',
   ],
 } as const;
 
-const CALLBACK = '(?:done|cb|callback|next|finish|finished|complete|release|unlock)';
-const CALLBACK_NAME = new RegExp(`^${CALLBACK}$`);
-/** Captures the only parameter of a function's source, if it has the name of a callback. */
-const ONLY_CALLBACK = new RegExp(`^(?:[\\w$\\s]*\\(\\s*)?(${CALLBACK})\\s*(?:\\)|=>)`);
-/** Captures the last parameter of a function's source, and the text after it. */
-const LAST_PARAMETER = /^[^()]*\([^()]*,\s*([\w$]+)[\s,]*\)(.*)/s;
-const COMMENTS = /(?<=[\s(,])(?:\/\*.*?\*\/|\/\/[^\n]*)/gs;
-
-/** The functions with several parameters whose whole source has been searched, which is too slow for every call. */
-const searched = new WeakMap<object, boolean>();
-
-/** Calls the application's function, and warns if it expects a callback. */
+/** Calls the application's function, and warns if it has a second parameter and returns no promise. */
 export function startWork<Lock extends { readonly name: string }, Result>(
   call: WorkCall,
   body: (lock: Lock) => Result,
@@ -57,7 +46,7 @@ export function startWork<Lock extends { readonly name: string }, Result>(
 ): Result {
   const result = body(lock);
   try {
-    if (expectsCallback(body, result)) warnOf('callback', call, lock.name);
+    if (body.length > 1 && !('then' in Object(result))) warnOf('callback', call, lock.name);
   } catch {
     // A proxy may refuse any access.
   }
@@ -77,47 +66,16 @@ export function checkResult(call: WorkCall, name: string, value: unknown): void 
   }
 }
 
-/** The number of parameters proves nothing, because a second one is often optional. So this reads the source. */
-function expectsCallback(body: (lock: never) => unknown, result: unknown): boolean {
-  const { length } = body;
-  const isAwaitable = typeof result === 'object' && result !== null && 'then' in result;
-  if (length < (isAwaitable ? 2 : 1)) return false;
-  const source = Function.prototype.toString.call(body);
-  if (length === 1) {
-    const name = ONLY_CALLBACK.exec(source)?.[1];
-    return name !== undefined && !source.includes(`${name}.`);
-  }
-  // A bound function has no source.
-  if (body.name.startsWith('bound ')) return result === undefined;
-  if (!searched.has(body)) searched.set(body, endsWithCallback(source.replace(COMMENTS, ''), isAwaitable));
-  return searched.get(body) === true;
-}
-
-function endsWithCallback(source: string, isAwaitable: boolean): boolean {
-  const [, name, rest = ''] = LAST_PARAMETER.exec(source) ?? [];
-  if (name === undefined) return false;
-  const word = `${name.replaceAll('$', '\\$')}(?![\\w$])`;
-  const has = (pattern: string): boolean => new RegExp(pattern).test(rest);
-  const use = `(?:^|[^.\\w$])${word}`;
-  if (!isAwaitable && CALLBACK_NAME.test(name)) return has(use);
-  // Many functions return a promise if their callback is omitted.
-  const isOptional = has(`${use}\\s*[?&|=!]|(?:if\\s*\\(|typeof|[!&|=])\\s*${word}`);
-  return !isOptional && has(name === 'done' && source.startsWith('async') ? use : `${use}\\(`);
-}
-
 /** Goes by shape, because a transpiled generator has no tag. Iterators over data have no `throw`. */
 function isGenerator(value: object): boolean {
   if (!('next' in value && 'throw' in value)) return false;
   return (Symbol.iterator in value || Symbol.asyncIterator in value) && typeof value.throw === 'function';
 }
 
-/** Members of Node streams, web streams, watches and collections, any of which may need no lock. */
-const DATA_MEMBERS = ['on', 'getReader', 'next', Symbol.iterator];
-
+/** An open stream or iterator, and an object with data of its own, such as a page of results, may need no lock. */
 function isLazyIterable(value: object): boolean {
-  if (!(Symbol.asyncIterator in value) || DATA_MEMBERS.some((member) => member in value)) return false;
-  // A page of results has its rows already, and is iterable only to fetch further pages.
-  return !Object.values(Object.getOwnPropertyDescriptors(value)).some((member) => Array.isArray(member.value));
+  if (!(Symbol.asyncIterator in value) || Symbol.iterator in value) return false;
+  return !('next' in value || 'getReader' in value) && Object.keys(value).length === 0;
 }
 
 interface NodeWritable {
@@ -133,17 +91,9 @@ function isPipedInto(value: object): boolean {
   return !stream.writableEnded && !stream.destroyed && stream.listenerCount('unpipe') > 0;
 }
 
-/** Members of subjects, stores, actors and event emitters, which do their work without a subscriber. */
-const LIVE_MEMBERS = ['next', 'getState', 'getSnapshot', 'on'];
-
-/** Uses only `in`, so that none of the application's getters runs. */
+/** An observable with `next` is also an observer, and does its work without a subscriber. */
 function isObservable(value: object): boolean {
-  if (!('subscribe' in value)) return false;
-  // In RxJS, `subject.pipe()` returns a subject, whose operators run only for a subscriber.
-  if ('next' in value && Object.hasOwn(value, 'operator')) return true;
-  for (const member of LIVE_MEMBERS) if (member in value) return false;
-  const { observable } = Symbol as { readonly observable?: symbol };
-  return 'pipe' in value || '@@observable' in value || (observable !== undefined && observable in value);
+  return 'subscribe' in value && 'pipe' in value && !('next' in value);
 }
 
 function warnOf(mistake: keyof typeof MISTAKES, call: WorkCall, name: string): void {

@@ -1,12 +1,8 @@
-import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { PassThrough, Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
-import { runInThisContext } from 'node:vm';
 import type { HeldLock, LockClient } from '@lockd/client';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { OUTER_CALL } from '../../src/api/options/option-names.ts';
 import { connected, connecting, outcome, soon } from '../support/setup.ts';
 
@@ -34,7 +30,9 @@ function* rows() {
 async function* stream() {
   yield 1;
 }
-const observable = { subscribe: nothing, '@@observable': nothing };
+const observable = { subscribe: nothing, pipe: nothing };
+/** A leader that returns gets a warning of its own. */
+const isOfWork = (warning: string): boolean => !warning.startsWith('LOCKD_LEADER_RETURNED');
 
 const CORRECT: Readonly<Record<string, Body>> = {
   'a primitive': () => null,
@@ -46,20 +44,17 @@ const CORRECT: Readonly<Record<string, Body>> = {
   'a web stream of data': () => new Blob(['a']).stream(),
   'a page of results': () => ({ data: [1], [Symbol.asyncIterator]: stream }),
   'a lock with the name of a callback': (release: HeldLock) => release.token,
-  'a bound function with an optional parameter': bound((_lock: HeldLock, limit?: number) => limit ?? 1),
   // oxlint-disable-next-line unicorn/no-thenable -- as a query builder is
-  'a query builder': () => ({ ...observable, pipe: nothing, then: (resolve: Done) => resolve() }),
+  'a query builder': () => ({ ...observable, then: (resolve: Done) => resolve() }),
   'a Redis client': () => Object.assign(new EventEmitter(), { subscribe: nothing }),
   'a NATS client': () => ({ subscribe: nothing, publish: nothing }),
-  'a store': () => ({ ...observable, getState: nothing }),
+  'a store': () => ({ subscribe: nothing, getState: nothing }),
   'a subject': () => ({ ...observable, next: nothing }),
   'a proxy that throws': () => new Proxy({}, { has: refuse, getPrototypeOf: refuse }),
   'a proxy that has everything': () => new Proxy({}, { has: () => true }),
   'a getter that throws': () => Object.defineProperty({ next: nothing }, Symbol.toStringTag, { get: refuse }),
   'a function behind a proxy': new Proxy(nothing, { get: refuse }),
-  'a mock function': vi.fn<Body>((_lock: HeldLock, _more: unknown) => 1),
-  'an optional parameter': (_lock: HeldLock, options?: object) => nothing(options),
-  'an optional function': (_lock: HeldLock, format?: Done) => (format ? format() : 1),
+  'a parameter with a default': (_lock: HeldLock, options: object = {}) => nothing(options),
   'a promise or a callback': (_lock: HeldLock, callback?: Done) => Promise.resolve().then(callback),
   'an optional callback': async (_lock: HeldLock, done?: Done) => done?.(),
   'a promise around a callback': (lock: HeldLock) => new Promise((done) => done(lock)),
@@ -82,25 +77,22 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
     ['an async iterable', 'an async iterable', () => ({ [Symbol.asyncIterator]: stream })],
     ['a running pipe', 'a stream', () => new PassThrough().pipe(new PassThrough())],
     ['an observable', 'an observable', () => observable],
-    ['a piped subject', 'an observable', () => ({ ...observable, next: nothing, operator: nothing })],
     ['a promise of an observable', 'an observable', async () => ({ subscribe: nothing, pipe: nothing })],
-    ['`done` after the lock', 'a callback', (_lock: HeldLock, done: Done) => nothing(done)],
-    ['`done` alone', 'a callback', (done: Done) => nothing(done)],
-    ['`done` in an async function', 'a callback', async (_lock: HeldLock, done: Done) => nothing(done)],
-    ['`done` in a bound function', 'a callback', bound((_lock: HeldLock, done: Done) => nothing(done))],
-    ['`done` after a comment', 'a callback', runInThisContext('(lock, /* (error) */ done) => void [done]')],
-    ['a callback named $', 'a callback', (a: HeldLock, $: Done) => nothing(a, () => $())],
-    ['a minified callback', 'a callback', (a: HeldLock, b: Done) => nothing(a, () => b())],
+    ['`done` after the lock', 'a second parameter', (_lock: HeldLock, done: Done) => nothing(done)],
+    ['`done` in a bound function', 'a second parameter', bound((_lock: HeldLock, done: Done) => nothing(done))],
+    ['a minified callback', 'a second parameter', (a: HeldLock, b: Done) => nothing(a, () => b())],
   ])('succeeds with %s, and warns once for all names', async (_, what, body) => {
     const { world, client, warnings } = await setUp();
     for (const name of ['a', 'b']) await soon(world, run(client, name, body));
-    expect(warnings()).toEqual([expect.stringMatching(`^LOCKD_UNAWAITED_WORK .*\`${call}\` for "a" \\w+ ${what}`)]);
+    expect(warnings().filter(isOfWork)).toEqual([
+      expect.stringMatching(`^LOCKD_UNAWAITED_WORK .*\`${call}\` for "a" \\w+ ${what}`),
+    ]);
   });
 
   test('succeeds without a warning for correct functions and unusual results', async () => {
     const { world, client, warnings } = await setUp();
     for (const [name, body] of Object.entries(CORRECT)) await soon(world, run(client, name, body));
-    expect(warnings()).toEqual([]);
+    expect(warnings().filter(isOfWork)).toEqual([]);
   });
 });
 
@@ -118,100 +110,44 @@ test('a function may return a watch', async () => {
 });
 
 describe('a leader', () => {
-  type Lead = (term: HeldLock, sleep: (ms: number) => Promise<void>) => unknown;
-  const poll: Lead = async ({ signal }, sleep) => {
-    for (let count = 0; count < 5 && !signal.aborted; count++) await sleep(100);
-  };
-  const consume: Lead = async (term, sleep) => {
-    await sleep(100);
-    term.signal.addEventListener('abort', nothing);
-  };
-  const consumer = { stop() {} };
-  const query = { cancel() {} };
-  const listenAndAwait =
-    (listener: Done): Lead =>
-    ({ signal }, sleep) => {
-      signal.addEventListener('abort', listener);
-      return sleep(100);
-    };
-  function startInterval(): NodeJS.Timeout {
-    const timer = setInterval(nothing, 1000);
-    onTestFinished(() => clearInterval(timer));
-    return timer;
-  }
-  async function warningsOf(lead: Lead): Promise<string[]> {
-    const { world, client, warnings, sleep } = await setUp();
-    const runs = ['a', 'b'].map((name) => client.election(name).run((term) => lead(term, sleep)));
-    await world.advance(1000);
-    await Promise.all(runs);
-    return warnings();
-  }
-
-  test.each<[string, Lead]>([
-    ['adds an abort listener', ({ signal }) => signal.addEventListener('abort', nothing)],
-    ['starts a timer with its signal', ({ signal }) => void delay(1, undefined, { signal })],
-    ['sets onabort', ({ signal }) => void Object.assign(signal, { onabort: nothing })],
-    ['awaits only the start of a consumer', consume],
-    ['does not await the start of a consumer', (term, sleep) => void consume(term, sleep)],
-    ['listens before it starts a consumer', listenAndAwait(() => consumer.stop())],
-    ['listens with a bound method', listenAndAwait(consumer.stop.bind(consumer))],
-    [
-      'sets onabort before it starts a consumer',
-      ({ signal }, sleep) => {
-        Object.assign(signal, { onabort: () => consumer.stop() });
-        return sleep(100);
-      },
-    ],
-    ['starts an interval without its signal', () => void startInterval()],
-    [
-      'starts a process without its signal',
-      async () => {
-        const exit = once(spawn(process.execPath, ['--version'], { stdio: 'ignore' }), 'exit');
-        onTestFinished(() => exit.then(nothing));
-      },
-    ],
-    ['does not await its loop', (term, sleep) => void poll(term, sleep)],
-  ])('that %s and returns causes one warning', async (_, lead) => {
-    expect(await warningsOf(lead)).toEqual([expect.stringMatching(/^LOCKD_LEADER_RETURNED .* "a" has returned/)]);
-  });
-
-  test.each<[string, Lead]>([
-    ['does one synchronous job', ({ signal }) => signal.throwIfAborted()],
-    ['awaits its loop', poll],
-    ['leaves the listener that cancels an awaited query', listenAndAwait(() => query.cancel())],
-    [
-      'awaits a query whose pool starts an interval',
-      (_, sleep) => Promise.resolve(startInterval()).then(() => sleep(1)),
-    ],
-    ['clears its interval', () => Promise.resolve(startInterval()).then(clearInterval)],
-    ['clears onabort', ({ signal }) => void Object.assign(signal, { onabort: nothing }, { onabort: null })],
-    ['leaves the listener of an awaited job', ({ signal }, sleep) => Promise.race([once(signal, 'abort'), sleep(1)])],
-    [
-      'removes its listener',
-      ({ signal }) => {
-        signal.addEventListener('abort', nothing);
-        signal.removeEventListener('abort', nothing);
-      },
-    ],
-  ])('that %s causes no warning', async (_, lead) => {
-    expect(await warningsOf(lead)).toEqual([]);
-  });
-
-  test('that passes its signal to timers and fetch causes no warning', async () => {
+  test.each<[string, (term: HeldLock) => unknown]>([
+    ['returned', nothing],
+    ['returned', ({ signal }) => AbortSignal.any([signal]).addEventListener('abort', nothing)],
+    ['thrown', refuse],
+  ])('whose function has %s unasked warns once, and its signal does not abort', async (how, lead) => {
     const { world, client, warnings } = await setUp();
-    const server = createServer((_, response) => response.setHeader('connection', 'close').end('ok'));
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => void server.close());
-    for (const job of [
-      (signal: AbortSignal) => fetch('data:,ok', { signal }),
-      (signal: AbortSignal) => delay(1, undefined, { signal }),
-      (signal: AbortSignal) => fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, { signal }),
-    ]) {
-      const run = outcome(client.election('a').run<unknown>(({ signal }) => job(signal)));
-      while (run.state === 'pending') await Promise.all([world.settle(), delay(1)]);
-      expect([run.state, warnings()]).toEqual(['fulfilled', []]);
-    }
+    const terms: HeldLock[] = [];
+    for (const name of ['a', 'a', 'b']) outcome(client.election(name).run((term) => terms.push(term) && lead(term)));
+    await world.settle();
+    expect(warnings()).toEqual([expect.stringMatching(`^LOCKD_LEADER_RETURNED .* "a" has ${how}.*await term.release`)]);
+    expect(terms.map(({ signal }) => signal.aborted)).toEqual([false, false, false]);
+    expect(terms.flatMap(({ signal }) => Object.getOwnPropertyNames(signal))).toEqual([]);
   });
+
+  test('that releases its term resigns with its result, and without a warning', async () => {
+    const { world, cluster, client, warnings } = await setUp();
+    const result = await soon(
+      world,
+      client.election('a').run((term) => term.release().then(() => 7)),
+    );
+    expect([result, cluster.holder('a'), warnings()]).toEqual([7, undefined, []]);
+  });
+
+  test.each(['close()', 'a drain', 'the signal of run()', 'an announced steal'])(
+    'that returns after %s causes no warning',
+    async (cause) => {
+      const { world, cluster, client, warnings, sleep } = await setUp();
+      const other = await connecting(world, cluster, { random: undefined });
+      const stop = new AbortController();
+      const run = outcome(client.election('a').run(() => sleep(500), { signal: stop.signal }));
+      await world.settle();
+      if (cause === 'the signal of run()') stop.abort();
+      else if (cause === 'an announced steal') outcome(other.acquire('a', { steal: '1m' }));
+      else void client.close({ drain: cause === 'a drain' ? '1m' : 0 });
+      await world.advance(600);
+      expect([run.state, warnings()]).toEqual(['fulfilled', []]);
+    },
+  );
 
   test.each([false, true])('whose inner lock keeps timing out warns, unless it catches that (%s)', async (isCaught) => {
     const { world, cluster, client, warnings } = await setUp();
@@ -219,10 +155,8 @@ describe('a leader', () => {
     void client.election('a').run(async () => {
       for (;;) await client.withLock('ledger', { wait: 500 }, nothing).catch(isCaught ? nothing : undefined);
     });
-    await world.advance(3000);
-    expect(warnings()).toEqual([]);
     await world.advance(6000);
-    const warning = expect.stringMatching(/^LOCKD_LEADER_RESTARTS .*"a".*LOCKD_WAIT_TIMEOUT: "ledger"/);
+    const warning = expect.stringMatching(/^LOCKD_LEADER_RESTARTS .*"a".*LOCKD_WAIT_TIMEOUT \("ledger"/);
     expect(warnings()).toEqual(isCaught ? [] : [warning]);
   });
 

@@ -153,8 +153,9 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     expect(signals.map(({ aborted }) => aborted)).toEqual([false, true]);
   },
   'client.election(name).run(lead)': async (code) => {
-    const lead = async (): Promise<string> => {
+    const lead = async (term: HeldLock): Promise<string> => {
       await cluster.sleep('1m');
+      await term.release();
       return 'resigned';
     };
     expect(await until(run<Promise<string>>(code, { lead }))).toBe('resigned');

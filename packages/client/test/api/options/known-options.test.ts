@@ -121,7 +121,7 @@ describe('calls in the style of other libraries', () => {
 
   test('election.run warns that it ignores `wait`', async () => {
     const { world, client } = await connected();
-    const running = outcome(client.election('a').run(() => 1, { wait: 1000 } as never));
+    const running = outcome(client.election('a').run((term) => term.release().then(() => 1), { wait: 1000 } as never));
     await world.settle();
     expect(running.value).toBe(1);
     expect(said()).toEqual([expect.stringMatching(/`election.run` ignores `wait`: pass a `signal`/)]);
