@@ -1,11 +1,11 @@
 // One application server. All servers schedule the same job, and each scheduled run must happen only once.
 //
-//   node machine.js '{"name":"web-1","endpoints":["ws://…"],"job":"report","jobMs":300}'
+//   node machine.js '{"name":"web-1","endpoints":["ws://…"],"job":"report","pattern":"*/4 * * * * *","jobMs":300}'
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@lockd/client';
 
-const { name, endpoints, job, jobMs } = JSON.parse(process.argv[2]);
+const { name, endpoints, job, pattern, jobMs } = JSON.parse(process.argv[2]);
 
 function print(event) {
   process.stdout.write(`${JSON.stringify({ name, ...event })}\n`);
@@ -14,8 +14,8 @@ function print(event) {
 // If this process dies, another one takes over its job after the session TTL, which is 15 s by default.
 const client = await connect({ endpoints, sessionTtl: '8s' });
 
-// The example runs the "nightly" job every two seconds. A real job would use '0 3 * * *' and a `timeZone`.
-client.schedule(job, '*/2 * * * * *', async (tick) => {
+// The example runs the "nightly" job every few seconds. A real job would use '0 3 * * *' and a `timeZone`.
+client.schedule(job, pattern, async (tick) => {
   const night = tick.scheduledAt.toISOString();
   tick.signal.addEventListener('abort', () =>
     print({ event: 'interrupted', night, reason: tick.signal.reason.message }),

@@ -31,6 +31,11 @@ async function runMachines(options, onEvent) {
   return (await Promise.all(machines.map(({ ended }) => ended))).flat();
 }
 
+/** A job that is due in five seconds, and then every minute, so that a repeat ends before the next tick. */
+function longJob(job) {
+  return { job, pattern: `${(new Date().getSeconds() + 5) % 60} * * * * *`, jobMs: LONG_JOB_MS };
+}
+
 function finishersOf(events, night) {
   return events.filter((event) => event.event === 'finished' && event.night === night).map(({ name }) => name);
 }
@@ -39,7 +44,7 @@ async function onceANight(endpoints) {
   chapter(`1. ${MACHINES.length} machines, ${NIGHTS} nights`);
   const nights = new Set();
   const events = await runMachines(
-    { endpoints, job: 'report', jobMs: 200 },
+    { endpoints, job: 'report', pattern: '*/4 * * * * *', jobMs: 200 },
     ({ event, night }) => event === 'finished' && nights.add(night).size === NIGHTS,
   );
   for (const night of nights) check(`${night}: the job ran once`, finishersOf(events, night).length === 1);
@@ -48,7 +53,7 @@ async function onceANight(endpoints) {
 async function crashInTheMiddle(endpoints) {
   chapter('2. The machine that runs it dies in the middle');
   let killed;
-  const events = await runMachines({ endpoints, job: 'backup', jobMs: LONG_JOB_MS }, (event, child) => {
+  const events = await runMachines({ endpoints, ...longJob('backup') }, (event, child) => {
     if (killed === undefined) {
       killed = event;
       child.kill('SIGKILL');
@@ -63,11 +68,11 @@ async function crashInTheMiddle(endpoints) {
 async function standingStillInTheMiddle(endpoints) {
   chapter('3. The machine that runs it stands still for longer than its session lives');
   let frozen;
-  const events = await runMachines({ endpoints, job: 'cleanup', jobMs: LONG_JOB_MS }, (event, child) => {
+  const events = await runMachines({ endpoints, ...longJob('cleanup') }, (event, child) => {
     if (frozen === undefined) {
       frozen = { ...event, child };
       child.kill('SIGSTOP');
-      tell(`${event.name} is paused`);
+      tell(`${event.name} is paused, and will warn of its lost lock when it resumes`);
     }
     if (event.event === 'finished') frozen.child.kill('SIGCONT');
     if (event.event === 'interrupted') tell(`${event.name} resumes, and its signal aborts: ${event.reason}`);

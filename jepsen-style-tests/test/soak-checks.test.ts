@@ -22,6 +22,7 @@ const message = (kind: string, text = ''): Entry => ({ type: 'message', kind, te
 const outage: Entry = { type: 'fault', causes: ['outage'] };
 const closed: Entry = { type: 'closed' };
 const lost = message('error LOCKD_LOST');
+const counted = message('warning LOCKD_LOST', '(2 times since the last warning)');
 
 type Case = [what: string, isViolation: boolean, entries: Entry[]];
 
@@ -96,6 +97,14 @@ test.each([
 test.each<Case>([
   ['a lost lock in an outage', false, [outage, lost]],
   ['a lost lock after the recovery', true, [outage, { type: 'fault', causes: [] }, lost]],
+  ['a displaced tick without a fault', true, [message('warning LOCKD_SCHEDULE_LONG_RUN')]],
+  [
+    'a displaced tick in a deploy',
+    false,
+    [{ type: 'fault', causes: ['stop'] }, message('warning LOCKD_SCHEDULE_LONG_RUN')],
+  ],
+  ['a delayed count after an outage', false, [outage, { type: 'fault', causes: [] }, counted]],
+  ['a delayed count without an outage', true, [counted]],
   ['a lost lock in a deploy', true, [{ type: 'fault', causes: ['stop'] }, lost]],
   ['a lost lock in a stall of the machine', false, [lost, { type: 'overload', sinceNs: 0 }]],
   ['a lost lock before a stall', true, [lost, { type: 'overload', sinceNs: 1 }]],

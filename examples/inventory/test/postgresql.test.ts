@@ -11,7 +11,9 @@ describe.skipIf(program === undefined)('the inventory example on PostgreSQL (ski
   }, 120_000);
   afterAll(() => server?.stop());
 
-  expectStory(new URL('../main.js', import.meta.url), () => [
-    `postgres:///postgres?user=postgres&host=${server?.socket}`,
-  ]);
+  expectStory(
+    new URL('../main.js', import.meta.url),
+    () => [`postgres:///postgres?user=postgres&host=${server?.socket}`],
+    ['LOCKD_LOST'],
+  );
 });

@@ -16,6 +16,8 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   'warning LOCKD_NOT_READY': ['outage'],
   'warning LOCKD_RESULT_UNRECORDED': ['outage'],
   'warning LOCKD_SCHEDULE_GAP': ['outage'],
+  // A run that a stop has interrupted, or that a slow disk has delayed, can reach the next tick.
+  'warning LOCKD_SCHEDULE_LONG_RUN': ['stop', 'outage', 'disk'],
   'warning LOCKD_SCHEDULE_UNRECORDED': ['outage'],
   'log cannot reach a peer': ['stop', 'outage'],
   'log the link to a peer ended': ['stop', 'outage'],
@@ -82,6 +84,8 @@ export class MessageCheck {
     const isEarlyLoss = kind === 'event lost' && atNs - (this.#servedNs.get(nameOf(by)) ?? -Infinity) < this.#ttlNs / 2;
     const causes = isEarlyLoss ? undefined : EXPLAINED_BY[kind];
     if (causes?.some((cause) => this.#active.includes(cause) || atNs < (this.#untilNs.get(cause) ?? 0))) return;
+    // The rate limit has delayed this warning, so its fault may be over.
+    if (message.text.includes('since the last warning') && causes?.some((cause) => this.#untilNs.has(cause))) return;
     if (causes === undefined || this.#suspects.length >= MAX_SUSPECTS) this.#fail(message);
     else if (atNs < this.#overloadedUntilNs) this.#ofOverload++;
     else this.#suspects.push(message);

@@ -14,7 +14,7 @@ const INTERVAL_MINUTES = 30;
 const MINUTE_MS = 60_000;
 const INTERVAL_MS = INTERVAL_MINUTES * MINUTE_MS;
 /** Enough to name every tick of an interval, for a job that runs each minute. */
-const MAX_LABELS = INTERVAL_MINUTES;
+const MAX_LABELS = 40;
 
 /** A registered symbol, because hot reloading may evaluate this module again. */
 const MISTAKES: unique symbol = Symbol.for('lockd.mistakes.v1');

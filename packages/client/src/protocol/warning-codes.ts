@@ -14,8 +14,9 @@ export const WARNINGS = {
     cure: 'Write `1m` for a minute. For longer times, use days, or a pattern such as `@monthly`.',
   },
   LOCKD_LOST: {
-    meaning: 'A lock was lost, and no call could report it. Another holder may have run at the same time.',
-    cure: 'Use `withLock` and its `signal`, and fence the writes. `onReleaseError` replaces this warning.',
+    meaning:
+      'A lock was lost during a scheduled run, or where no call could report it. Another holder may have run at the same time.',
+    cure: 'Use `withLock` and its `signal`, and fence the writes. Except for a scheduled run, `onReleaseError` replaces this warning.',
   },
   LOCKD_NO_QUORUM: {
     meaning: 'A client that connects in the background has no session after `connectTimeout`. It keeps trying.',
@@ -29,17 +30,18 @@ export const WARNINGS = {
   // Work that lockd does not protect
   LOCKD_UNAWAITED_WORK: {
     meaning:
-      'A function under a lock returned a generator, an async iterable, an observable or a running pipe, or expects a callback such as `done`. The lock ends, and a job is recorded, without waiting for that work.',
+      'A function under a lock returned a generator, an async iterable, an observable or a running pipe, or has a second parameter, such as `done`, and returned no promise. The lock ends, and a job is recorded, without waiting for that work.',
     cure: 'Return a promise that settles when the work has ended. To stream, acquire the lock inside the generator.',
   },
   LOCKD_LEADER_RETURNED: {
     meaning:
-      "A leader's function has returned, and so resigned, and has left work or an abort listener behind. `term.signal` never aborts.",
-    cure: 'Await the work, or wait for the abort and then stop the work.',
+      "A leader's function has returned or thrown while it held its term, and nothing had asked it to stop. `term.signal` never aborts, so work that it has left running can run on every instance.",
+    cure: 'Wait for the abort, and then stop the work. To resign on purpose, `await term.release()` first.',
   },
   LOCKD_LEADER_RESTARTS: {
-    meaning: "Errors of lockd calls inside a leader's function have restarted it three times within an hour.",
-    cure: 'Catch them inside the function.',
+    meaning:
+      "The error of a lockd call has ended a leader's function while it held its term. `run` campaigns again instead of rejecting, and `term.signal` never aborts.",
+    cure: 'Catch the error inside the function. To resign on purpose, `await term.release()` first.',
   },
   LOCKD_WEB_LOCK_LOST: {
     meaning: 'A Web Lock was lost or stolen, and its callback runs on without having read `lock.signal`.',
@@ -61,12 +63,13 @@ export const WARNINGS = {
     cure: 'Keep one client in `globalThis`, or close the earlier one.',
   },
   LOCKD_SCHEDULE_GAP: {
-    meaning: 'No instance ran the ticks of a period.',
+    meaning: 'No instance ran the ticks that the message names.',
     cure: 'Check whether the job has work left from that period.',
   },
   LOCKD_SCHEDULE_LONG_RUN: {
-    meaning: 'A run without `maxHold` has outlasted the next tick.',
-    cure: 'Set `maxHold`, so that a run that hangs cannot stop the job on every instance.',
+    meaning:
+      'A tick is skipped, because an earlier run was still in progress. That run was long, started late, or was repeated after a deploy or a crash.',
+    cure: 'Check whether the job has work left from that period. If this happens often, shorten the job or run it less often. Set `maxHold`, so that a run that hangs cannot stop the job on every instance.',
   },
   LOCKD_SCHEDULE_MISMATCH: {
     meaning: 'Another instance has used a different pattern or time zone for over 30 minutes.',
@@ -111,7 +114,8 @@ export const WARNINGS = {
 
   // One machine
   LOCKD_SHARED_PORT: {
-    meaning: 'Two applications use the default port, so they share locks and `once` records.',
+    meaning:
+      'Two applications, or two git checkouts of one, use the same port, so they share locks and `once` records.',
     cure: 'Give each its own `port`.',
   },
   LOCKD_CLUSTER_ID: {

@@ -162,7 +162,7 @@ describe('warnings of events', () => {
     for (let order = 0; order < 1000; order++) lose(`order/${order}`);
     expect([flushWarnings(clock), flushWarnings(clock)]).toEqual([true, false]);
     expect([texts().length, countIn(texts())]).toEqual([104, 1000]);
-    expect(texts().at(-1)).toMatch(/: order\/103, .* order\/132 and 867 more/);
+    expect(texts().at(-1)).toMatch(/: order\/103, .* order\/142 and 857 more/);
     pass(30);
     for (const name of ['a', 'b']) lose(name);
     expect(texts().slice(104)).toEqual(['a', 'b']);

@@ -32,9 +32,14 @@ async function play(seed: number, createProbe?: typeof createCrashProbe): Promis
   async function start(process = machine.startProcess()): Promise<void> {
     const app = await machine.startApp(!chance.oneIn(5), process);
     const lock = await machine.finish(app.client.acquire(app.name));
-    // The end of a process that runs a tick takes two steps.
+    // The end of a process that runs a tick takes two steps. The others wait for that tick, and take one.
     if (chance.oneIn(2))
-      app.client.schedule(`${app.name} job`, '@every 1s', { maxHold: '1h', onError() {} }, () => new Promise(() => {}));
+      app.client.schedule(
+        `job ${chance.below(2)}`,
+        '@every 1s',
+        { maxHold: '1h', onError() {} },
+        () => new Promise(() => {}),
+      );
     holders.add({ ...app, lock });
   }
   async function takeOver(byOld: boolean): Promise<void> {

@@ -5,6 +5,8 @@ import { onTestFinished, vi } from 'vitest';
 
 export const MINUTELY = '* * * * *';
 export const DAILY = '0 3 * * *';
+/** Every client has a prefix, so that a call which omits it fails these tests. */
+export const PREFIX = 'app/';
 const timeOf = (date: Date | number): string => new Date(date).toISOString().slice(8, 16);
 
 /** Starts a simulated cluster with two clients, at 02:59:58 on 1 March. */
@@ -12,7 +14,8 @@ export async function setUp(level?: number) {
   const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
   onTestFinished(() => cluster.close());
   await cluster.setDate('2027-03-01T02:59:58Z');
-  const connect: TestCluster['connect'] = (options) => cluster.connect({ onReleaseError: () => {}, ...options });
+  const connect: TestCluster['connect'] = (options) =>
+    cluster.connect({ prefix: PREFIX, onReleaseError: () => {}, ...options });
   const [a, b] = [await connect({ sessionTtl: '4s' }), await connect({ sessionTtl: '4s' })];
   /** The ticks that were started, as day and time. */
   const starts: string[] = [];

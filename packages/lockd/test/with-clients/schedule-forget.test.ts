@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { DAILY, setUp, untilAborted } from './schedule-fixture.ts';
+import { DAILY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 describe('forgetSchedule()', () => {
   test('hides a schedule under the prefix of its client, each time that it has returned', async () => {
     const { cluster, connect, a, schedule } = await setUp();
-    const team = await connect({ prefix: 'team/' });
+    const team = await connect({ prefix: `${PREFIX}team/` });
     await a.acquire('job');
     for (const _ of [1, 2]) {
       const job = schedule(team, DAILY);

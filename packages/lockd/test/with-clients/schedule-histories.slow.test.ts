@@ -14,8 +14,14 @@ vi.mock('@lockd/client', async (original) => {
   const sdk = await original<typeof current>();
   return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
 });
-const RELEASES = { '0.4.0': new Release('0.4.0'), '0.5.0': new Release('0.5.0'), '0.6.0': new Release('0.6.0') };
+const RELEASES = {
+  '0.4.0': new Release('0.4.0'),
+  '0.5.0': new Release('0.5.0'),
+  '0.6.0': new Release('0.6.0'),
+  '0.7.0': new Release('0.7.0'),
+};
 type Version = keyof typeof RELEASES | 'current';
+const knowsPauses = (version: Version): boolean => version === '0.7.0' || version === 'current';
 afterAll(() => {
   for (const release of Object.values(RELEASES)) release.remove();
 });
@@ -138,7 +144,7 @@ class World {
         const tick = lock.scheduledAt.getTime();
         return this.#work({ name, tick, period, instance, lock, start: this.#now, heldUntil: this.#now });
       });
-      expect(['runNow' in job, 'pauseSchedule' in client]).toEqual([version !== '0.4.0', version === 'current']);
+      expect(['runNow' in job, 'pauseSchedule' in client]).toEqual([version !== '0.4.0', knowsPauses(version)]);
       instance.jobs.set(name, job);
     }
     return instance;
@@ -355,14 +361,14 @@ class World {
     this.#pauses.push({ from, until });
     await this.pass(period + 2 * RECOVERY);
     // Older versions also make up the latest tick of the pause.
-    const ticks = runsSince(pausedAt).flatMap(({ tick }) => (version === 'current' || tick > until ? tick : []));
+    const ticks = runsSince(pausedAt).flatMap(({ tick }) => (knowsPauses(version) || tick > until ? tick : []));
     // Like any run, that one skips a tick that falls due before it ends.
     const madeUp = this.#results.findLast(({ name, tick, at }) => name === 'limited' && tick <= until && at > until);
     expect(ticks[0]).toBe(after(madeUp?.at ?? until, period));
     const gaps = notesOf(await this.#observer.inspect('limited')).filter(
       (note) => note.type === 'gap' && note.last > from,
     );
-    expect(version === 'current' ? gaps : []).toEqual([]);
+    expect(knowsPauses(version) ? gaps : []).toEqual([]);
     // The histories are checked half a second away from the ticks.
     await cluster.advance((1500 - (this.#now % SECOND)) % SECOND);
     this.bodies = bodies;
@@ -487,6 +493,7 @@ vi.setConfig({ testTimeout: RUNS.numRuns * 5 * MINUTE });
 
 test.each<[string, Version]>([
   ['every due tick ends, is skipped or is reported, and the listed states agree with a model', 'current'],
+  ['the model also holds through upgrades from 0.7.0 and rollbacks', '0.7.0'],
   ['the model also holds through upgrades from 0.6.0 and rollbacks', '0.6.0'],
   ['the model also holds through upgrades from 0.5.0 and rollbacks', '0.5.0'],
   ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
@@ -511,6 +518,7 @@ test.each<[Version, number]>([
   ['0.4.0', 60],
   ['0.5.0', 61],
   ['0.6.0', 62],
+  ['0.7.0', 64],
   ['current', 63],
 ])('instances of %s obey a pause', async (version, seconds) => {
   const { runs } = await inWorld(['short'], (world) =>

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { Connection } from '../../src/gateway/connection.ts';
 import { MemoryGuard } from '../../src/requests/memory-guard.ts';
 import { RecordAdmission } from '../../src/requests/record-admission.ts';
-import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
+import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 const HOURLY = '0 * * * *';
 const at = (time: string): number => Date.parse(`2027-03-${time}Z`);
@@ -121,7 +121,7 @@ describe('gaps', () => {
     const { cluster, a, starts, schedule } = await setUp();
     schedule(a, '* * * * * *', (tick) => (starts.length === 1 ? untilAborted(tick) : cluster.sleep('5s')));
     await cluster.advance('135s');
-    await cluster.loseLock('job');
+    await cluster.loseLock(`${PREFIX}job`);
     await cluster.advance('2s');
     expect(await a.listSchedules()).toMatchObject([{ state: 'failed', latestRun: { outcome: 'running' } }]);
     await cluster.advance('5s');
@@ -150,7 +150,47 @@ describe('gaps', () => {
     if (end === 'crashes') cutOff(a);
     else await a.close().then(() => schedule(b, '*/5 * * * * *'));
     await cluster.advance('6s');
-    expect([starts.slice(0, 3), warnings()]).toEqual([['01T03:00', '01T03:00', '01T03:01'], []]);
+    expect(starts.slice(0, 3)).toEqual(['01T03:00', '01T03:00', '01T03:01']);
+    expect(warnings().join()).not.toContain('GAP');
+    expect(warnings().at(-1)).toMatch(/^LOCKD_SCHEDULE_LONG_RUN .*03:01:10/);
+  });
+
+  test('a second outage warns too, and neither calls onError', async () => {
+    const { cluster, a, schedule, cutOff, errors, warnings, jumpTo } = await setUp();
+    schedule(a, HOURLY);
+    for (const end of ['01T06:20', '01T09:20']) {
+      await cluster.advance('5s');
+      const reconnect = cutOff(a);
+      await jumpTo(end);
+      reconnect();
+      await cluster.advance('10s');
+    }
+    expect([...errors, ...warnings()]).toEqual([
+      expect.stringMatching(/GAP .*T04:00.* to .*T05:00.*this instance was running/),
+      expect.stringMatching(/GAP .*T07:00.* to .*T08:00/),
+    ]);
+  });
+
+  test('a run that a deploy has delayed warns of the tick that it displaces, and of one that waited for it', async () => {
+    const { cluster, a, b, schedule, errors, warnings, jumpTo } = await setUp();
+    schedule(a, HOURLY, untilAborted);
+    await cluster.advance('3s');
+    await a.close();
+    await jumpTo('01T04:59:55');
+    schedule(b, HOURLY, () => cluster.sleep('4s'), { maxHold: '30m' });
+    await cluster.advance('5s');
+    expect([...errors, ...warnings()]).toEqual([
+      expect.stringMatching(/LONG_RUN .*from \S+T04:00\S+ to \S+T05:00.*T03:00\S+ was restarted 7198 s late/),
+    ]);
+  });
+
+  test('a run that loses its lock warns with the cause, even if it never returns', async () => {
+    const { cluster, a, schedule, cutOff, errors, warnings } = await setUp();
+    schedule(a, HOURLY, () => new Promise(() => {}));
+    await cluster.advance('3s');
+    cutOff(a);
+    await cluster.advance('5s');
+    expect([...errors, ...warnings()]).toEqual([expect.stringMatching(/^LOCKD_LOST .*"job".*T03:00.*no renewal/)]);
   });
 });
 

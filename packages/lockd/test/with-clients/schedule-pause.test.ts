@@ -87,15 +87,24 @@ test('a downtime after a pause is overdue, and a gap from the end of the pause',
   expect(warnings()).toEqual([expect.stringMatching(/GAP .*T03:01:00.*T03:09:00/)]);
 });
 
-test('a reservation that outlasts its note causes no gap and no missed tick', THOROUGH, async () => {
-  const { cluster, a, schedule, starts, pause, expectQuiet, jumpTo } = await open();
+test('a reservation that outlasts its note warns of the later ticks, and is no failure', THOROUGH, async () => {
+  const { cluster, a, schedule, starts, pause, errors, warnings, row, jumpTo } = await open();
   schedule(a, DAILY);
   await cluster.advance('3s');
   await pause(10);
   await jumpTo('04T12:00');
   await cluster.advance('10s');
-  expect(starts).toEqual(['01T03:00']);
-  await expectQuiet();
+  expect([starts, errors, (await row())?.state]).toEqual([['01T03:00'], [], 'ok']);
+  expect(warnings()).toEqual([expect.stringMatching(/GAP .*02T03:00.* to .*04T03:00.*the end of its pause/)]);
+});
+
+test('the records of a schedule outlast its longest pause by a week', async () => {
+  const { cluster, a, schedule, pause, notes } = await open();
+  schedule(a, MINUTELY);
+  await cluster.advance('3s');
+  await pause(7 * 86_400);
+  const days = (await notes()).map(({ type, restMs }) => [type, Math.round(restMs / 86_400_000)]);
+  expect(Object.fromEntries(days)).toEqual({ exists: 14, paused: 14 });
 });
 
 test.each([

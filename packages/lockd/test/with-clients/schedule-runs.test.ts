@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { ScheduledJob, Tick } from '@lockd/client';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { DAILY, never, setUp, untilAborted } from './schedule-fixture.ts';
+import { DAILY, never, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 const OFTEN = '*/5 * * * * *';
 const OVERRUN = { code: 'LOCKD_LOST', reason: 'max-hold' };
@@ -59,15 +59,16 @@ describe('maxHold', () => {
     const { cluster, a, starts, errors, schedule, states } = await setUp();
     schedule(a, DAILY, () => starts.length > 1 || never(), { maxHold: '2s' });
     await cluster.advance('3s');
-    await cluster.loseLock('job');
+    await cluster.loseLock(`${PREFIX}job`);
     await cluster.advance('8s');
     expect([starts.length, errors, await states()]).toEqual([2, [], ['01T03:00 finished']]);
   });
 
-  test.each([
-    [undefined, Array(2).fill(expect.stringMatching(/^LOCKD_SCHEDULE_LONG_RUN .*`maxHold`/))],
-    ['1m', []],
-  ] as const)('runs that outlast the next tick warn, unless maxHold is set (%s)', async (maxHold, expected) => {
+  test.each([undefined, '1m'] as const)('each run that outlasts the next tick warns (maxHold: %s)', async (maxHold) => {
+    const advice = maxHold === undefined ? 'set `maxHold`' : 'period$';
+    const expected = ['05', '15'].map((second) =>
+      expect.stringMatching(`^LOCKD_SCHEDULE_LONG_RUN .*"job" skips its tick \\S+03:00:${second}.*${advice}`),
+    );
     const { cluster, a, errors, schedule, warnings } = await setUp();
     schedule(a, OFTEN, () => cluster.sleep('6s'), { maxHold });
     await cluster.advance('6.9s');

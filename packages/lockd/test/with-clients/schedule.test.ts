@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ScheduledJob, Tick } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
-import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
+import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 describe('ticks', () => {
   test('schedule() runs each tick on one client despite clock skew, with the scheduled time as the job key', async () => {
@@ -97,11 +97,11 @@ describe('ticks', () => {
   });
 
   test('schedules with the same name on clients with different prefixes are independent', async () => {
-    const { cluster, connect, a, starts, schedule } = await setUp();
+    const { cluster, connect, starts, schedule } = await setUp();
     for (const prefix of ['x:', 'x:', 'y:']) schedule(await connect({ prefix }), DAILY);
     await cluster.advance('3s');
     expect(starts).toHaveLength(2);
-    expect((await a.inspect('x:job')).completionCount).toBe(3);
+    expect((await (await connect({ prefix: '' })).inspect('x:job')).completionCount).toBe(3);
   });
 
   test('cronJob() with the scheduled time as its key and schedule() with the same name do not both run a tick', async () => {
@@ -171,7 +171,7 @@ describe('failures', () => {
     const { cluster, a, starts, errors, schedule, states } = await setUp();
     schedule(a, DAILY, (tick) => starts.length > 1 || body(tick));
     await cluster.advance('3s');
-    await cluster.loseLock('job');
+    await cluster.loseLock(`${PREFIX}job`);
     await cluster.advance('1s');
     expect([starts.length, errors, await states()]).toEqual([2, [], ['01T03:00 finished']]);
   });

@@ -31,7 +31,9 @@ describe.each<[string, Start]>([
     async (_when, sessionTtl, options) => {
       const { cluster, client, cutOff, warnings } = await running(sessionTtl);
       cutOff(client);
-      expect(await cluster.advanceUntil(client.close(options).then(warnings))).toEqual([
+      const emitted = await cluster.advanceUntil(client.close(options).then(warnings));
+      // A tick whose session expires also warns of its lost lock.
+      expect(emitted.filter((warning) => !warning.startsWith('LOCKD_LOST the schedule'))).toEqual([
         expect.stringMatching(/^LOCKD_RESULT_UNRECORDED .* "job" \(.*may run again/),
       ]);
     },

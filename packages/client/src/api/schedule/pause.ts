@@ -24,8 +24,7 @@ import type { PauseScheduleOptions, ResumeScheduleOptions } from '../options/sch
 import { LOCK } from '../results.ts';
 import { lookUp } from './lookup.ts';
 import { endOf, historyOf, listedForMs } from './plan.ts';
-import { iso } from './recorder.ts';
-import type { ScheduleParts } from './run.ts';
+import { iso, type ScheduleParts } from './run.ts';
 
 const MIN_PAUSE_MS = 1000;
 const POLL_MS = 500;

@@ -169,16 +169,35 @@ function awaitedTick(situation: Situation): number | undefined {
   return telling !== undefined && isOfPattern(telling, situation) ? times.next(newest) : undefined;
 }
 
-/** Returns the ticks before the latest that were neither run nor skipped, if the first is over a minute old. */
-export function gapOf(situation: Situation): Extract<ScheduleNote, { type: 'gap' }> | undefined {
-  const { ticks, isForgotten, nowMs, times, tickAtStart, settled = tickAtStart, queuedAt = nowMs } = situation;
-  const latest = times.latest(nowMs);
-  const first =
+export interface TickRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Returns the first tick that has not been started, skipped or reported. */
+export function firstOpenTick(situation: Situation): number {
+  const { isForgotten, times, tickAtStart, settled = tickAtStart } = situation;
+  return (
     (isForgotten ? undefined : awaitedTick(situation)) ??
-    times.next(Math.max(settled, pastTicks(situation)[0]?.scheduledAt ?? 0));
-  if (first >= latest || nowMs - first <= MINUTE_MS) return undefined;
+    times.next(Math.max(settled, pastTicks(situation)[0]?.scheduledAt ?? 0))
+  );
+}
+
+/** Returns the open ticks before the latest, which can no longer run, if the first is at least a minute old. */
+export function supersededTicks(situation: Situation): TickRange | undefined {
+  const { nowMs, times } = situation;
+  const [first, latest] = [firstOpenTick(situation), times.latest(nowMs)];
+  return first >= latest || nowMs - first < MINUTE_MS ? undefined : { first, last: times.latest(latest - 1) };
+}
+
+/** Returns the superseded ticks during which no run was in progress. */
+export function gapOf(situation: Situation): Extract<ScheduleNote, { type: 'gap' }> | undefined {
+  const { ticks, nowMs, times, queuedAt = nowMs } = situation;
+  const superseded = supersededTicks(situation);
+  if (superseded === undefined) return undefined;
+  const { first } = superseded;
   // A run that crashes records no skipped ticks. It was in progress for as long as this instance was queued behind it.
-  const last = times.latest(unfinishedTick(ticks, nowMs) === undefined ? latest - 1 : Math.min(latest - 1, queuedAt));
+  const last = Math.min(superseded.last, times.latest(unfinishedTick(ticks, nowMs) === undefined ? nowMs : queuedAt));
   return first <= last ? { type: 'gap', first, last } : undefined;
 }
 

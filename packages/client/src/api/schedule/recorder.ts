@@ -1,5 +1,5 @@
 import { countAsHandled } from '../../errors/deferred.ts';
-import { LockdError, ofLock } from '../../errors/errors.ts';
+import { LockdError } from '../../errors/errors.ts';
 import {
   type ExistsNote,
   LIMITS,
@@ -14,8 +14,7 @@ import {
   unfinishedTick,
 } from '../../protocol/index.ts';
 import { WORD } from '../../protocol/schedule-notes.ts';
-import { dateOf } from '../../time/clock.ts';
-import type { HeldLock } from '../held-lock.ts';
+import { HeldLock } from '../held-lock.ts';
 import { checkName } from '../options/checks.ts';
 import {
   DAY_MS,
@@ -24,9 +23,7 @@ import {
   existsNoteOf,
   gapOf,
   listedForMs,
-  MAX_CRASHES,
   MINUTE_MS,
-  mayHaveLostTick,
   ownNote,
   pausedTickOf,
   pauseEndOf,
@@ -34,7 +31,8 @@ import {
   type Situation,
   successOf,
 } from './plan.ts';
-import { type RunResult, runFunction, type Schedule, warnOfSchedule } from './run.ts';
+import { iso, type RunResult, runFunction, type Schedule, warnOfSchedule } from './run.ts';
+import type { Failure, StartedRun, TickAccount } from './tick-account.ts';
 
 /** How often a run that does not end renews the `exists` note, which lasts a week. */
 const RENEW_MS = 6 * DAY_MS;
@@ -43,10 +41,11 @@ const RENEW_MS = 6 * DAY_MS;
 export class Recorder {
   readonly situation: Situation;
   /** What `onError` must get once the lock is released. */
-  failure: { readonly error: unknown; readonly tick: number; readonly what: string } | undefined;
+  failure: Failure | undefined;
   /** The key of the `exists` note, as far as this instance knows. */
   existsKey: string | undefined;
   readonly #schedule: Schedule;
+  readonly #account: TickAccount;
   readonly #lock: HeldLock;
   readonly #info: NameInfo;
   readonly #ended = new AbortController();
@@ -54,8 +53,16 @@ export class Recorder {
   #hasRefusedNote = false;
 
   /** `existsKey` is that of the previous hold. It is needed if ticks of 0.4 have pushed the note out of `info`. */
-  constructor(schedule: Schedule, lock: HeldLock, info: NameInfo, situation: Situation, existsKey: string | undefined) {
+  constructor(
+    schedule: Schedule,
+    account: TickAccount,
+    lock: HeldLock,
+    info: NameInfo,
+    situation: Situation,
+    existsKey: string | undefined,
+  ) {
     this.#schedule = schedule;
+    this.#account = account;
     this.#lock = lock;
     this.#info = info;
     this.situation = situation;
@@ -70,24 +77,10 @@ export class Recorder {
 
   /** Records that the schedule exists, and reports the ticks that nobody ran. */
   announce(): void {
-    const { core, times } = this.#schedule;
+    this.#account.beforeHold(this.situation);
+    this.#account.checkCluster(this.situation);
     const gap = gapOf(this.situation);
-    if (gap !== undefined) {
-      this.#writeNote(noteKey(gap), Math.max(DAY_MS, this.#keepMs(gap.last)));
-      const ticks =
-        gap.first === gap.last ? `tick ${iso(gap.last)}` : `ticks from ${iso(gap.first)} to ${iso(gap.last)}`;
-      warnOfSchedule(
-        this.#schedule,
-        'LOCKD_SCHEDULE_GAP',
-        `did not run its ${ticks}, because no instance was running or could get its lock. Only the latest tick is made up: check whether the job has work left from that period`,
-      );
-    }
-    if (mayHaveLostTick(this.situation, core.connector.link?.welcome ?? {}))
-      warnOfSchedule(
-        this.#schedule,
-        'LOCKD_SCHEDULE_NEW_CLUSTER',
-        `has no records, because the cluster was created after the tick ${iso(times.latest(this.situation.nowMs))}. An earlier cluster may have left that tick unfinished. It does not run now: check its result, and call runNow() if it is missing`,
-      );
+    if (gap !== undefined) this.#writeNote(noteKey(gap), Math.max(DAY_MS, this.#keepMs(gap.last)));
     // A gap is the only trace of a run that crashed after its records had expired.
     this.#noteExists(gap === undefined ? {} : { failing: gap.last });
   }
@@ -105,6 +98,7 @@ export class Recorder {
     if (key !== paused.key) this.#replace([paused.key], key, paused.restMs);
     const tick = pausedTickOf(this.situation, ended);
     if (tick === undefined) return false;
+    this.#account.afterPause(this.situation, paused.until, tick);
     const next = times.next(tick);
     this.#noteExists({ next: Math.max(next, ownNote(this.situation)?.next ?? 0) });
     // The record of a later tick would hide an unfinished one, so it is left to the hold after that run. Waiting for
@@ -116,19 +110,16 @@ export class Recorder {
 
   /** Resolves with false if the run was interrupted. Rejects if the lock is lost. */
   async carryOut(decision: Decision): Promise<boolean> {
+    this.#account.beforeHold(this.situation);
     if (decision.type === 'run') return this.#run(decision);
     const tick = decision.scheduledAt;
     if (decision.type === 'missed') {
       const next = this.#schedule.times.next(tick);
       await this.#record(tick, { type: 'missed', next });
       this.#noteExists({ next, failing: tick });
-      const message = `no instance could start this tick within \`catchUp\`, so it does not run: to make it up, call runNow() or schedule the job with a longer \`catchUp\` before its next tick`;
-      const error = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: false, outcome: 'not-applied' });
-      this.failure = { error: ofLock(this.#lock.name, error), tick, what: 'was missed' };
+      this.failure = this.#account.failureOf(decision);
     } else {
-      const message = `${MAX_CRASHES} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
-      const error = new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' });
-      this.failure = { error: ofLock(this.#lock.name, error), tick, what: 'has failed' };
+      this.failure = this.#account.failureOf(decision);
       await this.#record(tick, { type: 'crashed' }, { type: 'finished' });
       this.#noteExists({ ...endOf(tick, decision.attempt), failing: tick });
     }
@@ -143,20 +134,24 @@ export class Recorder {
     const interrupt = (): void => {
       if (early !== undefined) return;
       early = this.#record(tick, { type: 'interrupted', attempt });
+      const displaced = run && this.#reportDisplaced(run);
       // The ticks that were due during this run are no gap. An unchanged note is written too, because many restarts
       // would otherwise push it out of the records that `inspect` returns.
-      this.#noteExists(times.latest(this.#nowMs) > startedAt ? { next: times.next(this.#nowMs) } : {});
+      this.#noteExists(displaced === undefined ? {} : { next: times.next(displaced) });
     };
     const fail = (): void => {
       early ??= this.#record(tick, { type: 'failed' }, { type: 'finished' });
     };
-    let startedAt = Number.POSITIVE_INFINITY;
+    const hold = HeldLock.holdOf(this.#lock);
+    let run: StartedRun | undefined;
     let result: RunResult;
     shutdown.beforeAbort.add(interrupt);
     try {
       await this.#record(tick, { type: 'started', attempt, next, ...this.#place });
-      startedAt = Math.max(tick, this.#nowMs);
-      const unwatch = this.#watch(tick);
+      run = { tick, attempt, startedAt: Math.max(tick, this.#nowMs) };
+      // The function may never return, so the warning cannot wait for it.
+      hold.whenLost(() => this.#account.lostLock(tick, hold.loss()));
+      const unwatch = this.#watch(run);
       result = await runFunction(this.#schedule, this.#lock, { scheduledAt: tick, isRunNow: false, onLimit: fail });
       unwatch();
     } finally {
@@ -179,15 +174,16 @@ export class Recorder {
       await early;
     }
     const ended = hasSucceeded ? this.#record(tick, { type: 'finished' }) : early;
-    const latest = times.latest(this.#nowMs);
-    const skipped = latest > startedAt && this.#record(latest, { type: 'skipped', next: times.next(latest) });
+    const latest = this.#reportDisplaced(run);
+    const skipped = latest !== undefined && this.#record(latest, { type: 'skipped', next: times.next(latest) });
     this.#noteExists({
-      next: this.#nextAfter(skipped === false ? tick : latest),
+      next: this.#nextAfter(latest ?? tick),
       ...endOf(tick, attempt),
       ms: durationMs,
       ...(hasSucceeded ? successOf(tick) : { failing: tick, ...errorOf(result) }),
     });
     await ended;
+    hold.whenLost(() => {});
     sections.jobs.results.recorded(this.#lock);
     await skipped;
     return true;
@@ -215,38 +211,44 @@ export class Recorder {
     return result;
   }
 
-  /** Warns if the run outlasts the next tick, and keeps the schedule listed. Returns a function that ends both. */
-  #watch(tick: number): () => void {
-    const { core, times, maxHoldMs } = this.#schedule;
-    const next = times.next(this.#nowMs);
-    let hasWarned = false;
-    const warnIfLong = (): void => {
-      if (hasWarned || maxHoldMs !== undefined || this.#nowMs < next) return;
-      hasWarned = true;
-      warnOfSchedule(
-        this.#schedule,
-        'LOCKD_SCHEDULE_LONG_RUN',
-        `skips ticks, because its run of ${iso(tick)} has outlasted the next tick. A run that hangs stops the job on every instance: set \`maxHold\` to the longest time that a run may take`,
-      );
-    };
-    let cancel: (() => void) | undefined;
-    const wait = (): void => {
-      const restMs = next - this.#nowMs;
-      const check = (): void => {
-        if (cancel === undefined || core.isClosing) return;
-        if (restMs <= 0) this.#noteExists({});
-        warnIfLong();
-        wait();
+  /** Reports each tick that falls due during a run, and keeps the schedule listed. Returns a function that ends both. */
+  #watch(run: StartedRun): () => void {
+    const { core, times } = this.#schedule;
+    const repeat = (delayMs: () => number, action: () => void): (() => void) => {
+      let cancel: (() => void) | undefined;
+      const fire = (): void => {
+        if (cancel === undefined || !this.#lock.held) return;
+        action();
+        cancel = core.timers.lastingAlarmIn(delayMs(), fire, false);
       };
-      cancel = core.timers.lastingAlarmIn(restMs > 0 ? Math.min(Math.ceil(restMs), RENEW_MS) : RENEW_MS, check, false);
+      cancel = core.timers.lastingAlarmIn(delayMs(), fire, false);
+      return () => {
+        cancel?.();
+        cancel = undefined;
+      };
     };
-    wait();
+    const endReports = repeat(
+      () => Math.max(1, Math.ceil(times.next(this.#nowMs) - this.#nowMs)),
+      () => this.#reportDisplaced(run),
+    );
+    const endRenewals = repeat(
+      () => RENEW_MS,
+      () => this.#noteExists({}),
+    );
     return () => {
-      cancel?.();
-      cancel = undefined;
-      // The alarm cannot fire during a function that blocks the event loop.
-      if (this.#lock.held) warnIfLong();
+      endReports();
+      endRenewals();
     };
+  }
+
+  /** Reports the ticks that have fallen due during a run, and returns the latest of them. */
+  #reportDisplaced(run: StartedRun): number | undefined {
+    const nowMs = this.#nowMs;
+    const latest = this.#schedule.times.latest(nowMs);
+    // After a loss, the next holder may run that tick.
+    if (latest <= run.startedAt || !this.#lock.held) return undefined;
+    this.#account.duringRun(this.situation, run, nowMs);
+    return latest;
   }
 
   get #nowMs(): number {
@@ -361,8 +363,4 @@ function propertyOf(owner: unknown, property: string): unknown {
   } catch {
     return undefined;
   }
-}
-
-export function iso(time: number): string {
-  return dateOf(time).toISOString();
 }

@@ -92,3 +92,7 @@ export async function runFunction(schedule: Schedule, lock: HeldLock, run: Run):
 function isOfClose(error: unknown): boolean {
   return error instanceof LockdError && (error.code === 'LOCKD_CLOSED' || error.code === 'LOCKD_LOST');
 }
+
+export function iso(time: number): string {
+  return dateOf(time).toISOString();
+}

@@ -28,8 +28,9 @@ import {
   rivalOf,
   type Situation,
 } from './plan.ts';
-import { iso, Recorder } from './recorder.ts';
-import type { Schedule, ScheduleParts } from './run.ts';
+import { Recorder } from './recorder.ts';
+import { iso, type Schedule, type ScheduleParts } from './run.ts';
+import { type Failure, TickAccount } from './tick-account.ts';
 
 const MIN_RETRY_MS = 500;
 const MAX_RETRY_MS = 15_000;
@@ -44,6 +45,7 @@ const LOSSES: readonly ErrorCode[] = ['LOCKD_LOST', 'LOCKD_NOT_HELD', 'LOCKD_OUT
 export class ScheduleRunner implements ScheduledJob {
   readonly name: string;
   readonly #schedule: Schedule;
+  readonly #account: TickAccount;
   readonly #onStop: () => void;
   readonly #stopping = new AbortController();
   readonly #tickAtStart: number;
@@ -65,6 +67,7 @@ export class ScheduleRunner implements ScheduledJob {
   constructor(schedule: Schedule, onStop: () => void) {
     this.name = schedule.name;
     this.#schedule = schedule;
+    this.#account = new TickAccount(schedule);
     this.#onStop = onStop;
     this.#tickAtStart = schedule.times.latest(this.#nowMs);
     this.#work.add(this.#loop());
@@ -243,7 +246,7 @@ export class ScheduleRunner implements ScheduledJob {
     const read = async (): Promise<Recorder> => {
       const info = await inspect(name);
       signal.throwIfAborted();
-      return new Recorder(this.#schedule, lock, info, this.#observe(info, queuedAt), this.#existsKey);
+      return new Recorder(this.#schedule, this.#account, lock, info, this.#observe(info, queuedAt), this.#existsKey);
     };
     let recorder: Recorder | undefined;
     try {
@@ -284,7 +287,7 @@ export class ScheduleRunner implements ScheduledJob {
     return situation;
   }
 
-  #report({ error, tick, what }: NonNullable<Recorder['failure']>): void {
+  #report({ error, tick, what }: Failure): void {
     const { core, name, onError } = this.#schedule;
     const event = { clock: core.timers.warningClock, subject: `${JSON.stringify(name)} ${what}`, label: iso(tick) };
     const subject = `the tick ${iso(tick)} of the schedule ${JSON.stringify(name)}`;

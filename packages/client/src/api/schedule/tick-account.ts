@@ -1,0 +1,141 @@
+import { LockdError, type LockLost, ofLock } from '../../errors/errors.ts';
+import { unfinishedTick } from '../../protocol/index.ts';
+import {
+  type Decision,
+  firstOpenTick,
+  gapOf,
+  MAX_CRASHES,
+  MINUTE_MS,
+  mayHaveLostTick,
+  type Situation,
+  supersededTicks,
+  type TickRange,
+} from './plan.ts';
+import { iso, type Schedule, warnOfSchedule } from './run.ts';
+
+const CHECK_WORK = 'check whether the job has work left from that period';
+
+/** What `onError` gets. `what` completes the warning that replaces a missing `onError`. */
+export interface Failure {
+  readonly error: unknown;
+  readonly tick: number;
+  readonly what: string;
+}
+
+export interface StartedRun {
+  readonly tick: number;
+  readonly attempt: number;
+  readonly startedAt: number;
+}
+
+/**
+ * Reports the ticks of one schedule that do not run, or that lose their lock. The holder of the lock reports a tick
+ * before it writes a record that passes over it, so after a crash in between, the next holder reports it again. Only a
+ * pause, and a gap of under a minute, pass over ticks without a report.
+ */
+export class TickAccount {
+  readonly #schedule: Schedule;
+  /** The latest tick of which this instance has warned. The records lag behind it during a run, or if one is refused. */
+  #reported = 0;
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  /** Reports the ticks that were lost before this hold of the lock. */
+  beforeHold(situation: Situation): void {
+    const { ticks, nowMs } = situation;
+    // The clock was set back.
+    if (this.#reported > nowMs) this.#reported = 0;
+    const superseded = supersededTicks(situation);
+    if (superseded === undefined) return;
+    const gap = gapOf(situation);
+    if (gap !== undefined)
+      this.#report(
+        'LOCKD_SCHEDULE_GAP',
+        gap,
+        `${causeOfGap(gap, situation)}. Only the latest tick is made up: ${CHECK_WORK}`,
+      );
+    const unfinished = unfinishedTick(ticks, nowMs);
+    if (unfinished !== undefined)
+      this.#report(
+        'LOCKD_SCHEDULE_LONG_RUN',
+        superseded,
+        `its run of ${iso(unfinished.scheduledAt)} held the lock, and then ended without a result: ${CHECK_WORK}`,
+      );
+  }
+
+  /** Reports the ticks that a run has displaced by `nowMs`, including one that was waiting for a resumed run to end. */
+  duringRun(situation: Situation, { tick, attempt, startedAt }: StartedRun, nowMs: number): void {
+    const { times, maxHoldMs } = this.#schedule;
+    const last = times.latest(nowMs);
+    const first = Math.max(times.next(tick), times.latest(situation.nowMs), firstOpenTick(situation));
+    const lateSeconds = Math.floor((startedAt - tick) / 1000);
+    const start = lateSeconds === 0 ? '' : `${attempt > 1 ? 'was restarted' : 'started'} ${lateSeconds} s late, and `;
+    const advice =
+      maxHoldMs === undefined
+        ? '. A run that hangs stops the job on every instance: set `maxHold` to the longest time that a run may take'
+        : '';
+    this.#report(
+      'LOCKD_SCHEDULE_LONG_RUN',
+      { first, last },
+      `its run of ${iso(tick)} ${start}was still in progress after ${Math.round((nowMs - startedAt) / 1000)} s: ${CHECK_WORK}${advice}`,
+    );
+  }
+
+  /** Reports the ticks up to `last` that a pause has skipped after its planned end. */
+  afterPause(situation: Situation, until: number, last: number): void {
+    const { times } = this.#schedule;
+    const first = Math.max(times.next(until), firstOpenTick(situation));
+    if (times.next(last) - first < MINUTE_MS) return;
+    const cause = `its lock was still unavailable after the end of its pause, as after an outage: ${CHECK_WORK}`;
+    this.#report('LOCKD_SCHEDULE_GAP', { first, last }, cause);
+  }
+
+  lostLock(tick: number, loss: LockLost | undefined): void {
+    if (loss === undefined || loss.reason === 'client-closed') return;
+    const predicate = `was interrupted in its run of ${iso(tick)}, because ${loss.message}. The tick may run again, even before this run has stopped`;
+    warnOfSchedule(this.#schedule, 'LOCKD_LOST', predicate, iso(tick));
+  }
+
+  /** Reports the latest tick if its records may have been lost with an earlier cluster. */
+  checkCluster(situation: Situation): void {
+    const { core, times } = this.#schedule;
+    if (!mayHaveLostTick(situation, core.connector.link?.welcome ?? {})) return;
+    const tick = iso(times.latest(situation.nowMs));
+    const predicate = `has no records, because the cluster was created after the tick ${tick}. An earlier cluster may have left that tick unfinished. It does not run now: check its result, and call runNow() if it is missing`;
+    warnOfSchedule(this.#schedule, 'LOCKD_SCHEDULE_NEW_CLUSTER', predicate, tick);
+  }
+
+  /** Returns the report of a tick that is given up. */
+  failureOf({ type, scheduledAt: tick }: Exclude<Decision, { type: 'run' }>): Failure {
+    const { name } = this.#schedule;
+    if (type === 'missed') {
+      const message = `no instance could start this tick within \`catchUp\`, so it does not run: to make it up, call runNow() or schedule the job with a longer \`catchUp\` before its next tick`;
+      const error = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: false, outcome: 'not-applied' });
+      return { error: ofLock(name, error), tick, what: 'was missed' };
+    }
+    const message = `${MAX_CRASHES} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
+    const error = new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' });
+    return { error: ofLock(name, error), tick, what: 'has failed' };
+  }
+
+  #report(code: 'LOCKD_SCHEDULE_GAP' | 'LOCKD_SCHEDULE_LONG_RUN', range: TickRange, cause: string): void {
+    const { last } = range;
+    const first = range.first > this.#reported ? range.first : this.#schedule.times.next(this.#reported);
+    if (first > last) return;
+    this.#reported = last;
+    const label = first === last ? iso(last) : `${iso(first)} to ${iso(last)}`;
+    const verb = code === 'LOCKD_SCHEDULE_GAP' ? 'did not run' : 'skips';
+    const predicate = `${verb} its ${first === last ? 'tick' : 'ticks from'} ${label}, because ${cause}`;
+    warnOfSchedule(this.#schedule, code, predicate, label);
+  }
+}
+
+/** An instance has evidence only for the time since its own start. */
+function causeOfGap({ first }: TickRange, { times, tickAtStart, nowMs, queuedAt = nowMs }: Situation): string {
+  if (queuedAt < times.next(first))
+    return 'its lock was held or reserved, for example by runNow() or a crashed process';
+  if (first <= tickAtStart) return 'no instance was running or could get its lock';
+  return 'this instance was running, but could not get its lock, for example in an outage of the cluster or a pause of the process';
+}
