@@ -3,6 +3,8 @@ import type { Logger } from '../support/log.ts';
 
 type Leadership = Pick<RaftStatus, 'role' | 'term' | 'leader' | 'isReady' | 'transferringTo'>;
 
+const WRITE_OVERDUE = 'a disk write on this node is overdue';
+
 /** Logs each change of role or leader once, with the reason why this node gained or lost leadership. */
 export class RoleLog {
   readonly #logger: Logger;
@@ -32,10 +34,11 @@ export class RoleLog {
 
 function reasonOf(last: Leadership, now: Leadership, isWriteOverdue: boolean): string | undefined {
   if (last.role === 'leader' && now.role !== 'leader') {
-    if (last.transferringTo !== undefined) return `this node is transferring leadership to ${last.transferringTo}`;
+    if (last.transferringTo !== undefined)
+      return isWriteOverdue ? WRITE_OVERDUE : `this node is transferring leadership to ${last.transferringTo}`;
     if (now.role === 'learner') return 'this node is no longer a voter';
     if (now.term > last.term) return 'another node started an election';
-    return isWriteOverdue ? 'a disk write on this node is overdue' : 'no quorum acknowledges the entries of this node';
+    return isWriteOverdue ? WRITE_OVERDUE : 'no quorum acknowledges the entries of this node';
   }
   if (last.role !== 'follower' || last.leader === undefined) return undefined;
   if (now.role === 'pre-candidate') return `no heartbeat from ${last.leader} within the election timeout`;

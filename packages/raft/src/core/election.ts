@@ -8,33 +8,86 @@ const FAST_MIN_MS = 10;
 export const FAST_MAX_MS = 80;
 /** Number of campaigns that use the fast election timeout: the first, and three more in case of split votes. */
 const FAST_ATTEMPTS = 4;
+/** This many recent elections are ordinary. Each further one doubles the timeouts, at most `MAX_DOUBLINGS` times. */
+const ORDINARY_ELECTIONS = 2;
+const MAX_DOUBLINGS = 3;
+/** Each period of this many election timeouts without an election takes one off the count. */
+const CALM_TIMEOUTS = 40;
+/** A vote waits for the write in flight, and then for its own. The third allows for a slower voter. */
+const WRITES_PER_VOTE = 3;
+const MAX_WRITE_TIMEOUTS = 12;
+
+/** Lengthens a node's timeouts while elections keep failing or leaders do not last, as on overloaded machines. */
+export class ElectionBackoff {
+  readonly #electionTimeoutMs: number;
+  #count = 0;
+  #countedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(electionTimeoutMs: number) {
+    this.#electionTimeoutMs = electionTimeoutMs;
+  }
+
+  factorAt(nowMs: number): number {
+    return this.#count <= ORDINARY_ELECTIONS ? 1 : 2 ** Math.max(0, this.#countAt(nowMs) - ORDINARY_ELECTIONS);
+  }
+
+  /** Counts an election that is no transfer. The split votes of one fast failover count once. */
+  noteElection(nowMs: number): void {
+    if (nowMs - this.#countedMs < this.#electionTimeoutMs) return;
+    this.#count = Math.min(this.#countAt(nowMs) + 1, ORDINARY_ELECTIONS + MAX_DOUBLINGS);
+    this.#countedMs = nowMs;
+  }
+
+  #countAt(nowMs: number): number {
+    const calmPeriods = Math.max(0, nowMs - this.#countedMs) / (CALM_TIMEOUTS * this.#electionTimeoutMs);
+    return Math.max(0, this.#count - Math.floor(calmPeriods));
+  }
+}
 
 /**
- * The election timer. The timeout is drawn from [T, 2T) (§5.2). After the connection to the leader has closed, a fast
- * timeout of at most 80 ms applies instead.
+ * The election timer. The timeout is drawn from [T, 2T) (§5.2), and multiplied by the backoff. After the connection to
+ * the leader has closed, a fast timeout of at most 80 ms applies instead.
  */
 export class ElectionTimer {
+  readonly backoff: ElectionBackoff;
   readonly #electionTimeoutMs: number;
   readonly #random: Random;
   #startedMs: number;
   #timeoutMs = 0;
   #isFast = false;
+  /** Whether the backoff does not apply: the timeout is fast, or a test has set it. */
+  #isFixed = false;
   /** Remaining campaigns that use the fast election timeout. After them, the normal timeout applies again. */
   #fastAttempts = 0;
   /** When the pending pre-vote requests were first sent. Undefined if there are none. */
   #askedMs: number | undefined;
   /** Duration of the last successful pre-vote. */
   #preVoteMs = 0;
+  /** Duration of this node's last log write. */
+  lastWriteMs = 0;
+  /** Added to the timeout while an election waits for slow writes. */
+  #writesMs = 0;
 
   constructor(electionTimeoutMs: number, random: Random, nowMs: number) {
     this.#electionTimeoutMs = electionTimeoutMs;
+    this.backoff = new ElectionBackoff(electionTimeoutMs);
     this.#random = random;
     this.#startedMs = nowMs;
     this.redraw(nowMs);
   }
 
   get deadlineMs(): number {
-    return this.#startedMs + this.#timeoutMs;
+    const factor = this.#isFixed ? 1 : this.backoff.factorAt(this.#startedMs);
+    return this.#startedMs + this.#timeoutMs * factor + this.#writesMs;
+  }
+
+  /**
+   * Extends the running timeout if writes are slow, because an election is under way and each vote must be written. A
+   * new campaign would only discard those writes.
+   */
+  allowForWrites(): void {
+    if (this.lastWriteMs < FAST_MAX_MS) return;
+    this.#writesMs = Math.min(WRITES_PER_VOTE * this.lastWriteMs, MAX_WRITE_TIMEOUTS * this.#electionTimeoutMs);
   }
 
   /**
@@ -43,6 +96,7 @@ export class ElectionTimer {
    */
   heardFromLeader(nowMs: number): void {
     this.#fastAttempts = 0;
+    this.#writesMs = 0;
     if (this.#isFast) this.redraw(nowMs);
     else this.#startedMs = nowMs;
   }
@@ -51,6 +105,7 @@ export class ElectionTimer {
   granted(nowMs: number): void {
     this.#fastAttempts = 0;
     this.redraw(nowMs);
+    this.allowForWrites();
   }
 
   /**
@@ -62,6 +117,7 @@ export class ElectionTimer {
     this.#fastAttempts = FAST_ATTEMPTS;
     this.#startedMs = nowMs;
     this.#isFast = true;
+    this.#isFixed = true;
     const part = Math.floor((FAST_MAX_MS - FAST_MIN_MS) / survivors);
     const turnMs = rank === 0 ? 0 : FAST_MIN_MS + part * rank + this.#random(Math.floor(part / 2) + 1);
     this.#timeoutMs = turnMs + Math.min(backlogMs, this.#electionTimeoutMs);
@@ -86,13 +142,16 @@ export class ElectionTimer {
     if (this.#askedMs !== undefined) this.#preVoteMs = nowMs - this.#askedMs;
     this.redraw(nowMs);
     if (this.#isFast) this.#timeoutMs += Math.min(2 * this.#preVoteMs, this.#electionTimeoutMs);
+    this.allowForWrites();
   }
 
   /** Draws a new election timeout that starts now, without counting as one of the `FAST_ATTEMPTS`. */
   redraw(nowMs: number): void {
     this.#startedMs = nowMs;
     this.#askedMs = undefined;
+    this.#writesMs = 0;
     this.#isFast = this.#fastAttempts > 0;
+    this.#isFixed = this.#isFast;
     this.#timeoutMs = this.#isFast
       ? FAST_MIN_MS + this.#random(FAST_MAX_MS - FAST_MIN_MS + 1)
       : this.#electionTimeoutMs + this.#random(this.#electionTimeoutMs);
@@ -102,6 +161,7 @@ export class ElectionTimer {
   set(timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#isFast = false;
+    this.#isFixed = true;
   }
 }
 

@@ -8,8 +8,14 @@ import type { Message, SnapshotMetadata } from './message.ts';
 export type Input =
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: Message }
-  /** The log write with this number is durable, including any change of the hard state. */
-  | { readonly type: 'persisted'; readonly write: number; readonly term: Term; readonly lastIndex: LogIndex }
+  /** The log write with this number is durable, including any change of the hard state. If `durationMs` is long, elections get more time. */
+  | {
+      readonly type: 'persisted';
+      readonly write: number;
+      readonly term: Term;
+      readonly lastIndex: LogIndex;
+      readonly durationMs?: number;
+    }
   /** The write with this number is taking too long. The node does not campaign until it is durable. */
   | { readonly type: 'write-overdue'; readonly write: number }
   /** All entries up to `lastIndex` have been applied to the state machine. */
@@ -33,7 +39,10 @@ export type Input =
   | { readonly type: 'snapshot-created'; readonly metadata: SnapshotMetadata; readonly compactTo: LogIndex }
   /** Hand leadership to `to`, or to the most advanced voter if `to` is undefined. */
   | { readonly type: 'transfer-leadership'; readonly to: NodeId | undefined }
-  /** Give up leadership without naming a successor, because the disk stalls or is full. */
-  | { readonly type: 'abdicate' }
+  /**
+   * Give up leadership without naming a successor, because the disk stalls or is full. With `pendingMs`, the age of a
+   * write that was reported as overdue, do so only if the other voters write faster. Repeat it while that write lasts.
+   */
+  | { readonly type: 'abdicate'; readonly pendingMs?: number }
   /** Start a campaign now. For tests, and for the first election of a new cluster. */
   | { readonly type: 'campaign' };

@@ -117,6 +117,11 @@ export class NodeState {
     return this.#configuration;
   }
 
+  /** After this time without a response, a leader counts a member as silent: the election timeout, with its backoff. */
+  get silenceTimeoutMs(): number {
+    return this.options.electionTimeoutMs * this.timer.backoff.factorAt(this.nowMs);
+  }
+
   get publicRole(): Role {
     return this.role === 'follower' && !this.isVoter ? 'learner' : this.role;
   }

@@ -40,6 +40,7 @@ export class Progress {
   lastHeardMs: number;
   /** Time at which the member last had the whole log, or made progress towards it. */
   lastGainMs: number;
+  lastRefusedMs: number = Number.NEGATIVE_INFINITY;
   /** When the member last responded while it lacked no entries, or responded for the first time after a silence. */
   lastIdleMs: number;
   /**

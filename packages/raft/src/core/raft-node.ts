@@ -65,6 +65,7 @@ export class RaftNode {
         return;
       case 'persisted':
         if (!state.lane.written(input.write)) return;
+        state.timer.lastWriteMs = input.durationMs ?? 0;
         state.log.markStable(input.lastIndex, input.term);
         this.#written();
         return;
@@ -108,7 +109,8 @@ export class RaftNode {
         this.#leader?.transferTo(input.to);
         return;
       case 'abdicate':
-        if (this.#leader !== undefined) this.#becomeFollower(state.term, undefined);
+        if (input.pendingMs !== undefined) this.#leader?.writeOverdue(input.pendingMs);
+        else if (this.#leader !== undefined) this.#becomeFollower(state.term, undefined);
         return;
       case 'campaign':
         if (this.#leader === undefined && state.canCampaign) this.#preCampaign();
@@ -337,7 +339,12 @@ export class RaftNode {
       const isHypothetical =
         (message.type === 'vote-request' && message.preVote) ||
         (message.type === 'vote-response' && message.preVote && message.granted);
-      if (!isHypothetical) this.#becomeFollower(message.term, isFromLeader(message) ? message.from : undefined);
+      if (message.type === 'vote-request' && !message.preVote && !message.transfer)
+        state.timer.backoff.noteElection(state.nowMs);
+      if (!isHypothetical) {
+        this.#becomeFollower(message.term, isFromLeader(message) ? message.from : undefined);
+        state.timer.allowForWrites();
+      }
     }
     // Ignore the vote of a node that replaced a voter under the same name. Otherwise two lagging replacements could
     // form a majority of an obsolete configuration.
@@ -442,6 +449,7 @@ export class RaftNode {
   #becomeCandidate(isTransfer: boolean): void {
     const state = this.#state;
     state.leader = undefined;
+    if (!isTransfer) state.timer.backoff.noteElection(state.nowMs);
     state.timer.startVote(state.nowMs);
     const role = new Candidate(state, this.#transitions);
     this.#enter('candidate', role);

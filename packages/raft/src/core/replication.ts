@@ -4,7 +4,7 @@ import { membersOf } from './membership.ts';
 import type { AppendResponse, HeartbeatResponse } from './message.ts';
 import type { NodeState } from './node-state.ts';
 import { Progress } from './progress.ts';
-import { quorumIndex } from './quorum.ts';
+import { quorumIndex, quorumVote } from './quorum.ts';
 import type { Ready } from './ready.ts';
 
 const NO_RUNS: readonly EntryRun[] = [];
@@ -13,6 +13,11 @@ const NO_RUNS: readonly EntryRun[] = [];
  * if it responds.
  */
 const STALL_TIMEOUTS = 10;
+/**
+ * For this many election timeouts, a leader stays in spite of stalled writes if the others could not do better.
+ * Meanwhile it confirms reads, which need no write.
+ */
+export const COMMON_STALL_TIMEOUTS = 240;
 
 /** Replicates the leader's log to the other members, and tracks a `Progress` for each. */
 export class Replication {
@@ -69,6 +74,20 @@ export class Replication {
     return quorumIndex(this.#state.configuration, this.#heardOf);
   }
 
+  /**
+   * Whether the other voters may have a quorum without this node, of members that pass `isStoring`. A member that is
+   * silent or waits for a snapshot counts too, because the fault may be this node's.
+   */
+  mayOthersElect(isStoring: (progress: Progress) => boolean): boolean {
+    const { configuration, nowMs, silenceTimeoutMs } = this.#state;
+    const mayVote = (node: NodeId): boolean => {
+      const progress = this.#peers.get(node);
+      if (progress === undefined) return false;
+      return nowMs - progress.lastHeardMs >= silenceTimeoutMs || progress.state === 'snapshot' || isStoring(progress);
+    };
+    return quorumVote(configuration, mayVote) === 'won';
+  }
+
   readonly #matchOf = (node: NodeId): number =>
     node === this.#state.id ? this.#state.log.stableIndex : (this.#peers.get(node)?.match ?? 0);
   readonly #roundOf = (node: NodeId): number =>
@@ -79,8 +98,15 @@ export class Replication {
     const progress = this.#peers.get(node);
     if (progress === undefined) return 0;
     if (progress.match >= log.lastIndex) progress.lastGainMs = nowMs;
-    const isStalled = nowMs - progress.lastGainMs >= STALL_TIMEOUTS * options.electionTimeoutMs;
+    const timeouts = (nowMs - progress.lastGainMs) / options.electionTimeoutMs;
+    const isStalled =
+      timeouts >= COMMON_STALL_TIMEOUTS || (timeouts >= STALL_TIMEOUTS && this.mayOthersElect(this.#mayStore));
     return isStalled ? Math.min(progress.lastGainMs, progress.lastHeardMs) : progress.lastHeardMs;
+  };
+  /** A member that has refused an append since its last gain may have a working disk, and not receive the entries. */
+  readonly #mayStore = ({ match, lastGainMs, lastRefusedMs }: Progress): boolean => {
+    const { nowMs, log, options } = this.#state;
+    return match >= log.lastIndex || nowMs - lastGainMs < options.electionTimeoutMs || lastRefusedMs > lastGainMs;
   };
 
   /** Returns true if the member acknowledged new entries. */
@@ -92,6 +118,7 @@ export class Replication {
     if (!message.success) {
       // Skip whole terms that the follower cannot have, as the follower did for its hint (§5.3).
       const hint = log.lastPointWithin(message.hintIndex, message.hintTerm);
+      progress.lastRefusedMs = nowMs;
       progress.refuse(message.matchIndex, hint.index);
       return false;
     }
@@ -219,8 +246,8 @@ export class Replication {
   }
 
   #heardFrom(progress: Progress): void {
-    const { nowMs, log, options } = this.#state;
-    const wasSilent = nowMs - progress.lastHeardMs >= options.electionTimeoutMs;
+    const { nowMs, log, silenceTimeoutMs } = this.#state;
+    const wasSilent = nowMs - progress.lastHeardMs >= silenceTimeoutMs;
     if (wasSilent || progress.match >= log.lastIndex) progress.lastIdleMs = nowMs;
     progress.lastHeardMs = nowMs;
   }

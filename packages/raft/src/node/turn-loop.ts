@@ -217,9 +217,8 @@ export class TurnLoop {
   }
 
   /**
-   * Handles a log write that has taken longer than `diskStallMs`. The node stops campaigning, and a leader steps down,
-   * because its heartbeats would prevent an election while it cannot commit. A write that stays overdue is reported as
-   * a stalled disk.
+   * Handles a log write that has taken longer than `diskStallMs`. The node stops campaigning, and a leader makes way
+   * if the other voters write faster. A write that stays overdue is reported as a stalled disk.
    */
   checkWrite(diskStallMs: number, nowMs: number): void {
     const write = this.#write;
@@ -236,7 +235,7 @@ export class TurnLoop {
     const { role, configuration } = this.status();
     // A sole voter stays leader, because no other node could take over.
     if (role === 'leader' && configuration.voters.length + configuration.outgoing.length > 1)
-      this.input({ type: 'abdicate' });
+      this.input({ type: 'abdicate', pendingMs: nowMs - write.sinceMs });
   }
 
   turn(): void {
@@ -337,8 +336,9 @@ export class TurnLoop {
         if (begun !== this.#epoch.current) return;
         this.#dependencies.observer?.writeEnded();
         if (this.isDiskStalled) this.#reporter.add({ isDiskStalled: false });
+        const durationMs = this.pendingWriteMs;
         this.#write = undefined;
-        this.input({ type: 'persisted', write, term, lastIndex });
+        this.input({ type: 'persisted', write, term, lastIndex, durationMs });
       },
       (error: unknown) => {
         if (begun === this.#epoch.current)

@@ -7,9 +7,10 @@ import type { Message } from '../message.ts';
 import type { NodeState } from '../node-state.ts';
 import type { MemberProgress, ProposeResult, Refusal } from '../options.ts';
 import type { Ready } from '../ready.ts';
-import { Replication } from '../replication.ts';
+import { COMMON_STALL_TIMEOUTS, Replication } from '../replication.ts';
 import type { RoleBehaviour, Transitions } from './role.ts';
 import { Transfer } from './transfer.ts';
+import { WriteProbe } from './write-probe.ts';
 
 /**
  * Followers learn the commit index with the next append, or after this time if there is none. Members with a client
@@ -41,6 +42,8 @@ export class Leader implements RoleBehaviour {
   /** Whether this leader is no longer a voter, and steps down as soon as it has transferred leadership. */
   #isRetiring = false;
   #formingCount = 0;
+  /** Set while this node's log write is overdue. */
+  #writeProbe: WriteProbe | undefined;
 
   constructor(state: NodeState, transitions: Transitions) {
     this.#state = state;
@@ -117,6 +120,7 @@ export class Leader implements RoleBehaviour {
     if (message.type === 'append-response') {
       if (this.#replication.receiveAppendResponse(message)) this.#advanceCommit();
       this.#transfer.advance();
+      this.#transferIfSlower();
     } else if (message.type === 'heartbeat-response') {
       this.#replication.receiveHeartbeatResponse(message);
       this.#confirmReads();
@@ -131,7 +135,7 @@ export class Leader implements RoleBehaviour {
     // CheckQuorum (thesis §6.2): a leader without a quorum must step down. Otherwise its clients would wait for it, and
     // followers that still receive its heartbeats would elect no other leader (known bugs 9, 11). Members that answer
     // but take no entries do not count for this quorum.
-    if (nowMs - this.#replication.quorumHeardMs() >= options.electionTimeoutMs) {
+    if (nowMs - this.#replication.quorumHeardMs() >= this.#state.silenceTimeoutMs) {
       this.#transitions.becomeFollower(this.#state.term, undefined);
       return;
     }
@@ -144,7 +148,34 @@ export class Leader implements RoleBehaviour {
   }
 
   written(): void {
+    this.#writeProbe = undefined;
     this.#advanceCommit();
+  }
+
+  /**
+   * Gives up leadership if the other voters write faster. A transfer comes first, because it takes a few writes instead
+   * of an election timeout, in which their disks could stall too.
+   */
+  writeOverdue(pendingMs: number): void {
+    const { lane, log, nowMs, options, term } = this.#state;
+    if (!lane.isOverdue || this.#transfer.target !== undefined) return;
+    this.#writeProbe ??= new WriteProbe(this.#state, this.#replication, nowMs - pendingMs);
+    const hasTransferFailed = this.#writeProbe.areOthersFaster;
+    if (hasTransferFailed || pendingMs >= COMMON_STALL_TIMEOUTS * options.electionTimeoutMs) {
+      this.#transitions.becomeFollower(term, undefined);
+      return;
+    }
+    if (this.#writeProbe.isDue) {
+      this.#appendForming();
+      // Only the first entry of this kind in a log has an effect, and every version skips one without a payload.
+      this.#append(runOf(log.lastIndex + 1, term, [Uint8Array.of(ENTRY_KIND.termStart)]));
+      this.#writeProbe.appended(log.lastIndex);
+    }
+    this.#transferIfSlower();
+  }
+
+  #transferIfSlower(): void {
+    if (this.#writeProbe?.conclude() === true) this.transferTo(this.#transfer.target);
   }
 
   linkClosed(peer: NodeId): void {
