@@ -1,6 +1,5 @@
 import type { NodeCondition } from '@lockd/raft/node';
 import type { Logger } from '../support/log.ts';
-import { STALL_REMEDY } from './remedies.ts';
 
 /**
  * Logs the node's condition and the reason, each reason only once. Otherwise two peers that refuse this node
@@ -32,8 +31,8 @@ export class ConditionLog {
   }
 
   /** Logs that the disk has stalled, or works again. */
-  logDisk(isStalled: boolean): void {
-    if (isStalled) this.#logger.error('the disk is stalled: a log write has not completed', { remedy: STALL_REMEDY });
+  logDisk(isStalled: boolean, remedy: string): void {
+    if (isStalled) this.#logger.error('the disk is stalled: a log write has not completed', { remedy });
     else this.#logger.info('the disk has recovered');
   }
 }

@@ -24,6 +24,7 @@ import {
   emptyRemedy,
   movedRemedy,
   onlyVoterRemedy,
+  POOL_REMEDY,
   STALL_REMEDY,
   singleNodeRemedy,
   spaceRemedy,
@@ -198,11 +199,8 @@ export class Health implements StatusSource {
 
   /** Why this node refuses new locks, and what to do about it. Undefined if it accepts them. */
   #whyNoLocks(): Condition | undefined {
-    const { configuration, driver, requests, kind } = this.#dependencies;
-    if (driver.isDiskStalled) {
-      const remedy = kind === 'single' ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY;
-      return conditionOf('disk-stalled', `${this.#diskStall()}. ${remedy}`);
-    }
+    const { configuration, driver, requests } = this.#dependencies;
+    if (driver.isDiskStalled) return conditionOf('disk-stalled', `${this.#diskStall()}. ${this.stallRemedy()}`);
     const condition = driver.condition();
     const reason = driver.conditionReason() ?? condition;
     if (condition === 'disk-full')
@@ -286,7 +284,7 @@ export class Health implements StatusSource {
   /** Returns what is wrong with this node, and what to do about it. */
   #reason(): string | undefined {
     const { driver, problem } = this.#dependencies;
-    if (driver.isDiskStalled) return `${this.#diskStall()}. ${STALL_REMEDY}`;
+    if (driver.isDiskStalled) return `${this.#diskStall()}. ${this.stallRemedy()}`;
     const reason = driver.conditionReason();
     if (reason !== undefined) {
       const remedy = this.withRemedy(driver.condition(), reason);
@@ -296,6 +294,13 @@ export class Health implements StatusSource {
       return [...causes, remedy].filter((text) => text !== undefined).join('; ');
     }
     return this.#linkProblems() ?? this.#isolation();
+  }
+
+  /** Returns what to do about a log write that does not complete. */
+  stallRemedy(): string {
+    const { configuration, kind, software } = this.#dependencies;
+    const remedy = kind === 'single' ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY;
+    return kind !== 'standalone' || software.isEmbedded ? `${remedy}. ${POOL_REMEDY}` : remedy;
   }
 
   #diskStall(): string {

@@ -38,6 +38,7 @@ import { DeadlockDetector } from './deadlock-detector.ts';
 import { DiskHandover } from './disk-handover.ts';
 import { kindOf, type NodeKind, type ServiceConfiguration, type ServiceEnvironment } from './environment.ts';
 import { Health } from './health.ts';
+import { LogTrimmer } from './log-trimmer.ts';
 import { NodeSink } from './node-sink.ts';
 import { RoleLog } from './role-log.ts';
 import { TimeKeeper } from './time-keeper.ts';
@@ -147,6 +148,8 @@ interface Maintenance {
   readonly timeKeeper: TimeKeeper;
   readonly deadlocks: DeadlockDetector;
   readonly diskHandover: DiskHandover;
+  /** Only for a single node. */
+  readonly logTrimmer: LogTrimmer | undefined;
   readonly turnTimer: TurnTimer;
   readonly conditionLog: ConditionLog;
   readonly roleLog: RoleLog;
@@ -178,6 +181,7 @@ function createMaintenance(configuration: ServiceConfiguration, consensus: Conse
     timeKeeper: new TimeKeeper(consensus),
     deadlocks: new DeadlockDetector(consensus),
     diskHandover: new DiskHandover(consensus),
+    logTrimmer: consensus.kind === 'single' ? new LogTrimmer(driver, clock.nowMs()) : undefined,
     turnTimer: new TurnTimer(clock, turns, configuration.heartbeatMs ?? DEFAULTS.heartbeatMs),
     conditionLog: new ConditionLog(log, isInstance),
     roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),

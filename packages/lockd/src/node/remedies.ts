@@ -10,6 +10,8 @@ export const QUORUM_LOSS_REMEDY: string = `${PARTITION_CHECK}. If a majority of 
 
 /** Advice for a node whose log write does not finish. */
 export const STALL_REMEDY = 'Check the disk, and stop no other node until lockd status --check succeeds';
+export const POOL_REMEDY =
+  "The write may also be waiting in the application's thread pool: limit how many crypto, zlib and file calls run at once";
 
 /** Returns the advice for a node whose disk is full. */
 export function spaceRemedy(dataDir: string): string {

@@ -34,7 +34,7 @@ export function turn(node: NodeParts): void {
   if (areMembersChanged) node.addresses.refresh();
   for (const { condition, reason } of conditions) follow(node, condition, reason);
   if (status !== undefined) followLeader(node, status);
-  if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled);
+  if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled, node.health.stallRemedy());
   if (areMembersChanged || conditions.length > 0 || status !== undefined || hasStalled) node.environment.onChange?.();
 
   // Send to clients: renewals and reads that a heartbeat round has confirmed, and this turn's responses.
@@ -57,6 +57,7 @@ export function turn(node: NodeParts): void {
   // After a restart, break no deadlock until the log has recorded how long the node was down. Breaking one may grant a
   // lock, and the downtime would then be deducted from that lock's new lease.
   if (downtime?.isCatchingUp !== true && deadlocks.hasWork(nowMs)) deadlocks.tick();
+  node.logTrimmer?.tick(nowMs);
   node.activity.tick(requests.reads, driver.condition() === 'disk-full', nowMs);
 
   // Set the timer for the next lease deadline, and send to the other nodes. Skip the timer while a restarted node is

@@ -39,6 +39,8 @@ export class SimulatedMachine {
   /** Content of the file with the serving record. */
   record: string | undefined;
   historyStore: HistoryStore | undefined;
+  /** If set, the next host trims its log as that of `'this-machine'` does, with these limits. */
+  logLimits: { snapshotMinRecords: number; keepLogRecords: number } | undefined;
   crashProbeOf: ((host: SimulatedProcess) => CrashProbe) | undefined;
   canWrite = true;
   canRemove = true;
@@ -121,7 +123,8 @@ export class SimulatedMachine {
         },
         newClusterId: () => 'cluster',
         firstIndexMin: FIRST_INDEX_MIN,
-        tuning: { firstIndex: () => ({ index: FIRST_INDEX_MIN + 1 }) },
+        tuning: { ...this.logLimits, firstIndex: () => ({ index: FIRST_INDEX_MIN + 1 }) },
+        isSingleNode: this.logLimits !== undefined,
         pid: 0,
         historyStore: this.historyStore,
         machine: isOld ? undefined : this.#asMachine(),

@@ -84,7 +84,10 @@ test('a member’s status reports why it refuses a peer that never connected, su
 test.each([
   [{ condition: 'serving' }, /^none$/],
   [{ condition: 'serving', full: 'the lock table has no room' }, /^the lock table has no room$/],
-  [{ condition: 'serving', isDiskStalled: true }, /^disk stalled: .* 3 ?s\. Check the disk of \/data$/],
+  [
+    { condition: 'serving', isDiskStalled: true },
+    /^disk stalled: .* 3 ?s\. Check the disk of \/data\. .* thread pool: limit /,
+  ],
   [
     { condition: 'disk-full', reason: '9 MiB are left' },
     /9 MiB are left\. .*below 128 MiB.*Free up space on the device of \/data/,

@@ -5,6 +5,7 @@ import { SimulatedMachine } from '../leases/simulated-machine.ts';
 /** The clients renew their sessions rarely, so the node must wake itself. */
 async function resting() {
   const machine = new SimulatedMachine(1);
+  machine.logLimits = { snapshotMinRecords: 800, keepLogRecords: 0 };
   const history: string[] = [];
   machine.historyStore = { append: async (lines) => void history.push(lines), async *chunks() {} };
   const host = await machine.startHost();
@@ -25,6 +26,18 @@ describe('a node without other members', () => {
     }
     expect(records.size).toBeLessThan(20);
     expect(turns.mock.calls.length).toBeLessThan(60);
+  });
+
+  test('trims a log of a sixteenth of its limit within ten seconds, and takes no snapshot while it is idle', async () => {
+    const { machine, one, service } = await resting();
+    const { driver } = service;
+    const { lastIndex } = driver.status();
+    for (let call = 0; call < 30; call++) await machine.finish(one.withLock('a', () => {}));
+    await machine.pass(10_000);
+    const trimmedTo = driver.snapshotIndex();
+    expect(trimmedTo).toBeGreaterThanOrEqual(lastIndex + 60);
+    await machine.pass(60_000);
+    expect(driver.snapshotIndex()).toBe(trimmedTo);
   });
 
   test('breaks a deadlock within five seconds', async () => {
